@@ -2,7 +2,7 @@
 //! a copy never changes the running cluster.
 
 use std::cell::RefCell;
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
@@ -15,6 +15,7 @@ use super::cib_tools::tool::{Surroundings, Unreadable};
 use super::cluster::{Ended, Live, Silent};
 use harness_drive::users::groups_of;
 use harness_tool::file;
+use harness_tool::packing::Packing;
 
 /// The folder for shadows of root, and of the user that Pacemaker's programs run as.
 const CONFIGURATION: &str = "/var/lib/pacemaker/cib";
@@ -217,18 +218,16 @@ impl Stored {
     }
 }
 
-/// Writes a CIB to a file. It is compressed if the file's name says so.
+/// Writes a CIB to a file. It is compressed if the file was, or if its name says so.
 ///
 /// # Errors
 /// The system refused; the file is as it was.
 pub(crate) fn write_cib(path: &Path, cib: &Document) -> io::Result<()> {
     let text = cib.write();
-    if path.extension().is_none_or(|kind| kind != "bz2") {
-        return file::write_configuration(path, text);
+    match Packing::of_file(path) {
+        Some(packing) => file::write_configuration(path, packing.pack(text.as_bytes())?),
+        None => file::write_configuration(path, text),
     }
-    let mut packer = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
-    packer.write_all(text.as_bytes())?;
-    file::write_configuration(path, packer.finish()?)
 }
 
 /// The file of a shadow copy. Released programs and earlier releases of this shell keep them in different folders, so an existing file counts.

@@ -5,8 +5,13 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{CWD, FallocateFlags, RenameFlags, fallocate, renameat_with};
+use tempfile::{NamedTempFile, TempPath};
+
 /// The most symbolic links to follow from a name to its file.
 const LINKS: usize = 40;
+/// How the names of temporary files begin.
+const TEMPORARY: &str = ".metronome-";
 
 /// Replaces the content of a file. The old content stays until all of the new is on disk, and also after an error, and no other files are left behind.
 /// Mode and owner stay the same, and links to the file stay valid. A device or a pipe is written to.
@@ -17,12 +22,13 @@ pub fn write(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()
     replace(path.as_ref(), Mode::Kept { new: 0o666 }, |file| file.write_all(content.as_ref()))
 }
 
-/// The same for a configuration, which may have passwords: only the owner can read a new file.
+/// The same for a configuration, which may have passwords: only the owner can read a new file. An existing file is written in place, so a program that
+/// holds it open reads the new content, as `pcs` expects of Pacemaker's tools.
 ///
 /// # Errors
 /// The system refused.
 pub fn write_configuration(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
-    replace(path.as_ref(), Mode::Kept { new: 0o600 }, |file| file.write_all(content.as_ref()))
+    replace(path.as_ref(), Mode::InPlace, |file| file.write_all(content.as_ref()))
 }
 
 /// The same for a file that only the owner may read, whatever its mode was before. `fill` writes the content.
@@ -33,20 +39,22 @@ pub fn write_private<T, E: From<io::Error>>(path: &Path, fill: impl FnOnce(&mut 
     replace(path, Mode::Private, fill)
 }
 
-/// The mode of the file afterwards.
+/// What stays of the old file.
 #[derive(Clone, Copy)]
 enum Mode {
-    /// As before. A new file gets this mode, reduced by the user's umask.
+    /// Its mode. A new file gets this mode, reduced by the user's umask.
     Kept { new: u32 },
-    /// Only for the owner.
+    /// The file itself. A new one is only for the owner.
+    InPlace,
+    /// Nothing: the file is only for the owner.
     Private,
 }
 
 impl Mode {
     fn after(self, old: Option<&Metadata>) -> u32 {
         match (self, old) {
-            (Mode::Private, _) => 0o600,
-            (Mode::Kept { .. }, Some(old)) => old.mode() & 0o7777,
+            (Mode::Private, _) | (Mode::InPlace, None) => 0o600,
+            (Mode::Kept { .. } | Mode::InPlace, Some(old)) => old.mode() & 0o7777,
             (Mode::Kept { new }, None) => new,
         }
     }
@@ -72,9 +80,8 @@ fn replace<T, E: From<io::Error>>(
         Err(error) => return Err(error.into()),
     };
     let path = followed(path)?;
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let fresh = Permissions::from_mode(if old.is_some() { 0o600 } else { mode.after(None) });
-    let new = tempfile::Builder::new().prefix(".metronome-").permissions(fresh).tempfile_in(folder);
+    let new = tempfile::Builder::new().prefix(TEMPORARY).permissions(fresh).tempfile_in(folder_of(&path));
     // The error has the name of the temporary file, which means nothing to the user.
     let new = new.map_err(|error| io::Error::from(error.kind()));
     let mut new = match (new, &old) {
@@ -85,10 +92,66 @@ fn replace<T, E: From<io::Error>>(
     };
     let result = fill(new.as_file_mut())?;
     new.as_file().sync_all()?;
-    new.persist(&path).map_err(|error| error.error)?;
-    // The new content is in place. This only matters after a power cut, so an error is ignored.
-    let _ = File::open(folder).and_then(|folder| folder.sync_all());
+    match (mode, old) {
+        (Mode::InPlace, Some(_)) => in_place(&path, new, &mut || ())?,
+        _ => drop(new.persist(&path).map_err(|error| error.error)?),
+    }
+    sync_name(&path);
     Ok(result)
+}
+
+/// Copies `new` into the file at `path`. Meanwhile `new` stands in for it under its name, so after a crash at any moment the name leads to all of the old
+/// content or all of the new. Tests look at the name in `between`, which is called between the steps.
+fn in_place(path: &Path, mut new: NamedTempFile, between: &mut dyn FnMut()) -> io::Result<()> {
+    let content = content_of(new.as_file_mut())?;
+    let mut file = OpenOptions::new().write(true).open(path)?;
+    reserve(&file, content.len() as u64)?;
+    between();
+    // A file that is mounted by itself, as in containers, cannot leave its name.
+    let Ok(aside) = stand_in(path, new.into_temp_path()) else { return overwrite(&mut file, &content) };
+    if fs::symlink_metadata(&aside)?.ino() != file.metadata()?.ino() {
+        // Another writer has taken the file aside first. Both writing into it would mix their contents.
+        return Ok(());
+    }
+    sync_name(path);
+    between();
+    overwrite(&mut file, &content)?;
+    between();
+    aside.persist(path).map_err(|error| error.error)
+}
+
+/// Gives `new` the name `path`, and returns a temporary name of the file that had it.
+fn stand_in(path: &Path, new: TempPath) -> io::Result<TempPath> {
+    if renameat_with(CWD, &*new, CWD, path, RenameFlags::EXCHANGE).is_ok() {
+        return Ok(new);
+    }
+    // Not every file system can exchange names, see rename(2).
+    let aside =
+        tempfile::Builder::new().prefix(TEMPORARY).make_in(folder_of(path), |name| fs::hard_link(path, name))?;
+    new.persist(path).map_err(|error| error.error)?;
+    Ok(aside.into_temp_path())
+}
+
+fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// Makes a renaming durable. This only matters after a power cut, so an error is ignored.
+fn sync_name(path: &Path) {
+    let _ = File::open(folder_of(path)).and_then(|folder| folder.sync_all());
+}
+
+fn content_of(file: &mut File) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    io::Seek::rewind(file)?;
+    file.read_to_end(&mut content)?;
+    Ok(content)
+}
+
+fn overwrite(file: &mut File, content: &[u8]) -> io::Result<()> {
+    file.write_all(content)?;
+    file.set_len(content.len() as u64)?;
+    file.sync_all()
 }
 
 /// Follows symbolic links to the file.
@@ -120,22 +183,14 @@ fn alike(new: &File, old: &Metadata, mode: Mode) -> io::Result<bool> {
 fn over<T, E: From<io::Error>>(path: &Path, mode: Mode, fill: impl FnOnce(&mut File) -> Result<T, E>) -> Result<T, E> {
     let mut aside = tempfile::tempfile()?;
     let result = fill(&mut aside)?;
-    let mut content = Vec::new();
-    io::Seek::rewind(&mut aside)?;
-    aside.read_to_end(&mut content)?;
+    let content = content_of(&mut aside)?;
     let mut file = OpenOptions::new().write(true).open(path)?;
     let old = file.metadata()?;
-    let length = old.len();
     if mode.after(Some(&old)) != old.mode() & 0o7777 {
         file.set_permissions(Permissions::from_mode(mode.after(Some(&old))))?;
     }
-    if let Err(error) = reserve(&file, content.len() as u64) {
-        file.set_len(length)?;
-        return Err(error.into());
-    }
-    file.write_all(&content)?;
-    file.set_len(content.len() as u64)?;
-    file.sync_all()?;
+    reserve(&file, content.len() as u64)?;
+    overwrite(&mut file, &content)?;
     Ok(result)
 }
 
@@ -144,9 +199,11 @@ fn reserve(file: &File, length: u64) -> io::Result<()> {
     if length == 0 {
         return Ok(());
     }
-    match rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, length) {
+    match fallocate(file, FallocateFlags::KEEP_SIZE, 0, length) {
         Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => Ok(()),
-        done => Ok(done?),
+        // Gives back the part that was reserved.
+        Err(error) => file.set_len(file.metadata()?.len()).and(Err(error.into())),
+        Ok(()) => Ok(()),
     }
 }
 
@@ -210,5 +267,35 @@ mod tests {
         assert_eq!(write("/dev/full", "x").unwrap_err().kind(), ErrorKind::StorageFull);
         write("/dev/null", "x").unwrap();
         assert!(!fs::metadata("/dev/null").unwrap().is_file());
+    }
+
+    #[test]
+    fn whoever_holds_a_configuration_open_reads_each_change() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("cib.xml");
+        fs::write(&file, "old").unwrap();
+        let mut held = File::open(&file).unwrap();
+        for text in ["a longer text", "short", ""] {
+            write_configuration(&file, text).unwrap();
+            assert_eq!(content_of(&mut held).unwrap(), text.as_bytes());
+            assert_eq!(fs::read_to_string(&file).unwrap(), text);
+        }
+        assert_eq!(names(folder.path()), ["cib.xml"]);
+    }
+
+    #[test]
+    fn the_name_never_leads_to_a_file_that_is_being_written() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("cib.xml");
+        fs::write(&file, "old").unwrap();
+        let first = fs::metadata(&file).unwrap().ino();
+        let mut new = NamedTempFile::new_in(folder.path()).unwrap();
+        new.write_all(b"newer").unwrap();
+        let mut seen = Vec::new();
+        let mut look = || seen.push((fs::read_to_string(&file).unwrap(), fs::metadata(&file).unwrap().ino() == first));
+        in_place(&file, new, &mut look).unwrap();
+        look();
+        let expected = [("old", true), ("newer", false), ("newer", false), ("newer", true)];
+        assert_eq!(seen, expected.map(|(text, same)| (text.to_owned(), same)));
     }
 }

@@ -5,6 +5,7 @@
 
 pub mod file;
 pub mod options;
+pub mod packing;
 pub mod reading;
 
 use std::io::Write;

@@ -5,13 +5,16 @@ use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind, Read};
 use std::os::fd::IntoRawFd;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
 
 use cib_core::encoding;
+
+use crate::packing::Packing;
 
 /// The largest size of a file after unpacking. Files of users and of the scheduler are smaller, but a compressed file can hold a thousand times its size.
 const LARGEST: u64 = 1 << 30;
 
-/// The content of a file; `-` is standard input. Unpacks files that are compressed with `gzip` or `bzip2`, like the scheduler's inputs.
+/// The content of a file; `-` is standard input. Unpacks files that are compressed with `gzip`, `xz` or `bzip2`, like the scheduler's inputs.
 ///
 /// # Errors
 /// It cannot be read, or is damaged.
@@ -22,7 +25,7 @@ pub fn bytes(name: impl AsRef<std::path::Path>) -> io::Result<Vec<u8>> {
         io::stdin().lock().read_to_end(&mut bytes)?;
         bytes
     } else {
-        std::fs::read(name)?
+        at_rest(name)?
     };
     unpacked(bytes)
 }
@@ -32,11 +35,26 @@ pub fn bytes(name: impl AsRef<std::path::Path>) -> io::Result<Vec<u8>> {
 /// # Errors
 /// They are compressed and damaged.
 pub fn unpacked(bytes: Vec<u8>) -> io::Result<Vec<u8>> {
-    match bytes[..] {
-        [b'B', b'Z', b'h', b'1'..=b'9', ..] => whole(bzip2::read::MultiBzDecoder::new(&bytes[..])),
-        [0x1F, 0x8B, 8, ..] => whole(flate2::read::MultiGzDecoder::new(&bytes[..])),
-        _ => Ok(bytes),
+    match Packing::of_content(&bytes) {
+        Some(packing) => whole(packing.unpack(&bytes[..])),
+        None => Ok(bytes),
     }
+}
+
+/// Reads a file, and again if another tool has written into it meanwhile. A file that never rests, such as a log, is taken as it is.
+fn at_rest(name: &std::path::Path) -> io::Result<Vec<u8>> {
+    const TRIES: usize = 3;
+    let state = || {
+        let file = std::fs::metadata(name).ok().filter(std::fs::Metadata::is_file)?;
+        Some((file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
+    };
+    for _ in 0..TRIES {
+        let (before, bytes) = (state(), std::fs::read(name)?);
+        if state() == before {
+            return Ok(bytes);
+        }
+    }
+    std::fs::read(name)
 }
 
 fn whole(packed: impl Read) -> io::Result<Vec<u8>> {
@@ -103,7 +121,6 @@ fn leading_to(argument: &OsStr) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::io::Write;
     use std::os::unix::ffi::OsStringExt;
 
     #[test]
@@ -125,11 +142,8 @@ mod tests {
     #[test]
     fn what_was_packed_is_read_like_what_was_not() {
         let plain = b"<cib/>".repeat(1000);
-        let mut bz = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::best());
-        bz.write_all(&plain).unwrap();
-        let mut gz = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
-        gz.write_all(&plain).unwrap();
-        for packed in [plain.clone(), bz.finish().unwrap(), gz.finish().unwrap()] {
+        let packed = [Packing::Gzip, Packing::Bzip2, Packing::Xz].map(|packing| packing.pack(&plain).unwrap());
+        for packed in packed.into_iter().chain([plain.clone()]) {
             assert_eq!(unpacked(packed.clone()).unwrap(), plain);
             assert!(packed == plain || unpacked(packed[..packed.len() / 2].to_vec()).is_err());
         }

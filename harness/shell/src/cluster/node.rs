@@ -63,6 +63,10 @@ pub struct Arguments {
     /// that is given, or else /var/lib/pacemaker/pengine.
     #[arg(long, value_name = "DIR")]
     inputs: Option<PathBuf>,
+    /// The folder for a current `cib.xml`, which other programs read and restore; the default is /var/lib/pacemaker/cib if the state directory is the usual
+    /// one or lies in /var/lib/pacemaker, or else none.
+    #[arg(long, value_name = "DIR")]
+    cib_dir: Option<PathBuf>,
     /// The node's name; the default is the host's.
     #[arg(long)]
     name: Option<String>,
@@ -201,6 +205,9 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let ports = if links.is_some() { transport.ports()? } else { Vec::new() };
     let clock = Clock::default();
     let life = disk.begin_life()?;
+    if let Some(folder) = cib_folder(arguments) {
+        disk.mirror_in(&folder, |text| eprintln!("node: {text}"))?;
+    }
     let name = arguments.name.clone().or_else(|| nix::unistd::gethostname().ok()?.into_string().ok());
     let watchdog = watchdog(arguments, &config, &mut book)?;
     if let Some(watchdog) = &watchdog {
@@ -304,6 +311,13 @@ fn journal(arguments: &Arguments, node: &str, life: u32) -> Option<Journal> {
     let folder = arguments.state_dir.join(JOURNAL);
     let opened = Journal::open(&folder, node, life);
     opened.inspect_err(|error| eprintln!("node: {}: {error}: no journal is kept", folder.display())).ok()
+}
+
+/// The folder for `cib.xml`. A node with a state directory elsewhere may be one of several on this machine, so it leaves Pacemaker's folder alone.
+fn cib_folder(arguments: &Arguments) -> Option<PathBuf> {
+    let (state, pacemaker) = (&arguments.state_dir, Path::new("/var/lib/pacemaker"));
+    let usual = (state == Path::new(STATE) || state.starts_with(pacemaker)).then(|| pacemaker.join("cib"));
+    arguments.cib_dir.clone().or(usual).filter(|folder| folder != state)
 }
 
 fn inputs_folder(arguments: &Arguments) -> PathBuf {

@@ -3,6 +3,7 @@
 
 pub mod backup;
 mod format;
+mod mirror;
 mod numbers;
 pub mod restore;
 mod trouble;
@@ -10,8 +11,10 @@ mod trouble;
 pub(crate) use trouble::{is_of_disk, words};
 
 use crate::locked::Locked;
+use cib_core::replica::store::SIGNATURE;
 use format::{FORMAT, Format, NEXT_FORMAT};
 use harness_node::{Persist, Stored};
+use mirror::Mirror;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use std::fs::{self, File, TryLockError};
@@ -100,6 +103,8 @@ pub struct Disk {
     path: PathBuf,
     format: Format,
     directory: Option<File>,
+    /// Stands before the locks, so that it ends while they are held.
+    mirror: Option<Mirror>,
     /// The directory and its lock file, as far as they could be locked.
     locks: [Option<Locked>; 2],
     /// The number of this start, if it could not be stored yet.
@@ -121,7 +126,8 @@ impl Disk {
 
     /// Locks a directory of any format that `accepts` lets pass.
     fn claim(path: PathBuf, accepts: fn(Format, &Path) -> Result<(), DiskError>) -> Result<Disk, DiskError> {
-        let mut disk = Disk { path, format: Format(1), directory: None, locks: [None, None], unstored_life: None };
+        let mut disk =
+            Disk { path, format: Format(1), directory: None, mirror: None, locks: [None, None], unstored_life: None };
         match disk.lock(accepts) {
             Err(DiskError::Io { error, .. }) if is_of_disk(&error) => Ok(disk),
             locked => locked.map(|()| disk),
@@ -166,6 +172,16 @@ impl Disk {
                 Err(TryLockError::Error(error)) => Err(fail(error)),
             };
         }
+    }
+
+    /// Keeps a current copy of the configuration as `cib.xml` in `folder`, as Pacemaker does. A file that was restored there replaces the stored
+    /// configuration, so call this before [`stored`](Disk::stored). `tell` gets messages for the log, also from another thread.
+    ///
+    /// # Errors
+    /// The thread that copies cannot be made.
+    pub fn mirror_in(&mut self, folder: &Path, tell: impl Fn(&str) + Send + 'static) -> io::Result<()> {
+        self.mirror = Some(Mirror::start(&self.path, folder, tell)?);
+        Ok(())
     }
 
     /// Where it is.
@@ -267,7 +283,13 @@ impl Disk {
             self.store_life(life)?;
             self.unstored_life = None;
         }
-        self.act(step)
+        self.act(step)?;
+        if let (Some(mirror), Persist::Rename { to, .. }) = (&self.mirror, step)
+            && to == SIGNATURE
+        {
+            mirror.renew();
+        }
+        Ok(())
     }
 
     fn act(&mut self, step: &Persist) -> Result<(), DiskError> {

@@ -1,0 +1,232 @@
+//! A current copy of the configuration in the folder where Pacemaker keeps `cib.xml`, for programs that read that file or put a saved one back.
+//!
+//! The state directory has a note with the digest of the copy. A file with another digest was put there by somebody else, and becomes the node's
+//! configuration at its next start. A thread of its own writes the copy, so no change waits for it.
+
+use super::format::remove;
+use cib_core::replica::store::{FILE, SIGNATURE, first_files};
+use sha2::{Digest, Sha256};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, fchown};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError, mpsc};
+use std::thread;
+use std::time::Duration;
+
+/// A folder of the state directory, because nodes of the first release take every file there for one of the CIB.
+const NOTES: &str = "mirror";
+/// The digest of the copy. While the copy is replaced: the old and the new one, a line each.
+const NOTE: &str = "sha256";
+/// The configuration that the node had before it took one from the folder.
+const REPLACED: &str = "replaced.xml";
+/// The least time between two copies, so that a row of changes has the disk to itself.
+const PAUSE: Duration = Duration::from_millis(100);
+/// The time after which a copy that has failed is tried again.
+const AGAIN: Duration = Duration::from_secs(5);
+/// How long a node that ends waits for the last copy.
+const LAST: Duration = Duration::from_secs(2);
+
+/// Keeps the copy current.
+#[derive(Debug)]
+pub(super) struct Mirror {
+    wake: Option<mpsc::SyncSender<()>>,
+    /// Closes when the thread has ended. The lock only keeps `Disk` `Sync`.
+    ended: Mutex<mpsc::Receiver<()>>,
+}
+
+impl Mirror {
+    /// Takes a configuration that was put into `folder`, and starts to copy. `tell` gets what an administrator should know.
+    pub(super) fn start(state: &Path, folder: &Path, tell: impl Fn(&str) + Send + 'static) -> io::Result<Mirror> {
+        let places = Places { state: state.to_owned(), folder: folder.to_owned() };
+        let file = folder.join(FILE).display().to_string();
+        let tell = move |text: &str| tell(&format!("{file}: {text}"));
+        match places.take() {
+            Ok(true) => tell("this file was restored or edited, so the node starts with it"),
+            Ok(false) => {}
+            Err(error) => tell(&format!("{error}: the node starts with its own configuration")),
+        }
+        let (wake, woken) = mpsc::sync_channel(1);
+        let (running, ended) = mpsc::channel();
+        thread::Builder::new().name("mirror".to_owned()).spawn(move || {
+            crate::priority::ordinary();
+            places.follow(&woken, &tell);
+            drop(running);
+        })?;
+        Ok(Mirror { wake: Some(wake), ended: Mutex::new(ended) })
+    }
+
+    /// The state directory has a new document and its signature.
+    pub(super) fn renew(&self) {
+        // If the channel is full, a copy is due already.
+        let _ = self.wake.as_ref().map(|wake| wake.try_send(()));
+    }
+}
+
+impl Drop for Mirror {
+    fn drop(&mut self) {
+        self.wake = None;
+        let _ = self.ended.lock().unwrap_or_else(PoisonError::into_inner).recv_timeout(LAST);
+    }
+}
+
+/// The state directory, and the folder of the copy.
+struct Places {
+    state: PathBuf,
+    folder: PathBuf,
+}
+
+impl Places {
+    fn follow(&self, woken: &mpsc::Receiver<()>, tell: &dyn Fn(&str)) {
+        let mut failed = false;
+        loop {
+            let copied = self.copy(tell);
+            if let (Err(error), false) = (&copied, failed) {
+                tell(&format!("{error}: this copy of the configuration is not current"));
+            }
+            failed = copied.is_err();
+            thread::sleep(PAUSE);
+            if woken.recv_timeout(if failed { AGAIN } else { Duration::MAX })
+                == Err(mpsc::RecvTimeoutError::Disconnected)
+            {
+                return;
+            }
+        }
+    }
+
+    /// Whether this node has written that copy; `None` if it has never written one.
+    fn has_written(&self, copy: &[u8]) -> io::Result<Option<bool>> {
+        let note = content(&self.state.join(NOTES).join(NOTE))?;
+        Ok(note.map(|note| String::from_utf8_lossy(&note).contains(&digest(copy))))
+    }
+
+    fn note(&self, copies: &[&[u8]]) -> io::Result<()> {
+        let lines: Vec<String> = copies.iter().map(|copy| digest(copy) + "\n").collect();
+        put(&self.state.join(NOTES), NOTE, lines.concat().as_bytes())
+    }
+
+    /// Makes a file that somebody has put into the folder the node's configuration. Returns whether there was one.
+    ///
+    /// What an earlier cluster has left on this machine is not taken: its version may be higher than that of the cluster which the node joins. It has a
+    /// signature, which a restored file has not.
+    fn take(&self) -> io::Result<bool> {
+        let Some(found) = content(&self.folder.join(FILE))? else { return Ok(false) };
+        let own = content(&self.state.join(FILE))?;
+        let for_new_node = own.is_none() && !self.folder.join(SIGNATURE).exists();
+        if !for_new_node && self.has_written(&found)? != Some(false) {
+            return Ok(false);
+        }
+        let text = cib_core::encoding::xml(&found).map_err(io::Error::other)?;
+        let document = cib_core::xml::Document::parse_with(&text, &cib_core::xml::Limits::file());
+        let files = first_files(&document.map_err(io::Error::other)?.write()).map_err(io::Error::other)?;
+        if let Some(own) = own {
+            put(&self.state.join(NOTES), REPLACED, &own)?;
+        }
+        // A document without a signature is accepted, so a crash leaves the old or the new one.
+        remove(&self.state.join(SIGNATURE))?;
+        files.iter().try_for_each(|file| put(&self.state, &file.name, &file.content))?;
+        self.note(&[&found]).map(|()| true)
+    }
+
+    /// Copies the document and its signature. A file of somebody else is kept under another name.
+    fn copy(&self, tell: &dyn Fn(&str)) -> io::Result<()> {
+        let Some(new) = content(&self.state.join(FILE))? else { return Ok(()) };
+        let Some(signature) = content(&self.state.join(SIGNATURE))? else { return Ok(()) };
+        let old = content(&self.folder.join(FILE))?.unwrap_or_default();
+        if !old.is_empty() && old != new && self.has_written(&old)? != Some(true) {
+            let kept = format!("kept-{}.xml", &digest(&old)[..8]);
+            put(&self.folder, &kept, &old)?;
+            tell(&format!("this node did not write the file; it is kept beside it as {kept}"));
+        }
+        self.note(&[&old, &new])?;
+        put(&self.folder, SIGNATURE, &signature)?;
+        put(&self.folder, FILE, &new)?;
+        self.note(&[&new])
+    }
+}
+
+fn digest(content: &[u8]) -> String {
+    Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The content of a file, if there is one.
+fn content(path: &Path) -> io::Result<Option<Vec<u8>>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        read => read.map(Some),
+    }
+}
+
+/// Replaces a file at once and durably. Only the owner of its folder can read it.
+fn put(folder: &Path, name: &str, content: &[u8]) -> io::Result<()> {
+    folder.parent().map_or(Ok(()), fs::create_dir_all)?;
+    fs::DirBuilder::new().recursive(true).mode(0o750).create(folder)?;
+    let (owner, new) = (fs::metadata(folder)?, folder.join(format!("{name}.new")));
+    remove(&new)?;
+    let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
+    // A node that is not root keeps the file for itself.
+    let _ = fchown(&file, Some(owner.uid()), Some(owner.gid()));
+    let written = file.write_all(content).and_then(|()| file.sync_all());
+    written.and_then(|()| fs::rename(&new, folder.join(name))).or_else(|error| remove(&new).and(Err(error)))?;
+    File::open(folder)?.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cib_core::cib::empty;
+
+    fn places(root: &Path) -> Places {
+        Places { state: root.join("state"), folder: root.join("pacemaker/cib") }
+    }
+
+    /// Writes a document and its signature, as a cluster does.
+    fn store(folder: &Path, text: &str) {
+        first_files(text).unwrap().iter().for_each(|file| put(folder, &file.name, &file.content).unwrap());
+    }
+
+    fn document(folder: &Path) -> String {
+        fs::read_to_string(folder.join(FILE)).unwrap()
+    }
+
+    #[test]
+    fn a_restored_file_is_taken_once_and_a_late_copy_never() {
+        let root = tempfile::tempdir().unwrap();
+        let (places, [first, second]) = (places(root.path()), [1, 2].map(|epoch| empty(None, epoch).write()));
+        store(&places.state, &first);
+        places.copy(&|text| panic!("{text}")).unwrap();
+        store(&places.state, &second);
+        assert!(!places.take().unwrap());
+        places.copy(&|text| panic!("{text}")).unwrap();
+        assert_eq!(document(&places.folder), second);
+
+        fs::write(places.folder.join(FILE), "<cib").unwrap();
+        assert!(places.take().is_err());
+        fs::write(places.folder.join(FILE), &first).unwrap();
+        assert!(places.take().unwrap() && !places.take().unwrap());
+        assert_eq!(document(&places.state), first);
+        assert_eq!(fs::read_to_string(places.state.join(NOTES).join(REPLACED)).unwrap(), second);
+    }
+
+    #[test]
+    fn what_an_earlier_cluster_has_left_is_kept_but_not_taken() {
+        let root = tempfile::tempdir().unwrap();
+        let (places, [own, left]) = (places(root.path()), [1, 900].map(|epoch| empty(None, epoch).write()));
+        store(&places.folder, &left);
+        assert!(!places.take().unwrap());
+        store(&places.state, &own);
+        assert!(!places.take().unwrap());
+        places.copy(&|_| ()).unwrap();
+        let kept = places.folder.join(format!("kept-{}.xml", &digest(left.as_bytes())[..8]));
+        assert_eq!((document(&places.folder), fs::read_to_string(kept).unwrap()), (own, left));
+    }
+
+    #[test]
+    fn a_new_machine_starts_with_a_restored_file() {
+        let root = tempfile::tempdir().unwrap();
+        let (places, saved) = (places(root.path()), empty(None, 7).write());
+        put(&places.folder, FILE, saved.as_bytes()).unwrap();
+        assert!(places.take().unwrap());
+        assert_eq!(document(&places.state), saved);
+    }
+}
