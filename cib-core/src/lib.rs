@@ -76,3 +76,13 @@ pub mod replica;
 pub mod rules;
 pub mod schema;
 pub mod xml;
+
+#[doc(inline)]
+pub use {
+    cib::Cib,
+    patch::PatchError,
+    patch::conflict::{Conflict, Conflicts},
+    patch::exact::{Diff, Edit, diff},
+    patch::merge::merge,
+    xml::{Document, XmlError, XmlNode},
+};

@@ -8,9 +8,9 @@ use super::path::{Step, steps};
 use super::{AttrChange, Changes, Operation, Patch, digest};
 use crate::cib::code::Code;
 use crate::cib::version::{VERSION_ATTRIBUTES, Version, parse_int};
-use crate::xml::{Document, Kind, Name, XmlNode};
+use crate::xml::{Document, Kind, Name, XmlError, XmlNode};
 
-/// Why a patch set was not applied.
+/// Why a [`Diff`](crate::Diff) or a patch set was not applied.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum PatchError {
@@ -61,6 +61,12 @@ pub enum PatchError {
         /// Digest of the result.
         found: String,
     },
+    /// The document is not the one from which the [`Diff`](crate::Diff) was made.
+    #[error("the document is not the one from which this difference was made")]
+    OtherSource,
+    /// The text of a [`Diff`](crate::Diff) is not XML.
+    #[error(transparent)]
+    Xml(#[from] XmlError),
 }
 
 impl PatchError {
@@ -79,7 +85,7 @@ pub(super) fn check_version(patch: &Patch, doc: &Document) -> Result<(), PatchEr
     check_format(patch)?;
     let current = Version::of(doc, doc.root(), 0);
     let current = Version::from_fields(current.fields().map(|field| field.max(0)));
-    let told = |name: &str| -> Result<Option<Version>, PatchError> {
+    let stated = |name: &str| -> Result<Option<Version>, PatchError> {
         let Some(n) = patch.doc.path(patch.doc.root(), &["version", name]) else { return Ok(None) };
         let mut fields = [0; 3];
         for (field, name) in fields.iter_mut().zip(VERSION_ATTRIBUTES) {
@@ -88,14 +94,24 @@ pub(super) fn check_version(patch: &Patch, doc: &Document) -> Result<(), PatchEr
         }
         Ok(Some(Version::from_fields(fields)))
     };
-    let source = told("source")?.unwrap_or(current);
+    let source = stated("source")?.unwrap_or(current);
     let next = Version { num_updates: current.num_updates.saturating_add(1), ..current };
-    let target = told("target")?.unwrap_or(next);
+    let target = stated("target")?.unwrap_or(next);
     match current.cmp(&source) {
         core::cmp::Ordering::Less => Err(PatchError::Newer { document: current, patch: source }),
         core::cmp::Ordering::Greater => Err(PatchError::Older { document: current, patch: source }),
         core::cmp::Ordering::Equal if target.fields().iter().zip(source.fields()).any(|(t, s)| *t > s) => Ok(()),
         core::cmp::Ordering::Equal => Err(PatchError::Older { document: current, patch: target }),
+    }
+}
+
+pub(super) fn check_digest(patch: &Patch, result: &Document) -> Result<(), PatchError> {
+    let Some(expected) = patch.digest() else { return Ok(()) };
+    let found = digest::versioned(result);
+    if found.eq_ignore_ascii_case(expected) {
+        Ok(())
+    } else {
+        Err(PatchError::Digest { expected: expected.into(), found })
     }
 }
 
@@ -192,13 +208,7 @@ impl Application<'_> {
         if let Some(error) = self.error {
             return Err(error);
         }
-        let Some(expected) = patch.digest() else { return Ok(self.changes) };
-        let found = digest::versioned(self.doc);
-        if found.eq_ignore_ascii_case(expected) {
-            Ok(self.changes)
-        } else {
-            Err(PatchError::Digest { expected: expected.into(), found })
-        }
+        check_digest(patch, self.doc).map(|()| self.changes)
     }
 
     fn root(&self) -> Option<XmlNode> {

@@ -45,6 +45,8 @@ pub(crate) struct Changes {
     pub(crate) created: BTreeMap<XmlNode, ()>,
     pub(crate) moved: BTreeMap<XmlNode, ()>,
     pub(crate) attrs: BTreeMap<XmlNode, AttrChanges>,
+    /// Whether comments were taken as equal although their case differs.
+    pub(super) overlooked: bool,
 }
 
 impl Changes {
@@ -147,7 +149,7 @@ impl Changes {
             }
         }
         self.walk(new, &mut doc);
-        Some(Patch { doc })
+        Some(Patch::from_document(doc))
     }
 
     /// The nodes to visit: changed ones and all their ancestors.

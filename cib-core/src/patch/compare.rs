@@ -226,6 +226,7 @@ impl Comparison<'_> {
                     if self.old.is_element(c) {
                         return Some((c, d));
                     }
+                    self.changes.overlooked |= self.old.text(c) != self.new.text(d);
                 }
             }
         }

@@ -8,7 +8,8 @@ use smallvec::SmallVec;
 use crate::xml::{Document, Name, Sink, WriteOptions, XmlNode, escape_value};
 
 /// Attributes that the versioned digest leaves out, wherever they occur.
-const TRACKING: [&str; 5] = ["crm-debug-origin", "cib-last-written", "update-origin", "update-client", "update-user"];
+pub(super) const TRACKING: [&str; 5] =
+    ["crm-debug-origin", "cib-last-written", "update-origin", "update-client", "update-user"];
 
 /// The digest stored beside a document on disk: one space, the compact form, one newline.
 pub fn on_disk(doc: &Document) -> String {
@@ -44,6 +45,13 @@ pub fn versioned_of(doc: &Document, n: XmlNode) -> String {
     let omit: SmallVec<[Name; 5]> = TRACKING.iter().filter_map(|name| doc.find_name(name)).collect();
     let mut sink = Hash::new();
     doc.write_to(n, &WriteOptions { omit: &omit, ..WriteOptions::default() }, &mut sink);
+    sink.finish()
+}
+
+/// A digest of everything, text included.
+pub(super) fn exact(doc: &Document) -> String {
+    let mut sink = Hash::new();
+    doc.write_to(doc.root(), &WriteOptions { with_text: true, ..WriteOptions::default() }, &mut sink);
     sink.finish()
 }
 
@@ -140,7 +148,7 @@ mod tests {
     fn one_pass_gives_text_and_digest() {
         let text = "<x id='r &amp; &#10;s'><!-- a\n  b --><a id='1'/><b><c/>t<![CDATA[ u ]]></b></x>";
         let doc = Document::parse(text).unwrap();
-        assert_eq!(written_and_on_disk(&doc), (doc.write(), on_disk(&doc)));
+        assert_eq!(written_and_on_disk(&doc), (doc.write_node(doc.root(), crate::xml::Style::Pretty), on_disk(&doc)));
     }
 
     #[test]

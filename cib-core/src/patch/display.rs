@@ -18,10 +18,10 @@ pub(super) fn display(patch: &Patch) -> String {
 fn header(patch: &Patch, out: &mut String) {
     let (doc, root) = (&patch.doc, patch.doc.root());
     let (source, target) = (patch.source().unwrap_or_default(), patch.target().unwrap_or_default());
-    let told = |name, absent| doc.attr(root, name).unwrap_or(absent).to_owned();
+    let stated = |name, absent| doc.attr(root, name).unwrap_or(absent).to_owned();
     if source != target {
-        let _ = writeln!(out, "Diff: --- {source} {}", told("format", "(no format)"));
-        let _ = writeln!(out, "Diff: +++ {target} {}", told("digest", "(no digest)"));
+        let _ = writeln!(out, "Diff: --- {source} {}", stated("format", "(no format)"));
+        let _ = writeln!(out, "Diff: +++ {target} {}", stated("digest", "(no digest)"));
     } else if target != Version::default() {
         let _ = writeln!(out, "Local-only Change: {target}");
     }

@@ -1,4 +1,6 @@
-//! Differences between two documents as patch sets of format 2, applying them, and digests [CB-8 … CB-11].
+//! Pacemaker's patch sets (format 2) and digests [CB-8 … CB-11].
+//!
+//! They are made for CIBs, whose elements have ids and no text. Unless you talk to Pacemaker or its tools, use [`crate::diff`], which is exact for any XML.
 //!
 //! ```
 //! use cib_core::patch::{Ordered, diff, digest};
@@ -14,11 +16,17 @@
 //! # Ok::<(), cib_core::xml::XmlError>(())
 //! ```
 
+mod address;
 mod apply;
 mod changes;
 mod compare;
+pub(crate) mod conflict;
 pub mod digest;
 mod display;
+mod doubt;
+pub(crate) mod exact;
+pub(crate) mod merge;
+mod pairing;
 mod path;
 
 pub use apply::PatchError;
@@ -29,7 +37,7 @@ pub(crate) use compare::compare;
 pub use path::path_of;
 
 use crate::cib::version::{VERSION_ATTRIBUTES, Version, parse_int};
-use crate::xml::{Document, XmlNode};
+use crate::xml::{Document, Style, XmlNode};
 
 /// A patch set: the element `diff` and what is in it.
 ///
@@ -37,6 +45,8 @@ use crate::xml::{Document, XmlNode};
 #[derive(Clone, Debug)]
 pub struct Patch {
     doc: Document,
+    /// The exact difference, where [`diff`] found changes that the patch set may get wrong. It is never written.
+    exact: Option<Box<exact::Diff>>,
 }
 
 /// The operation of one entry of a patch set.
@@ -68,7 +78,7 @@ pub struct Change<'a> {
 impl Patch {
     /// Makes a patch set of a document. Errors in it show when it is applied.
     pub fn from_document(doc: Document) -> Patch {
-        Patch { doc }
+        Patch { doc, exact: None }
     }
 
     /// The patch set as a document.
@@ -78,7 +88,7 @@ impl Patch {
 
     /// The patch set in pretty form.
     pub fn write(&self) -> String {
-        self.doc.write()
+        self.doc.write_node(self.doc.root(), Style::Pretty)
     }
 
     /// The entries, in order.
@@ -123,9 +133,13 @@ impl Patch {
 
     /// Applies the patch set without checking versions [CB-9.2]. All or nothing: after an error the document is as before.
     ///
-    /// Linear in the patch set and in the children of the elements on its paths.
+    /// Linear in the patch set and in the children of the elements on its paths; in the document if there is a digest, or if [`diff`] found moves or
+    /// changes that paths cannot name.
     pub fn apply(&self, doc: &mut Document) -> Result<(), PatchError> {
-        apply::apply(self, doc).map(drop)
+        match self.exact.as_ref().and_then(|exact| exact.applied_to(doc).ok()) {
+            Some(result) => apply::check_digest(self, &result).map(|()| *doc = result),
+            None => apply::apply(self, doc).map(drop),
+        }
     }
 
     /// Applies the patch set if its versions fit the document [CB-9.1].
@@ -145,11 +159,16 @@ impl Patch {
     }
 }
 
-/// Compares two documents [CB-8]; `None` where nothing differs. Linear in the documents.
+/// Compares two documents as Pacemaker does [CB-8]. Linear in the documents.
+///
+/// `None` if nothing differs but the name of the root or the case of comments. Otherwise the result turns `old` into `new`. Its written form is
+/// Pacemaker's, which cannot name text or tell siblings without ids apart: to send or store changes of such documents, use [`crate::diff`].
 pub fn diff(old: &Document, new: &Document, ordered: Ordered) -> Option<Patch> {
     let mut changes = Changes::new();
     compare(old, old.root(), new, new.root(), ordered, &mut changes);
-    changes.patch(&versions(old), new)
+    let patch = changes.patch(&versions(old), new)?;
+    let exact = doubt::is_doubtful(old, new, &changes).then(|| Box::new(exact::diff(old, new)));
+    Some(Patch { exact, ..patch })
 }
 
 /// Compares two documents as if the new one had the version of the old one; the result has no versions [CB-8.5].

@@ -17,6 +17,7 @@
 //! ```
 
 mod grammar;
+mod level;
 mod types;
 mod upgrade;
 mod validator;
@@ -26,6 +27,7 @@ pub use upgrade::{Upgrade, UpgradeError, upgrade, upgrade_to};
 pub use validator::{Invalid, Problem, Violation};
 
 use crate::xml::Document;
+use level::Level;
 
 /// The known schemas in their order, without `none`.
 pub const SCHEMAS: [&str; 26] = [
@@ -57,25 +59,6 @@ pub const SCHEMAS: [&str; 26] = [
     "pacemaker-4.0",
 ];
 
-/// The positions of schemas in their order.
-pub(crate) mod level {
-    pub(crate) const V1_3: usize = 2;
-    pub(crate) const V2_0: usize = 3;
-    pub(crate) const V2_5: usize = 8;
-    pub(crate) const V2_10: usize = 13;
-    pub(crate) const V3_0: usize = 14;
-    pub(crate) const V3_2: usize = 16;
-    pub(crate) const V3_3: usize = 17;
-    pub(crate) const V3_4: usize = 18;
-    pub(crate) const V3_5: usize = 19;
-    pub(crate) const V3_6: usize = 20;
-    pub(crate) const V3_7: usize = 21;
-    pub(crate) const V3_8: usize = 22;
-    pub(crate) const V3_9: usize = 23;
-    pub(crate) const V3_10: usize = 24;
-    pub(crate) const V4_0: usize = 25;
-}
-
 /// The newest schema.
 pub const HIGHEST: &str = "pacemaker-4.0";
 
@@ -94,9 +77,9 @@ pub fn validate(doc: &Document) -> Result<(), Invalid> {
 
 /// Checks a document against a schema, whatever it claims to follow.
 pub fn validate_against(doc: &Document, schema: &str) -> Result<(), Invalid> {
-    match index(schema) {
+    match Level::named(schema) {
+        Some(level) => grammar::validate(doc, level),
+        None if schema == "none" => Ok(()),
         None => Err(Invalid::Unknown(schema.into())),
-        Some(at) if at == SCHEMAS.len() => Ok(()),
-        Some(at) => grammar::validate(doc, at),
     }
 }

@@ -7,6 +7,7 @@ use rustc_hash::FxBuildHasher;
 use smallvec::SmallVec;
 use thiserror::Error;
 
+use super::level::Level;
 use super::types::{Type, trim};
 use crate::xml::{Document, Kind, XmlNode};
 
@@ -171,14 +172,14 @@ pub(super) type Child = (&'static str, Times, Rule);
 
 pub(super) struct Validator<'a> {
     pub(super) doc: &'a Document,
-    pub(super) level: usize,
+    pub(super) level: Level,
     violations: Vec<Violation>,
     ids: HashMap<&'a str, XmlNode, FxBuildHasher>,
     references: Vec<(XmlNode, &'static str, &'a str)>,
 }
 
 /// Checks a document; `whole` is the rule for all of it.
-pub(super) fn validate(doc: &Document, level: usize, whole: fn(&mut Validator<'_>)) -> Result<(), Invalid> {
+pub(super) fn validate(doc: &Document, level: Level, whole: fn(&mut Validator<'_>)) -> Result<(), Invalid> {
     let mut validator = Validator {
         doc,
         level,

@@ -179,6 +179,14 @@ impl Document {
         self.append_content(parent, Kind::Text, &storable(text))
     }
 
+    /// Replaces everything below the element `n` by a text.
+    pub fn set_text(&mut self, n: XmlNode, text: &str) {
+        self.clear(n);
+        if !text.is_empty() {
+            self.append_text(n, text);
+        }
+    }
+
     /// Appends a text as CDATA, which is written without escapes. If the text contains the end mark of a CDATA section, it is split into two.
     pub fn append_cdata(&mut self, parent: XmlNode, text: &str) {
         let text = storable(text);
@@ -312,7 +320,8 @@ impl Document {
                 at = first;
             }
             let Node { parent, next, attrs, attrs_len, attrs_cap, .. } = self.nodes[at as usize];
-            let used = attrs as usize..attrs as usize + usize::from(attrs_len);
+            let count = if self.is_element(XmlNode(at)) { usize::from(attrs_len) } else { 1 };
+            let used = attrs as usize..attrs as usize + count;
             self.dead_text += self.attrs[used].iter().map(|a| a.value.len as usize).sum::<usize>();
             self.dead_attrs += usize::from(attrs_cap);
             let node = &mut self.nodes[at as usize];

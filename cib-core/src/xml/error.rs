@@ -57,8 +57,8 @@ pub enum XmlErrorKind {
     /// A reference to an entity other than the predefined ones, or a malformed reference.
     #[error("reference '&{0};' is not known (entities are not supported)")]
     BadReference(String),
-    /// A document type definition.
-    #[error("document type definitions are refused")]
+    /// A document type that is misspelt, repeated, or not before the root element.
+    #[error("a document type is written '<!DOCTYPE', once, before the root element")]
     DocumentType,
     /// A limit of [`Limits`](super::Limits) was exceeded.
     #[error("more than {max} {what}")]

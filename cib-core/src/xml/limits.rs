@@ -58,6 +58,15 @@ impl Limits {
 
 const MAX_BYTES: usize = 1 << 30;
 
+/// As [`Document::parse`].
+impl core::str::FromStr for Document {
+    type Err = XmlError;
+
+    fn from_str(text: &str) -> Result<Document, XmlError> {
+        Document::parse(text)
+    }
+}
+
 impl Document {
     /// Parses a document with the default [`Limits`]; text is kept. Linear in the text.
     pub fn parse(text: &str) -> Result<Document, XmlError> {

@@ -20,8 +20,8 @@
 //! # Ok::<(), cib_core::xml::XmlError>(())
 //! ```
 //!
-//! The parser reads XML 1.0. It refuses document type definitions, and entities other than the five predefined ones and
-//! character references, so a document cannot expand. Elements, attributes, text, CDATA sections and comments are kept;
+//! The parser reads XML 1.0. It skips a document type, and refuses references to entities other than the five predefined
+//! ones, so nothing is fetched and a document cannot expand. Elements, attributes, text, CDATA sections and comments are kept;
 //! processing instructions, the XML declaration and blank text between elements are not [CB-2.1].
 //!
 //! Every written document can be read again. For names and characters that are invalid in XML, [`Document::set_attr`] and similar functions
@@ -31,6 +31,7 @@ mod attributes;
 mod characters;
 mod document;
 mod edit;
+mod equal;
 mod error;
 mod journal;
 mod limits;

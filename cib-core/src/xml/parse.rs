@@ -28,6 +28,7 @@ pub(super) struct Parser<'a> {
     text: Vec<Span>,
     blank: bool,
     text_line: u32,
+    has_document_type: bool,
 }
 
 impl<'a> Parser<'a> {
@@ -47,6 +48,7 @@ impl<'a> Parser<'a> {
             text: Vec::new(),
             blank: true,
             text_line: 0,
+            has_document_type: false,
         }
     }
 
@@ -103,7 +105,7 @@ impl<'a> Parser<'a> {
                 Event::GeneralRef(reference) => self.reference(&reference, begin)?,
                 Event::CData(data) => self.other(Kind::Cdata, &data, begin)?,
                 Event::Comment(comment) => self.other(Kind::Comment, &comment, begin)?,
-                Event::DocType(_) => return Err((begin, XmlErrorKind::DocumentType)),
+                Event::DocType(_) => self.document_type(begin)?,
                 Event::Decl(_) if begin != mark => {
                     return Err((begin, XmlErrorKind::Syntax("XML declaration not at the start".into())));
                 }
@@ -124,6 +126,15 @@ impl<'a> Parser<'a> {
         }
         if self.doc.root == NONE {
             return Err((end, XmlErrorKind::Empty));
+        }
+        Ok(())
+    }
+
+    /// Skips a document type with all that it declares [CB-2.1].
+    fn document_type(&mut self, begin: usize) -> Result<(), Fault> {
+        let repeated = core::mem::replace(&mut self.has_document_type, true);
+        if repeated || self.doc.root != NONE || !self.source.as_bytes()[begin..].starts_with(b"<!DOCTYPE") {
+            return Err((begin, XmlErrorKind::DocumentType));
         }
         Ok(())
     }
@@ -252,7 +263,8 @@ impl<'a> Parser<'a> {
         }
         let c = resolve(name).ok_or_else(|| (begin, XmlErrorKind::BadReference(name.into())))?;
         let span = self.push(c.encode_utf8(&mut [0; 4]));
-        self.piece(span, c.is_ascii_whitespace(), begin);
+        // A blank that is written as a reference is meant, and is no indentation.
+        self.piece(span, false, begin);
         Ok(())
     }
 

@@ -38,7 +38,8 @@ fn pretty_form_puts_every_node_on_its_line() {
     let doc = Document::parse_with("<a>text<b><!--c--><d/></b><e>only text</e></a>", &Limits::file()).unwrap();
     assert_eq!(doc.write(), "<a>\n  <b>\n    <!--c-->\n    <d/>\n  </b>\n  <e/>\n</a>\n");
     let doc = Document::parse("<a><e>only text</e></a>").unwrap();
-    assert_eq!(doc.write(), "<a>\n  <e>\n  </e>\n</a>\n");
+    assert_eq!(doc.write(), "<a>\n  <e>only text</e>\n</a>\n");
+    assert_eq!(doc.write_node(doc.root(), Style::Pretty), "<a>\n  <e>\n  </e>\n</a>\n");
     assert_eq!(doc.write_node(doc.root(), Style::Compact), "<a><e></e></a>");
 }
 
@@ -94,7 +95,21 @@ fn refuses_what_is_not_well_formed() {
     for text in ["<a>\u{1}</a>", "<a x='\u{1}'/>", "<a x='\u{FFFE}'/>", "<!-- -- --><a/>", "<a><!-- \u{2} --></a>"] {
         assert!(Document::parse(text).is_err(), "{text}");
     }
-    assert_eq!(fault("<!DOCTYPE a [<!ENTITY x 'y'>]><a>&x;</a>").2, K::DocumentType);
+}
+
+#[test]
+fn a_document_type_is_skipped_and_its_entities_are_refused() {
+    let declarations =
+        "<!DOCTYPE a [<!ENTITY x ']>'><!-- it's > --><!ENTITY y SYSTEM 'y.xml'><!ATTLIST a b CDATA 'c'>]>";
+    for head in ["<!DOCTYPE a>", "<?xml version='1.0'?>\n<!DOCTYPE b PUBLIC 'p' 'a>b.dtd'>\n", declarations] {
+        assert_eq!(compact(&format!("{head}<a/>")), "<a/>");
+    }
+    for (element, entity) in [("<a>&x;</a>", "x"), ("<a b='&x;'/>", "x"), ("<a>&y;</a>", "y")] {
+        assert_eq!(fault(&format!("{declarations}{element}")).2, XmlErrorKind::BadReference(entity.into()));
+    }
+    for text in ["<!doctype a><a/>", "<a><!DOCTYPE a></a>", "<!DOCTYPE a><!DOCTYPE a><a/>"] {
+        assert_eq!(fault(text).2, XmlErrorKind::DocumentType);
+    }
 }
 
 #[test]

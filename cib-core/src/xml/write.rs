@@ -1,9 +1,10 @@
 //! Exact serialisation [CB-2.2].
 
+use super::characters::is_blank;
 use super::document::{Document, Kind, NONE, XmlNode};
 use super::names::Name;
 
-/// How a document is written. The forms without `Text` leave out text nodes.
+/// Pacemaker's ways to write a node. Those without `Text` leave out text; [`Document::write`] loses nothing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Style {
     /// No white space at all between nodes.
@@ -42,16 +43,33 @@ impl Sink for String {
 pub(crate) struct WriteOptions<'a> {
     pub(crate) pretty: bool,
     pub(crate) with_text: bool,
+    /// Text is written so that it is read back unchanged: nothing is indented inside an element that has some.
+    pub(crate) exact_text: bool,
     /// Attributes that are left out, wherever they occur.
     pub(crate) omit: &'a [Name],
     /// Level of the outermost node.
     pub(crate) level: usize,
 }
 
+/// As [`Document::write`], without the last newline.
+impl core::fmt::Display for Document {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.write_str(self.write().trim_end())
+    }
+}
+
 impl Document {
-    /// The whole document in pretty form.
+    /// The whole document, indented, with all its text: [`parse`](Self::parse) makes an equal one of it.
+    ///
+    /// For a document without text, such as a CIB, this is [`Style::Pretty`].
     pub fn write(&self) -> String {
-        self.write_node(self.root(), Style::Pretty)
+        if !self.may_have_text() {
+            return self.write_node(self.root(), Style::Pretty);
+        }
+        let options = WriteOptions { pretty: true, with_text: true, exact_text: true, ..WriteOptions::default() };
+        let mut out = String::new();
+        self.with_joined_text().write_to(self.root(), &options, &mut out);
+        out
     }
 
     /// One node with everything below it.
@@ -101,7 +119,11 @@ impl Document {
             Kind::Text if !options.with_text => return false,
             Kind::Text => {
                 indent(level, options, out);
-                escape_text(content(), out.text());
+                if options.exact_text && content().bytes().all(is_blank) {
+                    escape(content(), out.text(), is_blank);
+                } else {
+                    escape_text(content(), out.text());
+                }
                 newline(options, out);
                 return false;
             }
@@ -117,6 +139,11 @@ impl Document {
             Kind::Element => {}
         }
         indent(level, options, out);
+        if options.exact_text && options.pretty && self.nodes(n).any(|child| self.kind(child) == Kind::Text) {
+            self.write_to(n, &WriteOptions { pretty: false, ..*options }, out);
+            newline(options, out);
+            return false;
+        }
         self.write_tag(n, options.omit, out);
         let open = self.has_nodes(n);
         out.put(if open { ">" } else { "/>" });

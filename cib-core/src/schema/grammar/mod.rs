@@ -21,7 +21,7 @@ pub(super) use sets::REFUSED_INFRASTRUCTURE;
 type V<'v, 'a> = &'v mut Validator<'a>;
 
 /// Checks a document against the schema of a level.
-pub(super) fn validate(doc: &Document, level: usize) -> Result<(), Invalid> {
+pub(super) fn validate(doc: &Document, level: Level) -> Result<(), Invalid> {
     validator::validate(doc, level, document)
 }
 

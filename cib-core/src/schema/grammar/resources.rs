@@ -10,8 +10,8 @@ use Times::{Any, Optional, Some as Several};
 
 pub(super) fn node(v: V<'_, '_>, n: XmlNode) {
     let types: &[&str] = match v.level {
-        V4_0.. => &["member", "remote"],
-        V3_0.. => &["member", "ping", "remote"],
+        level if level >= V4_0 => &["member", "remote"],
+        level if level >= V3_0 => &["member", "ping", "remote"],
         _ => &["normal", "member", "ping", "remote"],
     };
     v.attributes(

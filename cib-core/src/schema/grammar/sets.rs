@@ -97,8 +97,8 @@ pub(super) fn primitive_meta(v: V<'_, '_>, n: XmlNode) {
     let level = v.level;
     let isolation = ["isolation", "isolation-host", "isolation-instance", "isolation-wrapper"];
     nvset_without(v, n, |name, _| match level {
-        V4_0.. => name == "restart-type",
-        V3_0.. => isolation.contains(&name),
+        level if level >= V4_0 => name == "restart-type",
+        level if level >= V3_0 => isolation.contains(&name),
         _ => false,
     });
 }
@@ -121,8 +121,8 @@ const FENCING_COMMANDS: &[&str] = &[
 pub(super) fn operation_meta(v: V<'_, '_>, n: XmlNode) {
     let level = v.level;
     nvset_without(v, n, |name, _| match level {
-        V4_0.. => matches!(name, "can_fail" | "role_after_failure"),
-        V3_0.. => name == "requires",
+        level if level >= V4_0 => matches!(name, "can_fail" | "role_after_failure"),
+        level if level >= V3_0 => name == "requires",
         _ => false,
     });
 }

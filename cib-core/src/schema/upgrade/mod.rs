@@ -70,20 +70,21 @@ impl UpgradeError {
 /// validation `none` stays as it is. On an error the document is as before. Returns warnings about lost content.
 pub fn upgrade(doc: &mut Document) -> Result<Vec<String>, UpgradeError> {
     let claimed = doc.attr(doc.root(), "validate-with").unwrap_or_default().to_owned();
-    let Some(from) = index(&claimed) else { return Err(UpgradeError::Unknown(claimed)) };
-    if from >= V4_0 {
-        return Ok(Vec::new());
-    }
+    let from = match Level::named(&claimed) {
+        Some(from) if from < V4_0 => from,
+        None if claimed != "none" => return Err(UpgradeError::Unknown(claimed)),
+        _ => return Ok(Vec::new()),
+    };
     if from >= V3_0 && grammar::validate(doc, V4_0).is_ok() {
         // Each schema 3.x only adds to the one before, so these upgrades change nothing.
         let root = doc.root();
-        doc.set_attr(root, "validate-with", SCHEMAS[V4_0]);
+        doc.set_attr(root, "validate-with", V4_0.name());
         return Ok(Vec::new());
     }
     let mut copy = doc.clone();
     let outcome = upgrade_to(&mut copy, None);
     match outcome.to {
-        Some(to) if to >= V4_0 => {
+        Some(to) if to >= V4_0.position() => {
             *doc = copy;
             Ok(outcome.warnings)
         }
@@ -94,18 +95,16 @@ pub fn upgrade(doc: &mut Document) -> Result<Vec<String>, UpgradeError> {
 
 /// Upgrades a document to the newest schema, or to `max` [CB-5.3].
 pub fn upgrade_to(doc: &mut Document, max: Option<&str>) -> Upgrade {
-    let top = max.and_then(index).map_or(V4_0, |top| top.clamp(1, V4_0));
-    let from = doc.attr(doc.root(), "validate-with").and_then(index);
+    let top = max.and_then(Level::named).map_or(V4_0, |top| top.max(V1_2));
+    let claimed = doc.attr(doc.root(), "validate-with").unwrap_or_default();
+    let from = index(claimed);
     let mut outcome = Upgrade { result: Ok(()), from, to: from, warnings: Vec::new(), reached: false };
-    let Some(current) = from else {
+    if from.is_none() {
         outcome.result = Err(Code::CibCorrupt);
-        return outcome;
-    };
-    if current >= top {
-        return outcome;
     }
+    let Some(current) = Level::named(claimed).filter(|&current| current < top) else { return outcome };
     let mut best = None;
-    for at in current..=top {
+    for at in core::iter::successors(Some(current), |at| at.next()).take_while(|&at| at <= top) {
         if grammar::validate(doc, at).is_err() {
             if best.is_some() {
                 break;
@@ -115,10 +114,8 @@ pub fn upgrade_to(doc: &mut Document, max: Option<&str>) -> Upgrade {
         }
         outcome.result = Ok(());
         best = Some(at);
-        if at == top {
-            break;
-        }
-        if !matches!(at, V1_3 | V2_10 | V3_10) || grammar::validate(doc, at + 1).is_ok() {
+        let Some(next) = at.next().filter(|&next| next <= top) else { break };
+        if !matches!(at, V1_3 | V2_10 | V3_10) || grammar::validate(doc, next).is_ok() {
             continue;
         }
         let mut copy = doc.clone();
@@ -128,7 +125,7 @@ pub fn upgrade_to(doc: &mut Document, max: Option<&str>) -> Upgrade {
             V2_10 => to_3_0::transform(&mut copy, &mut warnings),
             _ => to_4_0::transform(&mut copy, &mut warnings),
         }
-        if grammar::validate(&copy, at + 1).is_ok() {
+        if grammar::validate(&copy, next).is_ok() {
             *doc = copy;
             outcome.warnings.extend(warnings);
         } else {
@@ -138,8 +135,8 @@ pub fn upgrade_to(doc: &mut Document, max: Option<&str>) -> Upgrade {
     outcome.reached = best.is_some();
     if let Some(best) = best.filter(|&best| best > current) {
         let root = doc.root();
-        doc.set_attr(root, "validate-with", SCHEMAS[best]);
-        outcome.to = Some(best);
+        doc.set_attr(root, "validate-with", best.name());
+        outcome.to = Some(best.position());
     }
     outcome
 }
