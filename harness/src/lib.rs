@@ -30,7 +30,7 @@
 //! | [`node`] | | a whole cluster node, without I/O |
 //! | [`journal`] | | the record of everything that happened on a node |
 //! | `drive` | `drive` | real sockets, files and processes around a node |
-//! | `shell`, `conformance` | `shell` | the command line |
+//! | `conformance` | `shell` | runs a corpus of scheduler cases; the feature also builds the program `metronome` |
 //! | `console` | `console` | the cluster in a browser |
 
 #![forbid(unsafe_code)]
@@ -50,6 +50,9 @@ pub use harness_shell::conformance;
 pub use harness_sim as sim;
 
 #[cfg(feature = "shell")]
+#[doc(hidden)]
+#[cfg_attr(not(test), deprecated(since = "0.3.0", note = "the inside of the program `metronome`: run that instead"))]
+#[allow(deprecated, reason = "its parts use each other")]
 pub mod shell;
 
 /// Examples of the pages compile.

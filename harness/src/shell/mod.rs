@@ -13,6 +13,7 @@ pub use harness_shell::{
 pub use harness_tool::reading::arguments;
 pub use simulate as simulation;
 
+use clap::CommandFactory;
 use std::process::ExitCode;
 
 /// A subcommand.
@@ -25,81 +26,97 @@ pub struct Command {
     pub run: fn(args: &[String]) -> ExitCode,
 }
 
-/// Every subcommand, in the order of `--help`.
-pub const COMMANDS: &[Command] = &[
-    Command { name: "simulate", about: "run a scenario", run: simulation::simulate },
-    Command { name: "replay", about: "run what 'simulate' or 'sweep' recorded", run: simulation::replay },
-    Command { name: "sweep", about: "run a scenario over many seeds", run: simulation::sweep },
-    Command { name: "playground", about: "run three real nodes here, and kill them", run: playground::playground },
-    Command { name: "crm", about: "the cluster shell", run: crm::crm },
-    Command { name: "crm_mon", about: "show the status of a cluster", run: crm::crm_mon },
-    Command {
-        name: "crm_report",
-        about: "collect what happened on all nodes in one archive",
-        run: history::crm_report,
-    },
-    Command { name: "crm_simulate", about: "show what the scheduler would do", run: scheduler::crm_simulate },
-    Command { name: "why", about: "explain why a resource runs where it does, or not at all", run: scheduler::why },
-    Command { name: "travel", about: "step through what happened, and change it", run: travel::travel },
-    Command { name: "explain", about: "list the scores and rules behind a resource's place", run: scheduler::explain },
-    Command { name: "conformance", about: "run a scheduler corpus and report equality", run: scheduler::conformance },
-    Command { name: "cibadmin", about: "query and change a CIB", run: cib_tools::cibadmin },
-    Command {
-        name: "crm_attribute",
-        about: "set attributes of nodes, cluster options",
-        run: attributes::crm_attribute,
-    },
-    Command { name: "crm_master", about: "set a promotion score (for agents)", run: attributes::crm_master },
-    Command { name: "crm_standby", about: "keep resources away from a node", run: attributes::crm_standby },
-    Command { name: "crm_failcount", about: "show how often a resource failed", run: attributes::crm_failcount },
-    Command {
-        name: "attrd_updater",
-        about: "set attributes that live until their node leaves",
-        run: cluster::attrd_updater,
-    },
-    Command { name: "crm_node", about: "show the node that runs here", run: cluster::crm_node },
-    Command { name: "stonith_admin", about: "show what was fenced, fence by hand", run: cluster::stonith_admin },
-    Command { name: "crm_resource", about: "find, move, change, restart resources", run: resources::crm_resource },
-    Command { name: "crm_shadow", about: "try changes on a copy of the CIB", run: resources::crm_shadow },
-    Command { name: "crm_ticket", about: "grant and revoke tickets of sites", run: resources::crm_ticket },
-    Command { name: "crmadmin", about: "list nodes, ask controllers", run: resources::crmadmin },
-    Command { name: "cibsecret", about: "keep passwords out of the CIB", run: resources::cibsecret },
-    Command { name: "crm_error", about: "explain a result code", run: resources::crm_error },
-    Command { name: "crm_diff", about: "compare two CIBs, or apply a patch", run: cib_tools::crm_diff },
-    Command { name: "crm_verify", about: "check a configuration", run: cib_tools::crm_verify },
-    Command { name: "crm_rule", about: "evaluate rules of a CIB", run: cib_tools::crm_rule },
-    Command { name: "iso8601", about: "parse and show dates, durations and intervals", run: cib_tools::iso8601 },
-    Command { name: "convert", about: "take over the configuration of an older cluster", run: convert::convert },
-    Command { name: "ra", about: "list and describe resource agents", run: resource_agents::ra },
-    Command { name: "setup", about: "make machines a cluster", run: setup::setup },
-    Command { name: "node", about: "run a whole cluster node", run: cluster::node },
-    Command { name: "metrics", about: "serve metrics of this node for Prometheus", run: history::metrics },
+/// Makes [`COMMANDS`] and [`options`] of rows with a command's name, its line of help, the function that runs it, and the description of its options.
+macro_rules! commands {
+    ($($(#[$only:meta])? $name:literal, $about:literal, $run:path, $options:expr;)*) => {
+        /// Every subcommand, in the order of `--help`.
+        pub const COMMANDS: &[Command] = &[$($(#[$only])? Command { name: $name, about: $about, run: $run }),*];
+
+        /// The options of a command, from which its manual page and completion are made.
+        fn options(command: &Command) -> clap::Command {
+            match command.name {
+                $($(#[$only])? $name => $options,)*
+                name => clap::Command::new(name),
+            }
+        }
+    };
+}
+
+commands! {
+    "simulate", "run a scenario", simulation::simulate, simulation::Simulate::command();
+    "replay", "run what 'simulate' or 'sweep' recorded", simulation::replay, simulation::Simulate::command();
+    "sweep", "run a scenario over many seeds", simulation::sweep, simulation::Sweep::command();
+    "playground", "run three real nodes here, and kill them", playground::playground, playground::Arguments::command();
+    "crm", "the cluster shell", crm::crm, crm::described();
+    "crm_mon", "show the status of a cluster", crm::crm_mon, crm::CRM_MON.described();
+    "crm_report", "collect what happened on all nodes in one archive", history::crm_report, history::ReportArguments::command();
+    "crm_simulate", "show what the scheduler would do", scheduler::crm_simulate, scheduler::arguments::TOOL.described();
+    "why", "explain why a resource runs where it does, or not at all", scheduler::why, scheduler::Why::command();
+    "travel", "step through what happened, and change it", travel::travel, travel::Arguments::command();
+    "explain", "list the scores and rules behind a resource's place", scheduler::explain, guide::described::explain();
+    "conformance", "run a scheduler corpus and report equality", scheduler::conformance, guide::described::conformance();
+    "cibadmin", "query and change a CIB", cib_tools::cibadmin, cib_tools::CIBADMIN.described();
+    "crm_attribute", "set attributes of nodes, cluster options", attributes::crm_attribute, attributes::CRM_ATTRIBUTE.described();
+    "crm_master", "set a promotion score (for agents)", attributes::crm_master, attributes::MASTER.described();
+    "crm_standby", "keep resources away from a node", attributes::crm_standby, attributes::STANDBY.described();
+    "crm_failcount", "show how often a resource failed", attributes::crm_failcount, attributes::FAILCOUNT.described();
+    "attrd_updater", "set attributes that live until their node leaves", cluster::attrd_updater, cluster::ATTRD_UPDATER.described();
+    "crm_node", "show the node that runs here", cluster::crm_node, cluster::CRM_NODE.described();
+    "stonith_admin", "show what was fenced, fence by hand", cluster::stonith_admin, cluster::STONITH_ADMIN.described();
+    "crm_resource", "find, move, change, restart resources", resources::crm_resource, resources::CRM_RESOURCE.described();
+    "crm_shadow", "try changes on a copy of the CIB", resources::crm_shadow, resources::CRM_SHADOW.described();
+    "crm_ticket", "grant and revoke tickets of sites", resources::crm_ticket, resources::CRM_TICKET.described();
+    "crmadmin", "list nodes, ask controllers", resources::crmadmin, resources::CRMADMIN.described();
+    "cibsecret", "keep passwords out of the CIB", resources::cibsecret, resources::CIBSECRET.described();
+    "crm_error", "explain a result code", resources::crm_error, resources::CRM_ERROR.described();
+    "crm_diff", "compare two CIBs, or apply a patch", cib_tools::crm_diff, cib_tools::CRM_DIFF.described();
+    "crm_verify", "check a configuration", cib_tools::crm_verify, cib_tools::CRM_VERIFY.described();
+    "crm_rule", "evaluate rules of a CIB", cib_tools::crm_rule, cib_tools::CRM_RULE.described();
+    "iso8601", "parse and show dates, durations and intervals", cib_tools::iso8601, cib_tools::ISO8601.described();
+    "convert", "take over the configuration of an older cluster", convert::convert, convert::Args::command();
+    "ra", "list and describe resource agents", resource_agents::ra, guide::described::agents();
+    "setup", "make machines a cluster", setup::setup, setup::Arguments::command();
+    "node", "run a whole cluster node", cluster::node, cluster::NodeArguments::command();
+    "metrics", "serve metrics of this node for Prometheus", history::metrics, history::MetricsArguments::command();
     #[cfg(feature = "console")]
-    Command { name: "console", about: "show the cluster in a browser", run: console::console },
-    Command { name: "remote", about: "run agents for a cluster, without being a member", run: cluster::remote },
-    Command { name: "release", about: "show which release the node here runs", run: cluster::release },
-    Command { name: "backup", about: "save the state of a node in one file", run: state::backup },
-    Command { name: "restore", about: "restore a state that 'backup' saved", run: state::restore },
-    Command { name: "upgrade", about: "see and confirm the upgrade of a cluster", run: state::upgrade },
-    Command { name: "ring", about: "run a ring member on real sockets", run: ring::ring },
-    Command { name: "corosync", about: "check corosync.conf, or run a ring member", run: ring::corosync },
-    Command { name: "corosync-cfgtool", about: "show ring and link state", run: ring::corosync_cfgtool },
-    Command { name: "corosync-quorumtool", about: "show votes and quorum", run: ring::corosync_quorumtool },
-    Command { name: "corosync-cpgtool", about: "show process groups", run: ring::corosync_cpgtool },
-    Command { name: "corosync-cmapctl", about: "show configuration and run-time keys", run: ring::corosync_cmapctl },
-    Command { name: "corosync-keygen", about: "make an authentication key", run: ring::corosync_keygen },
-    Command { name: "corosync-notifyd", about: "print cluster events", run: ring::corosync_notifyd },
-    Command { name: "corosync-qnetd", about: "run an arbiter for quorum devices", run: ring::corosync_qnetd },
-    Command { name: "completions", about: "let a shell complete commands", run: guide::completions },
-    Command { name: "manual", about: "write the manual pages", run: guide::manual },
-    Command { name: "bench", about: "compare with the peers", run: bench::bench },
-];
+    "console", "show the cluster in a browser", console::console, console::Arguments::command();
+    "remote", "run agents for a cluster, without being a member", cluster::remote, cluster::RemoteArguments::command();
+    "release", "show which release the node here runs", cluster::release, cluster::ReleaseArguments::command();
+    "backup", "save the state of a node in one file", state::backup, state::BackupArguments::command();
+    "restore", "restore a state that 'backup' saved", state::restore, state::RestoreArguments::command();
+    "upgrade", "see and confirm the upgrade of a cluster", state::upgrade, state::UpgradeArguments::command();
+    "ring", "run a ring member on real sockets", ring::ring, ring::RingArguments::command();
+    "corosync", "check corosync.conf, or run a ring member", ring::corosync, ring::COROSYNC.described();
+    "corosync-cfgtool", "show ring and link state", ring::corosync_cfgtool, ring::CFGTOOL.described();
+    "corosync-quorumtool", "show votes and quorum", ring::corosync_quorumtool, ring::QUORUMTOOL.described();
+    "corosync-cpgtool", "show process groups", ring::corosync_cpgtool, ring::CPGTOOL.described();
+    "corosync-cmapctl", "show configuration and run-time keys", ring::corosync_cmapctl, ring::CMAPCTL.described();
+    "corosync-keygen", "make an authentication key", ring::corosync_keygen, ring::KEYGEN.described();
+    "corosync-notifyd", "print cluster events", ring::corosync_notifyd, ring::NOTIFYD.described();
+    "corosync-qnetd", "run an arbiter for quorum devices", ring::corosync_qnetd, ring::QNETD.described();
+    "completions", "let a shell complete commands", guide::completions, guide::completion::Arguments::command();
+    "manual", "write the manual pages", guide::manual, guide::manual::Arguments::command();
+    "bench", "compare with the peers", bench::bench, bench::described();
+}
+
+/// Runs a command. `--help` is answered here for those that know only letters, like Corosync's tools.
+fn start(command: &Command, args: &[String]) -> ExitCode {
+    if args.first().is_some_and(|word| word == "--help") {
+        let mut described = guide::described::described(command);
+        described.build();
+        if described.get_arguments().all(|option| option.get_long() != Some("help")) {
+            print!("{}", described.render_help());
+            return ExitCode::SUCCESS;
+        }
+    }
+    (command.run)(args)
+}
 
 /// Runs the subcommand that `args` (with the program's name first) asks for.
 pub fn run(args: &[String]) -> ExitCode {
     let called = args.first().map_or("", |a| a.rsplit('/').next().unwrap_or(a));
     if let Some(command) = COMMANDS.iter().find(|c| c.name == called) {
-        return (command.run)(&args[1..]);
+        return start(command, &args[1..]);
     }
     match args.get(1).map(String::as_str) {
         None | Some("--help" | "-h" | "help") => {
@@ -111,7 +128,7 @@ pub fn run(args: &[String]) -> ExitCode {
             ExitCode::SUCCESS
         }
         Some(name) => match COMMANDS.iter().find(|c| c.name == name) {
-            Some(command) => (command.run)(&args[2..]),
+            Some(command) => start(command, &args[2..]),
             None => {
                 eprintln!("metronome: unknown command '{name}'; 'metronome --help' lists them");
                 ExitCode::from(2)

@@ -188,6 +188,10 @@ Tells which scores, constraints and failures decided where RESOURCE runs, and wh
 /// `explain`: list what decides where a resource runs.
 pub fn explain(args: &[String]) -> ExitCode {
     let (file, resource, datetime) = match args {
+        [word, ..] if word == "--help" || word == "-h" => {
+            print!("{EXPLAIN}");
+            return ExitCode::SUCCESS;
+        }
         [file, resource] => (file, resource, None),
         [file, resource, option, time] if option == "-t" => (file, resource, Some(time.clone())),
         _ => {

@@ -18,7 +18,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// `metronome completions fish | source`. The packages install the scripts for all users.
 #[derive(Parser)]
 #[command(name = "metronome completions")]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// The shell
     #[arg(value_enum)]
     shell: Shell,

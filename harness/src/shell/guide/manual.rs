@@ -16,7 +16,7 @@ const SECTION: &str = "8";
 /// Write the manual pages of all commands into a folder: `metronome.8`, and a page for each command. `man -l FILE` shows one.
 #[derive(Parser)]
 #[command(name = "metronome manual")]
-pub(super) struct Arguments {
+pub(crate) struct Arguments {
     /// The folder; it is created if necessary
     #[arg(value_name = "DIR")]
     directory: PathBuf,

@@ -1,8 +1,8 @@
 //! Completion for shells, and manual pages. Both are made from the same definitions by which command lines are read.
 
-mod completion;
-mod described;
-mod manual;
+pub(super) mod completion;
+pub(super) mod described;
+pub(super) mod manual;
 mod next;
 
 pub use completion::completions;
