@@ -1,22 +1,29 @@
 //! Levels `corosync` and `cluster` [SH-15.3, SH-15.4]: this machine's `corosync.conf`, and the ring of the node that runs here.
 
+mod members;
+
+pub(super) use members::{copy, diff, diff_file, pull, push};
+
 use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
 use super::others::absent;
 use super::session::Session;
-use harness_shell::ring::{corosync_cfgtool, corosync_quorumtool};
+use harness_shell::ring::{conf_text, corosync_cfgtool, corosync_quorumtool};
 use harness_tool::reading;
+
+/// The variable that names another file than the usual one.
+const OTHER_FILE: &str = "COROSYNC_MAIN_CONFIG_FILE";
 
 /// Where `corosync.conf` is.
 fn path() -> String {
-    reading::variable("COROSYNC_MAIN_CONFIG_FILE").unwrap_or_else(|| "/etc/corosync/corosync.conf".to_owned())
+    reading::variable(OTHER_FILE).unwrap_or_else(|| "/etc/corosync/corosync.conf".to_owned())
 }
 
 fn read(session: &mut Session) -> Option<String> {
     let path = path();
-    match reading::text(&path) {
+    match reading::bytes(&path).and_then(|bytes| conf_text(&bytes)) {
         Ok(text) => Some(text),
         Err(error) => {
             session.fail(&format!("{path}: {error}"));
@@ -33,8 +40,14 @@ enum Part<'t> {
     Other,
 }
 
+/// A line up to the comment behind its value or brace.
+fn statement(line: &str) -> &str {
+    let end = [" #", "\t#", " //", "\t//"].iter().filter_map(|sign| line.find(sign)).min();
+    line[..end.unwrap_or(line.len())].trim_end()
+}
+
 fn part(line: &str) -> Part<'_> {
-    let line = line.trim();
+    let line = statement(line).trim();
     if line.starts_with('#') {
         Part::Other
     } else if line == "}" {
@@ -90,7 +103,7 @@ fn with_value(text: &str, key: &str, value: &str) -> String {
             }
             Part::Pair(own, _) if inside && own == name => {
                 let indent = &line[..line.len() - line.trim_start().len()];
-                lines[at] = format!("{indent}{name}: {value}");
+                lines[at] = format!("{indent}{name}: {value}{}", &line[statement(line).len()..]);
                 return lines.join("\n") + "\n";
             }
             _ => {}
@@ -136,8 +149,22 @@ pub(super) fn set(session: &mut Session, arguments: &[String]) -> bool {
     write(session, &with_value(&text, key, value))
 }
 
+/// The bytes of a text. Lines that have not changed keep those of the `old` file, whose comments may be in any code page.
+fn with_old_bytes(text: &str, old: &[u8]) -> Vec<u8> {
+    let coded =
+        old.split_inclusive(|byte| *byte == b'\n').filter(|line| str::from_utf8(line).is_err() && !line.contains(&0));
+    let mut coded: Vec<(String, &[u8])> = coded.filter_map(|line| Some((conf_text(line).ok()?, line))).collect();
+    let mut bytes = Vec::new();
+    for line in text.split_inclusive('\n') {
+        let known = coded.iter().position(|(shown, _)| shown == line);
+        bytes.extend(known.map_or(line.as_bytes(), |at| coded.remove(at).1));
+    }
+    bytes
+}
+
 fn write(session: &mut Session, text: &str) -> bool {
     let path = path();
+    let text = with_old_bytes(text, &std::fs::read(&path).unwrap_or_default());
     match harness_tool::file::write(&path, text) {
         Ok(()) => true,
         Err(error) => session.fail(&format!("{path}: {error}")),
@@ -188,11 +215,11 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
     }
 }
 
-/// Answers commands that would need access to other machines.
+/// Answers `add-node` and `del-node`.
 pub(super) fn elsewhere(session: &mut Session, _arguments: &[String]) -> bool {
     absent(
         session,
-        "it works only on this machine: copy the file to the others, and run `crm corosync reload`, so that all nodes read it",
+        "`metronome setup --add` and `--remove` change the list of nodes, and so does `crm corosync edit` with `crm corosync push`",
     )
 }
 
@@ -200,7 +227,7 @@ pub(super) fn elsewhere(session: &mut Session, _arguments: &[String]) -> bool {
 pub(super) fn cluster_status(session: &mut Session, _arguments: &[String]) -> bool {
     let Some(live) = super::live::node(session) else { return super::others::no_cluster(session, &[]) };
     let runs = live.status().is_ok();
-    let name = reading::text(path()).ok();
+    let name = reading::bytes(path()).and_then(|bytes| conf_text(&bytes)).ok();
     let name = name.as_deref().and_then(|text| values(text, "totem.cluster_name").first().copied()).unwrap_or_default();
     println!("Name: {name}\n\nServices:");
     for service in ["corosync", "pacemaker"] {
@@ -255,6 +282,14 @@ mod tests {
         assert_eq!(values(FILE, "nodelist.node.nodeid"), ["1", "2"]);
         assert_eq!(values(FILE, "totem.interface.mcastport"), ["5405"]);
         assert_eq!(values(FILE, "totem.mcastport"), Vec::<&str>::new());
+    }
+
+    #[test]
+    fn comments_stay_as_they_are() {
+        let file = |token: &[u8]| [b"# \xD5\n# \xDA\ntotem { # \xC5\n  token: ", token, b"  # ms\n}\n"].concat();
+        let text = conf_text(&file(b"1")).unwrap();
+        assert_eq!(values(&text, "totem.token"), ["1"]);
+        assert_eq!(with_old_bytes(&with_value(&text, "totem.token", "2"), &file(b"1")), file(b"2"));
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub(super) fn absent(session: &mut Session, instead: &str) -> bool {
 const ELSEWHERE: [(&str, &[&str], &str); 3] = [
     (
         "cluster",
-        &["rename", "diff", "geo_init", "geo_join", "geo_init_arbitrator", "crash_test"],
+        &["rename", "geo_init", "geo_join", "geo_init_arbitrator", "crash_test"],
         "`metronome setup --help` shows how machines become a cluster",
     ),
     (

@@ -132,7 +132,15 @@ impl Desk {
             .iter()
             .map(|(key, _)| key.to_owned())
             .filter(|key| {
-                let reread = ["logging.", "totem.", "nodelist.", "quorum.", "uidgid.config.", "nozzle."];
+                let reread = [
+                    "logging.",
+                    "totem.",
+                    "nodelist.",
+                    "quorum.",
+                    "uidgid.config.",
+                    "nozzle.",
+                    "runtime.config.totem.",
+                ];
                 reread.iter().any(|p| key.starts_with(p)) && view.get(key).is_none()
             })
             .collect();
@@ -466,7 +474,7 @@ mod tests {
     fn a_configuration_that_is_read_again_counts_at_once() {
         let (mut desk, mut member) = node();
         let new = config("token: 10000\n", 3);
-        super::super::keys::reload(&mut member, Duration::ZERO, &new).unwrap();
+        super::super::keys::apply(&mut member, Duration::ZERO, &new, None).unwrap();
         desk.replace_config(new, &mut member);
         let keys = vec!["runtime.config.totem.token".into()];
         let told = desk.answer(Duration::ZERO, &mut member, Request::Get { map: MapName::Icmap, keys });

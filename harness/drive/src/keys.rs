@@ -14,6 +14,11 @@ use totem_core::wire::NodeId;
 
 /// The cipher, hash and key of a configuration.
 pub fn protection(config: &Config) -> Result<Option<Guard>, RingError> {
+    key(config)?.map(|key| guard(config, key)).transpose()
+}
+
+/// The key of a configuration, if it needs one.
+pub(super) fn key(config: &Config) -> Result<Option<Vec<u8>>, RingError> {
     let totem = &config.totem;
     if !totem.is_protected() {
         return Ok(None);
@@ -27,11 +32,17 @@ pub fn protection(config: &Config) -> Result<Option<Guard>, RingError> {
                 .map_err(|e| RingError::Config(format!("Could not open {}: {}", totem.keyfile, reason(&e))))?
         }
     };
+    Ok(Some(key))
+}
+
+/// The cipher and hash of a configuration with this key.
+pub(super) fn guard(config: &Config, key: Vec<u8>) -> Result<Guard, RingError> {
+    let totem = &config.totem;
     let guard = match totem.crypto_model {
         CryptoModel::Stock => Protection::new(totem.crypto, key.into()).map(Guard::from),
         CryptoModel::Metronome => Secret::new(totem.cluster_name.as_deref().unwrap_or(""), &key).map(Guard::from),
     };
-    guard.map(Some).map_err(|e| RingError::Config(format!("{e} from {}.", totem.keyfile)))
+    guard.map_err(|e| RingError::Config(format!("{e} from {}.", totem.keyfile)))
 }
 
 /// A warning for the administrator if every user of the machine can read or change the key file. Whoever has the key can join the cluster.
@@ -49,29 +60,24 @@ pub fn ring_exposure(config: &Config) -> Option<String> {
     in_file.then(|| exposure(Path::new(&config.totem.keyfile))).flatten()
 }
 
+/// Checks that a member can change to these keys while it runs.
+pub(super) fn check(member: &Member, protection: Option<&Guard>) -> Result<(), RingError> {
+    let own = |guard: Option<&Guard>| matches!(guard, Some(Guard::Own(_)));
+    if member.status().links.is_some_and(|links| own(links.protection()) != own(protection)) {
+        return Err(RingError::Config("crypto_model cannot change to or from metronome at run time".into()));
+    }
+    Ok(())
+}
+
 /// Takes over a configuration that was read again: nodes, timers and keys. A change of keys travels in the order of messages, so that every member
 /// makes it at the same point.
 ///
 /// # Errors
-/// If timers are not valid or the new key cannot be read; then everything stays as it was.
-pub(super) fn reload(member: &mut Member, now: Duration, config: &Config) -> Result<(), RingError> {
-    apply(member, now, config, protection(config)?)
-}
-
-/// The same with keys that were already read, so that it waits for no file.
-///
-/// # Errors
-/// If the encryption cannot be changed in this way while the ring runs; then everything stays as it was.
+/// If timers are not valid, or the encryption cannot be changed in this way while the ring runs; then everything stays as it was.
 pub fn apply(member: &mut Member, now: Duration, config: &Config, protection: Option<Guard>) -> Result<(), RingError> {
-    let own = |guard: Option<&Guard>| matches!(guard, Some(Guard::Own(_)));
-    let present = member.with_links(now, |links| links.protection().cloned());
-    let reconfigure =
-        |member: &mut Member| member.reconfigure(now, config).map_err(|error| RingError::Config(error.to_string()));
-    let Some(present) = present else { return reconfigure(member) };
-    if own(protection.as_ref()) != own(present.as_ref()) {
-        return Err(RingError::Config("crypto_model cannot change to or from metronome at run time".into()));
-    }
-    reconfigure(member)?;
+    check(member, protection.as_ref())?;
+    member.reconfigure(now, config).map_err(|error| RingError::Config(error.to_string()))?;
+    let Some(present) = member.with_links(now, |links| links.protection().cloned()) else { return Ok(()) };
     let changed = protection != present;
     let key = member.with_links(now, |links| changed.then(|| links.load_protection(now, protection)));
     if let Some(key) = key.flatten() {

@@ -43,14 +43,33 @@ struct Others {
     /// Who may hold a connection to this member.
     from: BTreeSet<IpAddr>,
     /// Where the others take connections, by host and link.
-    to: BTreeMap<(NodeId, u8), SocketAddr>,
+    to: BTreeMap<(NodeId, u8), Call>,
+}
+
+/// This member's end of a connection, and the other one.
+type Call = (SocketAddr, SocketAddr);
+
+/// What the thread is told.
+enum News {
+    Others(Others),
+    /// Take connections for the link with this address.
+    Listen(SocketAddr, std::net::TcpListener),
+    /// Take no more for it. Those that were made stay, because their end would say that this member has ended.
+    Close(SocketAddr),
+}
+
+fn with_port(mut address: SocketAddr, port: u16) -> SocketAddr {
+    address.set_port(port);
+    address
 }
 
 /// The lifelines of one member. A thread of their own looks after them. Its descriptor is readable when one has ended.
 pub(super) struct Lifelines {
-    ports: BTreeMap<u8, u16>,
+    links: BTreeMap<u8, SocketAddr>,
+    /// The port for connections, by the address of its link.
+    ports: BTreeMap<SocketAddr, u16>,
     others: Others,
-    tell: Option<UnboundedSender<Others>>,
+    tell: Option<UnboundedSender<News>>,
     ended: Ordered<NodeId>,
     kept: Option<OwnedFd>,
     thread: Option<JoinHandle<()>>,
@@ -63,29 +82,49 @@ impl Lifelines {
     /// # Errors
     /// Whatever the system refuses.
     pub(super) fn open(links: &BTreeMap<u8, SocketAddr>, guarded: bool) -> io::Result<Lifelines> {
-        let (mut listeners, mut ports) = (Vec::new(), BTreeMap::new());
-        for (link, own) in links {
-            let any = SocketAddr::new(own.ip(), 0);
-            let beside = own.port().checked_add(ABOVE).map(|port| SocketAddr::new(own.ip(), port));
-            let listener = match beside.filter(|_| guarded) {
-                Some(beside) => listen(beside).or_else(|_| listen(any)),
-                None => listen(any),
-            }?;
-            ports.insert(*link, listener.local_addr()?.port());
-            listeners.push(listener);
-        }
         let kept = if guarded { Some(Kept::new()?) } else { None };
         let copy = kept.as_ref().map(|kept| kept.held.as_fd().try_clone_to_owned()).transpose()?;
         let (tell, told) = mpsc::unbounded_channel();
         let (say, ended) = queues::orders()?;
-        let own = links.iter().map(|(link, own)| (*link, own.ip())).collect();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let run = move || {
             priority::ordinary();
-            runtime.block_on(look_after(listeners, own, told, say, kept));
+            runtime.block_on(look_after(told, say, kept));
         };
         let thread = Some(thread::Builder::new().name("lifelines".to_owned()).spawn(run)?);
-        Ok(Lifelines { ports, others: Others::default(), tell: Some(tell), ended, kept: copy, thread })
+        let (ports, others) = Default::default();
+        let mut lifelines =
+            Lifelines { links: BTreeMap::new(), ports, others, tell: Some(tell), ended, kept: copy, thread };
+        lifelines.listen_at(links)?;
+        Ok(lifelines)
+    }
+
+    /// The links have these addresses from here on.
+    ///
+    /// # Errors
+    /// Whatever the system refuses.
+    pub(super) fn listen_at(&mut self, links: &BTreeMap<u8, SocketAddr>) -> io::Result<()> {
+        for old in std::mem::replace(&mut self.links, links.clone()).into_values() {
+            if !links.values().any(|own| *own == old) {
+                self.ports.remove(&old);
+                self.tell(News::Close(old));
+            }
+        }
+        for &own in links.values() {
+            if self.ports.contains_key(&own) {
+                continue;
+            }
+            let beside = own.port().checked_add(ABOVE).filter(|_| self.kept.is_some());
+            let listener = listen(with_port(own, beside.unwrap_or(0))).or_else(|_| listen(with_port(own, 0)))?;
+            self.ports.insert(own, listener.local_addr()?.port());
+            self.tell(News::Listen(own, listener));
+        }
+        Ok(())
+    }
+
+    fn tell(&self, news: News) {
+        // The thread ends only with this value.
+        let _ = self.tell.as_ref().map(|tell| tell.send(news));
     }
 
     /// What keeps the connections of others open after this process has ended.
@@ -96,17 +135,18 @@ impl Lifelines {
     /// Follows the member's links: who is there, and where.
     pub(super) fn follow(&mut self, now: Duration, member: &mut Member) {
         let look = |links: &mut Knet| {
-            links.offer_lifelines(self.ports.clone());
+            let ports = self.links.iter().filter_map(|(link, own)| Some((*link, *self.ports.get(own)?)));
+            links.offer_lifelines(ports.collect());
+            let call = |(host, link, to)| Some(((host, link), (*self.links.get(&link)?, to)));
             Others {
                 from: links.links().map(|link| link.remote.ip()).collect(),
-                to: links.lifelines().map(|(host, link, to)| ((host, link), to)).collect(),
+                to: links.lifelines().filter_map(call).collect(),
             }
         };
         let others = member.with_links(now, look).unwrap_or_default();
         if self.others != others {
             self.others = others.clone();
-            // The thread ends only with this value.
-            let _ = self.tell.as_ref().map(|tell| tell.send(others));
+            self.tell(News::Others(others));
         }
     }
 
@@ -158,38 +198,32 @@ fn keep_alive(line: &TcpStream) -> io::Result<()> {
 }
 
 /// Keeps all connections until nobody is left to tell of the others.
-async fn look_after(
-    listeners: Vec<std::net::TcpListener>,
-    own: BTreeMap<u8, IpAddr>,
-    mut told: UnboundedReceiver<Others>,
-    say: Orders<NodeId>,
-    mut kept: Option<Kept>,
-) {
+async fn look_after(mut told: UnboundedReceiver<News>, say: Orders<NodeId>, mut kept: Option<Kept>) {
     let (arrive, mut arrived) = mpsc::channel(1);
     // Both end with this function.
     let mut tasks = JoinSet::new();
     let mut ends = JoinSet::new();
-    for listener in listeners {
-        tasks.spawn(accept(listener, arrive.clone()));
-    }
+    let mut listeners: BTreeMap<SocketAddr, AbortHandle> = BTreeMap::new();
     let mut others = Others::default();
     let mut calls: BTreeMap<(NodeId, u8), AbortHandle> = BTreeMap::new();
     let mut held: BTreeMap<u64, Arc<TcpStream>> = BTreeMap::new();
     let mut next = 0;
     loop {
         tokio::select! {
-            news = told.recv() => {
-                let Some(news) = news else { return };
-                for (key, _) in others.to.iter().filter(|(key, to)| news.to.get(key) != Some(to)) {
-                    calls.remove(key).iter().for_each(AbortHandle::abort);
-                }
-                for (key @ (host, link), to) in &news.to {
-                    if let (false, Some(own)) = (calls.contains_key(key), own.get(link)) {
-                        calls.insert(*key, tasks.spawn(watch(*host, *own, *to, say.clone())));
+            news = told.recv() => match news {
+                None => return,
+                Some(News::Listen(own, listener)) => drop(listeners.insert(own, tasks.spawn(accept(listener, arrive.clone())))),
+                Some(News::Close(own)) => listeners.remove(&own).iter().for_each(AbortHandle::abort),
+                Some(News::Others(news)) => {
+                    for (key, _) in others.to.iter().filter(|(key, call)| news.to.get(key) != Some(call)) {
+                        calls.remove(key).iter().for_each(AbortHandle::abort);
                     }
+                    for (key @ (host, _), (own, to)) in &news.to {
+                        calls.entry(*key).or_insert_with(|| tasks.spawn(watch(*host, *own, *to, say.clone())));
+                    }
+                    others = news;
                 }
-                others = news;
-            }
+            },
             Some((line, from)) = arrived.recv() => {
                 if held.len() < MOST && others.from.contains(&from) && keep_alive(&line).is_ok() {
                     let line = Arc::new(line);
@@ -226,7 +260,7 @@ async fn accept(listener: std::net::TcpListener, arrive: mpsc::Sender<(TcpStream
 }
 
 /// Keeps a connection to a member, and says when its machine has closed one.
-async fn watch(host: NodeId, own: IpAddr, to: SocketAddr, say: Orders<NodeId>) {
+async fn watch(host: NodeId, own: SocketAddr, to: SocketAddr, say: Orders<NodeId>) {
     let mut pause = SOON;
     loop {
         if let Ok(line) = connect(own, to).await {
@@ -240,11 +274,11 @@ async fn watch(host: NodeId, own: IpAddr, to: SocketAddr, say: Orders<NodeId>) {
     }
 }
 
-async fn connect(own: IpAddr, to: SocketAddr) -> io::Result<TcpStream> {
+async fn connect(own: SocketAddr, to: SocketAddr) -> io::Result<TcpStream> {
     let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     // ip(7): the port is chosen when the connection is made, so that they do not run out.
     let _ = setsockopt(&socket, sockopt::IpBindAddressNoPort, &true);
-    socket.bind(SocketAddr::new(own, 0))?;
+    socket.bind(with_port(own, 0))?;
     let line = tokio::time::timeout(PATIENCE, socket.connect(to)).await??;
     keep_alive(&line)?;
     Ok(line)

@@ -140,13 +140,21 @@ impl RingDriver {
         Ok(Self { member, transport, store, origin })
     }
 
-    /// Takes over a configuration that was read again: timers of links, and keys. A change of keys travels in the order of messages, so that every member
+    /// Takes over a configuration that was read again: nodes, addresses, links, timers and keys. A change of keys travels in the order of messages, so that every member
     /// makes it at the same point [LK-14].
     ///
     /// # Errors
-    /// If the new key cannot be read; then everything stays as it was.
+    /// If the new key cannot be read, or an address cannot be used; then everything stays as it was.
     pub fn reload(&mut self, config: &Config) -> Result<(), RingError> {
-        keys::reload(&mut self.member, self.origin.elapsed(), config)
+        self.transport.reload(&mut self.member, self.origin.elapsed(), config, keys::protection(config)?)
+    }
+
+    /// Whether [`reload`](Self::reload) would take a configuration. Changes nothing.
+    ///
+    /// # Errors
+    /// As `reload`.
+    pub fn check(&self, config: &Config) -> Result<(), RingError> {
+        self.transport.prepare(&self.member, config, keys::protection(config)?.as_ref()).map(drop)
     }
 
     /// Takes a message of a change of keys.

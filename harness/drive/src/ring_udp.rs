@@ -127,6 +127,9 @@ fn bound(address: SocketAddr, dscp: u8, early: bool, sharing: Sharing) -> io::Re
             let text = format!("{address}: Address already in use, perhaps by a node that runs here");
             io::Error::new(error.kind(), text)
         }
+        io::ErrorKind::AddrNotAvailable => {
+            io::Error::new(error.kind(), format!("{error}: this machine does not have the address {}", address.ip()))
+        }
         _ => error,
     })?;
     socket.set_reuse_address(sharing == Sharing::Group)?;
@@ -248,10 +251,25 @@ impl RingSockets {
             };
         }
         self.options.interface = interface;
+        if let SocketAddr::V6(own) = &mut self.options.own
+            && own.scope_id() != 0
+            && interface != 0
+        {
+            own.set_scope_id(interface);
+        }
         let new = Self::open_bound(&self.options, true, Sharing::Heir)?;
         (self.receivers, self.sender, self.copies) = (new.receivers, new.sender, new.copies);
         (self.failures, self.broken) = (0, None);
         Ok(())
+    }
+
+    /// Closes the sockets. A guardian may go on holding the port, which must not keep this member from opening it again.
+    pub(super) fn give_up(mut self) {
+        self.flush();
+        for socket in &self.receivers {
+            // If this fails, so does opening it again, and says why.
+            let _ = socket.set_reuse_address(true);
+        }
     }
 
     /// This member's address.

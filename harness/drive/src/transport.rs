@@ -1,5 +1,8 @@
 //! The sockets of a ring member, one for each link, opened as the configuration says. All drivers of a member use them to send and receive.
 
+mod changing;
+mod link_local;
+
 use super::interfaces::Interface;
 use super::keys;
 use super::lifelines::Lifelines;
@@ -7,6 +10,7 @@ use super::ring::RingError;
 use super::ring_udp::{RingSocketOptions, RingSockets};
 use super::sealed::Seal;
 use bytes::Bytes;
+use link_local::Zones;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::SockaddrStorage;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,11 +19,10 @@ use std::io::{self, Read};
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
-use totem_core::config::{Config, Host, HostAddress, Problem, Transport as Configured};
+use totem_core::config::{Config, Host, HostAddress, MAX_LINK, Problem, Transport as Configured};
 use totem_core::link::{Guard, Settings};
 use totem_core::member::{self, LinkIx, Member};
 use totem_core::quorum::{Level, LogLine};
-use totem_core::wire::NodeId;
 
 /// How often the transport looks after its sockets.
 const LOOK: Duration = Duration::from_millis(100);
@@ -85,7 +88,8 @@ fn mtu_of(ip: IpAddr) -> Option<u32> {
 
 /// Whether nodes use redundant links. Files for older releases of Corosync ask for redundancy and encryption without knet. Members of this engine then
 /// use these links for both.
-fn is_linked(config: &Config) -> bool {
+#[doc(hidden)]
+pub fn is_linked(config: &Config) -> bool {
     let wanted = config.totem.transport == Configured::Knet || config.links.len() > 1 || config.totem.is_protected();
     wanted && !config.seals_datagrams()
 }
@@ -114,10 +118,36 @@ pub fn check(config: &Config) -> Result<(), String> {
     }
 }
 
+/// Checks that this machine has what a start needs: the address of one link at least, and one interface for each that is link-local.
+///
+/// # Errors
+/// What is missing.
+#[doc(hidden)]
+pub fn check_addresses(config: &Config) -> Result<(), RingError> {
+    let zones = Zones::of(config)?;
+    // Any port will do. The link's own may belong to a node that runs.
+    let tried =
+        config.links.iter().map(|link| RingSockets::open(&link_options(config, zones.address(link, 0))).map(drop));
+    tried.reduce(Result::or).unwrap_or(Ok(())).map_err(RingError::Sockets)
+}
+
+fn link_options(config: &Config, own: SocketAddr) -> RingSocketOptions {
+    RingSocketOptions { own, group: None, ttl: 1, dscp: config.totem.ip_dscp, interface: 0 }
+}
+
+fn interface_mtu(config: &Config) -> BTreeMap<u8, u32> {
+    config.links.iter().filter_map(|link| Some((link.number, mtu_of(link.bind)?))).collect()
+}
+
 /// The sockets of one member.
 pub struct Transport {
-    /// One for each link, by number; `udp` and `udpu` have only the first.
+    /// One for each link, by number; `udp` and `udpu` have only the first. Numbers above those of links are addresses that the ring is leaving.
     sockets: BTreeMap<u8, RingSockets>,
+    /// Whether they were opened for the redundant links of a configuration, and so follow the next one.
+    linked: bool,
+    /// Whether a guardian holds the ports, too.
+    held: bool,
+    zones: Zones,
     /// Encrypts plain datagrams, if the configuration says so.
     seal: Option<Seal>,
     /// The interface of a multicast group.
@@ -140,7 +170,18 @@ impl From<RingSockets> for Transport {
 impl Transport {
     fn with(sockets: BTreeMap<u8, RingSockets>) -> Self {
         let (lost, look_at, log) = (BTreeSet::new(), Duration::ZERO, Vec::new());
-        Self { sockets, seal: None, interface: None, lifelines: None, lost, look_at, log }
+        Self {
+            sockets,
+            linked: false,
+            held: false,
+            zones: Zones::default(),
+            seal: None,
+            interface: None,
+            lifelines: None,
+            lost,
+            look_at,
+            log,
+        }
     }
 
     /// Opens the sockets for a configuration. Also returns the settings of its redundant links if it has any; otherwise the member has to use plain
@@ -168,8 +209,8 @@ impl Transport {
             return Ok((transport, Some(settings)));
         }
         let plain = member::Config::of(config, None);
-        let node = NodeId(config.local_node().id);
-        let own = plain.peers.iter().find(|p| p.node == node).and_then(|p| p.addresses.first().copied());
+        let zones = Zones::of(config)?;
+        let own = config.links.first().map(|link| zones.address(link, link.port));
         let own = own.ok_or_else(|| RingError::Config("this node has no address on the first link".into()))?;
         let group = match plain.transport {
             member::Transport::Udp { group } => Some(group),
@@ -183,6 +224,7 @@ impl Transport {
             interface: if own.is_ipv6() { interface_of(own.ip()) } else { 0 },
         };
         let mut transport = Transport::from(RingSockets::open(&options).map_err(RingError::Sockets)?);
+        transport.zones = zones;
         transport.interface = group.map(|_| Interface::watch(own.ip())).transpose().map_err(RingError::Sockets)?;
         transport.seal = match keys::protection(config)? {
             None => None,
@@ -199,15 +241,9 @@ impl Transport {
     fn open_links(config: &Config, held: bool) -> Result<(Self, Settings), RingError> {
         let mut sockets = BTreeMap::new();
         let mut missing = Vec::new();
-        let mut interface_mtu = BTreeMap::new();
+        let zones = Zones::of(config)?;
         for link in &config.links {
-            let options = RingSocketOptions {
-                own: SocketAddr::new(link.bind, link.port),
-                group: None,
-                ttl: 1,
-                dscp: config.totem.ip_dscp,
-                interface: 0,
-            };
+            let options = link_options(config, zones.address(link, link.port));
             match if held { RingSockets::open_held(&options, false) } else { RingSockets::open(&options) } {
                 Ok(open) => drop(sockets.insert(link.number, open)),
                 Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => {
@@ -215,7 +251,6 @@ impl Transport {
                 }
                 Err(error) => return Err(RingError::Sockets(error)),
             }
-            interface_mtu.extend(mtu_of(link.bind).map(|mtu| (link.number, mtu)));
         }
         // If only some links fail, a network card may be missing, which is what the others are for. If all fail, the addresses are probably wrong.
         for (number, options, error) in missing {
@@ -226,16 +261,23 @@ impl Transport {
             sockets.insert(number, open.map_err(RingError::Sockets)?);
         }
         let protection = keys::protection(config)?;
-        let settings = Settings { config: config.clone(), protection, interface_mtu, seed: chance()? };
-        let own = sockets.iter().map(|(link, sockets)| (*link, sockets.own())).collect();
-        let mut transport = Self::with(sockets);
-        match Lifelines::open(&own, held) {
-            Ok(lifelines) => transport.lifelines = Some(lifelines),
-            Err(error) => {
-                transport.note(format!("members that end are noticed later, because the system refuses TCP: {error}"))
-            }
-        }
+        let settings =
+            Settings { config: config.clone(), protection, interface_mtu: interface_mtu(config), seed: chance()? };
+        let mut transport = Self { linked: true, held, zones, ..Self::with(sockets) };
+        transport.offer_lifelines();
         Ok((transport, settings))
+    }
+
+    /// Takes lifelines at the addresses that the links have.
+    fn offer_lifelines(&mut self) {
+        let own = self.sockets.range(..=MAX_LINK).map(|(link, sockets)| (*link, sockets.own())).collect();
+        let offered = match &mut self.lifelines {
+            Some(lifelines) => lifelines.listen_at(&own),
+            None => Lifelines::open(&own, self.held).map(|lifelines| self.lifelines = Some(lifelines)),
+        };
+        if let Err(error) = offered {
+            self.note(format!("members that end are noticed later, because the system refuses TCP: {error}"));
+        }
     }
 
     /// Copies of the links' sockets. Whoever has them keeps the ports open, and the lifelines of the others.
@@ -325,6 +367,7 @@ impl Transport {
                 lifelines.ended().for_each(|host| member.handle_hang_up(now, host));
                 lifelines.follow(now, member);
             }
+            self.close_former(member);
             self.look_after_sockets();
         }
     }
@@ -335,13 +378,14 @@ impl Transport {
         let interface = self.interface.as_ref().map_or(0, Interface::index);
         let mut notes = Vec::new();
         for (link, sockets) in &mut self.sockets {
+            let moved = self.zones.moved(*link, sockets.own());
             let why = match sockets.broken() {
                 Some(error) => format!("it has failed: {error}"),
-                None if anew => "its interface is a new one".to_owned(),
+                None if anew || moved.is_some() => "its interface is a new one".to_owned(),
                 None if self.lost.contains(link) => "it was missing".to_owned(),
                 None => continue,
             };
-            match sockets.renew(interface) {
+            match sockets.renew(moved.unwrap_or(interface)) {
                 Ok(()) => {
                     self.lost.remove(link);
                     notes.push(format!("the socket of {} was opened again, because {why}", sockets.own()));
@@ -351,6 +395,9 @@ impl Transport {
                 }
                 Err(_) => {}
             }
+        }
+        if !notes.is_empty() && self.lifelines.is_some() {
+            self.offer_lifelines();
         }
         notes.into_iter().for_each(|text| self.note(text));
     }

@@ -13,7 +13,6 @@ use harness_drive::queues::{self, Backlog, ENVELOPE, LOOK_AGAIN, Ordered, Orders
 use harness_drive::transport::Transport;
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
-use std::net::SocketAddr;
 use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -200,9 +199,6 @@ pub(super) fn reconfigure(
     }
 }
 
-/// A datagram: link, address, content.
-type Outgoing = (u8, SocketAddr, Bytes);
-
 struct Loop {
     member: Member,
     connection: Option<ConnectionId>,
@@ -221,7 +217,7 @@ struct Loop {
     /// The last one that they have heard of, and when.
     told: Option<Visit>,
     told_at: Duration,
-    stock: Stock<Outgoing>,
+    stock: Stock<Output>,
     /// Another secret that is to come into use, and when the others are told again.
     rekeying: Option<(Box<Config>, Duration)>,
 }
@@ -290,11 +286,7 @@ impl Loop {
         loop {
             match self.ordered.take() {
                 Ok(Order::Send(message, guarantee)) => self.unsent.push_back((message, guarantee)),
-                Ok(Order::Stored(number)) => {
-                    for (link, to, datagram) in self.stock.handle_stored(number) {
-                        self.transport.queue(link, to, datagram);
-                    }
-                }
+                Ok(Order::Stored(number)) => self.stock.note_stored(number),
                 Ok(Order::Configure(config, ports)) => {
                     reconfigure(&mut self.member, clock::now(), &config, ports, &self.log);
                 }
@@ -340,7 +332,7 @@ impl Loop {
         // Before any later token.
         self.news.extend(self.member.take_lapse().map(News::Lapse));
         loop {
-            while let Some(output) = self.member.poll_output() {
+            while let Some(output) = self.stock.poll(&mut self.member) {
                 self.pass_on(output);
             }
             self.note_visit();
@@ -396,15 +388,9 @@ impl Loop {
 
     fn pass_on(&mut self, output: Output) {
         match output {
-            Output::Transmit { link, to, datagram } => {
-                if let Some((link, to, datagram)) = self.stock.pass((link.0, to, datagram)) {
-                    self.transport.queue(link, to, datagram);
-                }
-            }
+            Output::Transmit { link, to, datagram } => self.transport.queue(link.0, to, datagram),
             Output::PersistRingSequence(number) => {
-                if let Some(disk) = &self.disk
-                    && let Some(number) = self.stock.enter(number)
-                {
+                if let Some(disk) = &self.disk {
                     let _ = disk.send(Job::Ring(number));
                 }
             }

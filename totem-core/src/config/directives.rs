@@ -27,18 +27,44 @@ pub enum Remark {
         /// Why, or what to do instead.
         why: &'static str,
     },
+    /// Its value means nothing, so the default counts.
+    Value {
+        /// Its path.
+        key: String,
+        /// Its line.
+        line: u32,
+        /// The value.
+        value: String,
+        /// What it could be.
+        allowed: String,
+    },
+    /// It lets two parts of a split cluster both have quorum.
+    Unsafe {
+        /// Its path.
+        key: String,
+        /// Its line.
+        line: u32,
+        /// Why, and what to do.
+        why: String,
+    },
 }
 
 impl Remark {
     /// The path of the key, or of the section that is unknown.
     pub fn key(&self) -> &str {
-        let (Remark::Unknown { key, .. } | Remark::Idle { key, .. }) = self;
+        let (Remark::Unknown { key, .. }
+        | Remark::Idle { key, .. }
+        | Remark::Value { key, .. }
+        | Remark::Unsafe { key, .. }) = self;
         key
     }
 
     /// Its line in the file.
     pub fn line(&self) -> u32 {
-        let (Remark::Unknown { line, .. } | Remark::Idle { line, .. }) = self;
+        let (Remark::Unknown { line, .. }
+        | Remark::Idle { line, .. }
+        | Remark::Value { line, .. }
+        | Remark::Unsafe { line, .. }) = self;
         *line
     }
 }
@@ -53,6 +79,12 @@ impl fmt::Display for Remark {
                 write!(f, "line {line}: {key} is unknown and has no effect")
             }
             Remark::Idle { key, line, why } => write!(f, "line {line}: {key} has no effect: {why}"),
+            Remark::Value { key, line, value, allowed } => {
+                write!(f, "line {line}: '{value}' means nothing for {key} and has no effect. It can be {allowed}")
+            }
+            Remark::Unsafe { key, line, why } => {
+                write!(f, "line {line}: DANGER: with {key}, both sides of a network split can have quorum: {why}")
+            }
         }
     }
 }
@@ -362,13 +394,16 @@ fn look_up(path: &[&str]) -> Known {
 fn nearest(word: &str, names: &[&'static str]) -> Option<&'static str> {
     let distance = |name: &&'static str| (strsim::damerau_levenshtein(&word.to_lowercase(), name), *name);
     let (slips, name) = names.iter().filter(|name| !name.contains('*')).map(distance).min()?;
-    (slips <= (word.len() / 4).clamp(1, 4)).then_some(name)
+    let with_prefix = || names.iter().copied().find(|name| name.strip_prefix("knet_") == Some(word));
+    (slips <= (word.len() / 4).clamp(1, 4)).then_some(name).or_else(with_prefix)
 }
 
 /// The reason why a key has no effect in this configuration, if it has none.
 fn idle_in(config: &Config, key: &str) -> Option<&'static str> {
     let name = key.rsplit('.').next().unwrap_or_default();
     let plain = config.totem.transport != Transport::Knet && !config.totem.is_protected() && config.links.len() < 2;
+    let link = key.strip_prefix("totem.interface.").and_then(|rest| rest.split('.').next()?.parse::<u8>().ok());
+    let has_logfile = || config.map.prefixed("logging.").any(|(key, _)| key.ends_with(".logfile"));
     match key.split_once('.')?.0 {
         "totem" if matches!(name, "mcastaddr" | "broadcast") && config.totem.transport != Transport::Udp => {
             Some("only transport udp sends to a group")
@@ -379,6 +414,19 @@ fn idle_in(config: &Config, key: &str) -> Option<&'static str> {
         "quorum" if config.quorum.provider.is_none() => {
             Some("without `provider: corosync_votequorum` nobody counts votes")
         }
+        "totem" if link.is_some_and(|number| config.links.iter().all(|link| link.number != number)) => {
+            Some("this node has no address on a link with that number")
+        }
+        "totem" if matches!(name, "key" | "keyfile") && !config.totem.is_protected() => {
+            Some("nothing is encrypted without crypto_cipher and crypto_hash")
+        }
+        "quorum" if key.starts_with("quorum.device.") && config.quorum.device.is_none() => {
+            Some("device {} names no model")
+        }
+        "quorum" if key == "quorum.votes" && !config.implicit_nodes => Some("quorum_votes in the node list counts"),
+        "logging" if matches!(key, "logging.to_logfile" | "logging.to_file") && !has_logfile() => {
+            Some("no logfile is named")
+        }
         "system" if name == "priority" && config.map.get_str("system.sched_rr") != Some("no") => {
             Some("it counts where sched_rr is no")
         }
@@ -387,7 +435,7 @@ fn idle_in(config: &Config, key: &str) -> Option<&'static str> {
 }
 
 impl Parsed {
-    /// Like [`Parsed::remarks`], with keys that have no effect because of other settings. `config` was made from this text.
+    /// Like [`Parsed::remarks`], with keys that have no effect because of other settings, mistyped values, and votes that are not safe. `config` was made from this text.
     pub fn remarks_in(&self, config: &Config) -> Vec<Remark> {
         let mut remarks = self.remarks();
         for (key, &line) in self.lines.iter().filter(|(key, _)| self.map.get(key).is_some()) {
@@ -397,6 +445,8 @@ impl Parsed {
                 remarks.push(Remark::Idle { key: key.clone(), line, why });
             }
         }
+        remarks.extend(self.mistyped(config));
+        remarks.extend(self.unsafe_votes(config));
         remarks.sort_by_key(Remark::line);
         remarks
     }

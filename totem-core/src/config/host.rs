@@ -43,9 +43,9 @@ impl Host {
 
     /// All addresses of a name. The name may itself be an address.
     fn lookup(&self, name: &str) -> Vec<IpAddr> {
-        match name.parse() {
-            Ok(address) => vec![address],
-            Err(_) => self.resolved.get(name).cloned().unwrap_or_default(),
+        match literal(name) {
+            Some(address) => vec![address],
+            None => self.resolved.get(name).cloned().unwrap_or_default(),
         }
     }
 
@@ -67,6 +67,14 @@ impl Host {
         exact
             .or_else(|| self.addresses.iter().find(|own| same_network(own.address, network, own.prefix)))
             .map(|a| a.address)
+    }
+}
+
+/// The address that a text is. One of IPv6 may have its interface behind it, as in `fe80::1%eth0` (RFC 4007, section 11).
+fn literal(text: &str) -> Option<IpAddr> {
+    match text.split_once('%') {
+        Some((address, _)) => address.parse().ok().map(IpAddr::V6),
+        None => text.parse().ok(),
     }
 }
 
@@ -124,7 +132,7 @@ pub fn names_to_resolve(map: &Cmap) -> Vec<String> {
         .prefixed("nodelist.node.")
         .filter(|(key, _)| key.ends_with("_addr") || key.ends_with(".name"))
         .filter_map(|(_, value)| if let super::Value::Str(text) = value { Some(text.clone()) } else { None })
-        .filter(|text| text.parse::<IpAddr>().is_err())
+        .filter(|text| literal(text).is_none())
         .collect();
     names.sort();
     names.dedup();

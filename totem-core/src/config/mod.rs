@@ -30,6 +30,7 @@ mod reload;
 mod sections;
 mod timers;
 mod totem;
+mod values;
 mod view;
 
 use std::collections::BTreeMap;

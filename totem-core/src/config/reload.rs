@@ -4,7 +4,16 @@ use super::{Config, Parsed, Value};
 
 /// Keys that only count at the start. Those of the section `system` are about the process itself.
 const FIXED: &[&str] = &[
+    "quorum.allow_downscale",
+    "quorum.auto_tie_breaker",
+    "quorum.auto_tie_breaker_node",
+    "quorum.expected_votes_tracking",
+    "quorum.last_man_standing",
+    "quorum.last_man_standing_window",
     "quorum.provider",
+    "quorum.wait_for_all",
+    "resources.watchdog_device",
+    "resources.watchdog_timeout",
     "totem.cluster_name",
     "totem.ip_dscp",
     "totem.ip_version",
@@ -19,7 +28,8 @@ const FIXED: &[&str] = &[
 const FIXED_OF_LINKS: &[&str] = &["bindnetaddr", "broadcast", "mcastaddr", "mcastport", "ttl"];
 
 /// Encryption can only change with redundant links, where the nodes agree on the time.
-const CRYPTO: &[&str] = &["totem.crypto_cipher", "totem.crypto_hash", "totem.key", "totem.keyfile", "totem.secauth"];
+const CRYPTO: &[&str] =
+    &["totem.crypto_cipher", "totem.crypto_hash", "totem.crypto_model", "totem.key", "totem.keyfile", "totem.secauth"];
 
 fn is_fixed(key: &str, over_links: bool) -> bool {
     let of_link = || {
@@ -40,9 +50,18 @@ impl Parsed {
         // Without a node list and a transport, it is `udp`.
         let listed = started.map.prefixed("nodelist.node.").next().is_some();
         let over_links = started.map.get_str("totem.transport").map_or(listed, |transport| transport == "knet");
+        self.keep(started, |key| is_fixed(key, over_links))
+    }
+
+    /// The same for a driver whose sockets follow its redundant links: their ports and keys may change.
+    pub fn keep_fixed_but_links(&mut self, started: &Parsed) -> Vec<String> {
+        self.keep(started, |key| is_fixed(key, true) && !key.starts_with("totem.interface."))
+    }
+
+    fn keep(&mut self, started: &Parsed, fixed: impl Fn(&str) -> bool) -> Vec<String> {
         let keys = started.map.iter().chain(self.map.iter()).map(|(key, _)| key.to_owned());
         let mut changed: Vec<String> =
-            keys.filter(|key| is_fixed(key, over_links) && started.map.get(key) != self.map.get(key)).collect();
+            keys.filter(|key| fixed(key) && started.map.get(key) != self.map.get(key)).collect();
         changed.sort_unstable();
         changed.dedup();
         for key in &changed {

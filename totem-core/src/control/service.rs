@@ -142,6 +142,7 @@ pub enum ControlOutput {
 }
 
 /// A shutdown for which trackers were asked.
+#[derive(Debug)]
 struct Pending {
     flag: ShutdownFlag,
     requester: u64,
@@ -151,6 +152,7 @@ struct Pending {
 }
 
 /// The service. The caller gives each client a number.
+#[derive(Debug)]
 pub struct Control {
     me: NodeId,
     trackers: Vec<u64>,

@@ -90,6 +90,7 @@ pub enum VersionOutput {
 }
 
 /// The service.
+#[derive(Debug)]
 pub struct ConfigVersions {
     me: NodeId,
     own: Option<u64>,

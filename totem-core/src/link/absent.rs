@@ -14,7 +14,17 @@ use crate::wire::NodeId;
 pub enum Knet {}
 
 impl Knet {
-    pub(crate) fn examine(&mut self, _now: Duration, _from: SocketAddr, _datagram: &Bytes) -> Option<Strange> {
+    pub(crate) fn examine(
+        &mut self,
+        _now: Duration,
+        _socket: u8,
+        _from: SocketAddr,
+        _datagram: &Bytes,
+    ) -> Option<Strange> {
+        match *self {}
+    }
+
+    pub(crate) fn hands_over(&self) -> bool {
         match *self {}
     }
 

@@ -97,6 +97,16 @@ impl Heartbeats {
         self.timers = timers;
     }
 
+    /// The next ping waits until then, or an interval less if there is a hurry.
+    pub(super) fn rest_until(&mut self, at: Duration) {
+        self.last_ping = Some(at.saturating_sub(self.pace()));
+    }
+
+    /// How long a link that works may take to come up.
+    pub(super) fn longest_rise(&self) -> Duration {
+        self.timers.interval.saturating_mul(self.timers.pongs.saturating_add(2))
+    }
+
     /// How long to wait for answers on this link.
     pub(super) fn effective_timeout(&self) -> Duration {
         self.effective

@@ -25,9 +25,15 @@ mod examine {
 
     impl Knet {
         /// [`handle_datagram`](Self::handle_datagram), and what it says of a sender that no link is up to.
-        pub(crate) fn examine(&mut self, now: Duration, from: SocketAddr, datagram: &Bytes) -> Option<Strange> {
+        pub(crate) fn examine(
+            &mut self,
+            now: Duration,
+            socket: u8,
+            from: SocketAddr,
+            datagram: &Bytes,
+        ) -> Option<Strange> {
             let before = self.refusals();
-            self.handle_datagram(now, from, datagram);
+            self.handle_datagram_at(now, socket, from, datagram);
             let after = self.refusals();
             let unreadable = after.unauthenticated > before.unauthenticated
                 || after.other_key > before.other_key

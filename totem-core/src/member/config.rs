@@ -2,8 +2,9 @@
 
 use crate::config::Timers;
 use crate::quorum::Options;
-use crate::ring;
+use crate::ring::{self, ConfigError};
 use crate::wire::NodeId;
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// The number of a link, counting from 0.
@@ -55,20 +56,52 @@ pub struct Config {
 }
 
 impl Config {
-    /// A configuration for tests and simulations: default timers, `udpu`, invented addresses 10.0.x.x, and no quorum.
-    pub fn for_nodes(nodes: &[NodeId]) -> Self {
-        let address = |n: NodeId| {
-            let [_, b, c, d] = n.0.to_be_bytes();
-            SocketAddr::from((Ipv4Addr::new(10, b, c, d), 5405))
-        };
+    /// A ring of these nodes, each with the address at which it receives: default timers, one datagram per node, and every partition may act. All members take
+    /// the same list. [`Member::new`](super::Member::new) checks it.
+    pub fn new(nodes: impl IntoIterator<Item = (NodeId, SocketAddr)>) -> Self {
+        let peers: Vec<Peer> =
+            nodes.into_iter().map(|(node, address)| Peer { node, addresses: vec![address] }).collect();
         Self {
-            ring: ring::Config::derive(Timers::with(&[], nodes.len())),
+            ring: ring::Config::derive(Timers::with(&[], peers.len())),
             transport: Transport::Udpu,
-            peers: nodes.iter().map(|&node| Peer { node, addresses: vec![address(node)] }).collect(),
+            peers,
             block_unlisted: true,
             quorum: None,
             version: None,
         }
+    }
+
+    /// Only a partition with more than half of the listed nodes has [quorum](super::Output::Quorum).
+    #[must_use]
+    pub fn majority(self) -> Self {
+        let nodes = u32::try_from(self.peers.len()).unwrap_or(u32::MAX);
+        Self { quorum: Some(Options::majority_of(nodes)), ..self }
+    }
+
+    /// A configuration for tests and simulations: as [`new`](Self::new), with invented addresses 10.0.x.x.
+    pub fn for_nodes(nodes: &[NodeId]) -> Self {
+        Self::new(nodes.iter().map(|&node| {
+            let [_, b, c, d] = node.0.to_be_bytes();
+            (node, SocketAddr::from((Ipv4Addr::new(10, b, c, d), 5405)))
+        }))
+    }
+
+    /// Checks that `own` can form a ring with this list. With `plain` datagrams the addresses count, too; links have ports of their own.
+    pub(super) fn check_nodes(&self, own: NodeId, plain: bool) -> Result<(), ConfigError> {
+        let (mut ids, mut addresses) = (BTreeSet::new(), BTreeSet::new());
+        for peer in &self.peers {
+            if !ids.insert(peer.node) {
+                return Err(ConfigError::ListedTwice(peer.node));
+            }
+            if let Some(address) = peer.addresses.first().filter(|address| plain && !addresses.insert(**address)) {
+                return Err(ConfigError::SharedAddress(*address));
+            }
+        }
+        if own == NodeId(0) || ids.contains(&NodeId(0)) {
+            return Err(ConfigError::ReservedId);
+        }
+        let open = self.transport != Transport::Udpu && self.listed().is_empty();
+        if open || ids.contains(&own) { Ok(()) } else { Err(ConfigError::NotListed(own)) }
     }
 
     /// The nodes that may be members. If there are none, because the file names only a multicast group, every node that sends to the group may.

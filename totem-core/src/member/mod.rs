@@ -112,13 +112,21 @@ pub struct Member {
     /// Redundant links; `None`: plain datagrams.
     links: Option<Knet>,
     lists: Lists,
+    /// Bytes that the driver's receive buffers hold, if it has said so.
+    room: Option<usize>,
+}
+
+impl std::fmt::Debug for Member {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Member").field("now", &self.now).field("status", &self.status()).finish_non_exhaustive()
+    }
 }
 
 impl Member {
     /// Starts a member. Its first outputs are ready at once.
     ///
     /// # Errors
-    /// If limits or timers of the ring are not valid, or this node is not among the peers.
+    /// If limits or timers of the ring are not valid, this node is not among the peers, an id is 0, or two peers have the same id or address.
     pub fn new(config: Config, identity: Identity, now: Duration) -> Result<Self, ring::ConfigError> {
         Self::build(config, identity, None, now)
     }
@@ -144,6 +152,7 @@ impl Member {
     ) -> Result<Self, ring::ConfigError> {
         config.ring.validate()?;
         let me = identity.node;
+        config.check_nodes(me, links.is_none())?;
         let ring_identity = ring::Identity { node: me, ring_sequence: identity.ring_sequence, seed: identity.seed };
         let mut ring_config = config.ring.clone();
         ring_config.nodes = config.listed();
@@ -179,6 +188,7 @@ impl Member {
             heard: BTreeMap::new(),
             links,
             lists: Lists::default(),
+            room: None,
             config,
         };
         member.drain_services();
@@ -194,10 +204,10 @@ impl Member {
     }
 
     /// Takes a datagram from `link`. No content can make the member panic or allocate more than the frame limit.
-    pub fn handle_datagram(&mut self, now: Duration, _link: LinkIx, from: SocketAddr, datagram: Bytes) {
+    pub fn handle_datagram(&mut self, now: Duration, link: LinkIx, from: SocketAddr, datagram: Bytes) {
         self.now = now;
         if let Some(links) = &mut self.links {
-            if let Some(strange) = links.examine(now, from, &datagram) {
+            if let Some(strange) = links.examine(now, link.0, from, &datagram) {
                 self.note_strange(from, strange);
             }
             self.pump();
@@ -404,8 +414,13 @@ impl Member {
         self.services_changed();
     }
 
+    /// Says how many bytes the driver's receive buffers hold. Without that, [`reconfigure`](Self::reconfigure) can only lower the limits of flow control.
+    pub fn set_receive_room(&mut self, bytes: usize) {
+        self.room = Some(bytes);
+    }
+
     /// Takes over a configuration that was read again, while the ring runs [TM-16.3]: nodes and their addresses, timers of the ring and of the links.
-    /// Transport, sizes and this node's own addresses stay as they were at the start. Votes are set by [`with_votes`](Self::with_votes).
+    /// Transport and sizes stay as they were at the start; sockets are the driver's business. Votes are set by [`with_votes`](Self::with_votes).
     ///
     /// # Errors
     /// If timers of the ring are not valid; then everything stays as it was.
@@ -415,8 +430,11 @@ impl Member {
         self.now = now;
         let listed = new.listed();
         let mut timers = new.ring;
-        // The factor may have been lowered to the size of the driver's sockets.
-        timers.kin_factor = timers.kin_factor.min(self.ring.config().kin_factor);
+        match self.room {
+            Some(bytes) => timers = timers.within_room(bytes),
+            // The factor may have been lowered to the size of the driver's sockets.
+            None => timers.kin_factor = timers.kin_factor.min(self.ring.config().kin_factor),
+        }
         timers.nodes.clone_from(&listed);
         self.ring.reconfigure(timers);
         self.ring.accelerate(config.accelerated_window());
@@ -496,7 +514,7 @@ impl Member {
 }
 
 /// The state of a member.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Status<'a> {
     /// The ring.
     pub ring: ring::Status<'a>,

@@ -1,5 +1,6 @@
 //! The stored number of the ring.
 
+use super::{Member, Output};
 use std::collections::VecDeque;
 
 /// How far the stored number of the ring is ahead of the ring's own.
@@ -49,11 +50,29 @@ impl<T> Stock<T> {
 
     /// A number is on disk. Returns the datagrams that waited for it.
     pub fn handle_stored(&mut self, number: u64) -> VecDeque<T> {
+        self.note_stored(number);
+        if self.wanted.is_none() { std::mem::take(&mut self.held) } else { VecDeque::new() }
+    }
+
+    /// The same for a driver that [polls](Stock::poll), which gives it those datagrams next.
+    pub fn note_stored(&mut self, number: u64) {
         self.stored = self.stored.max(number);
-        match self.wanted.take_if(|wanted| *wanted <= self.stored) {
-            Some(_) => std::mem::take(&mut self.held),
-            None => VecDeque::new(),
+        self.wanted.take_if(|wanted| *wanted <= self.stored);
+    }
+}
+
+impl Stock<Output> {
+    /// The member's next output, for a driver that does not wait for its disk. [`Output::PersistRingSequence`] comes only when it is time for more numbers, and is
+    /// answered with [`note_stored`](Self::note_stored). Datagrams that rely on it come after that.
+    pub fn poll(&mut self, member: &mut Member) -> Option<Output> {
+        if self.wanted.is_none() && !self.held.is_empty() {
+            return self.held.pop_front();
         }
+        std::iter::from_fn(|| member.poll_output()).find_map(|output| match output {
+            Output::PersistRingSequence(number) => self.enter(number).map(Output::PersistRingSequence),
+            Output::Transmit { .. } => self.pass(output),
+            other => Some(other),
+        })
     }
 }
 

@@ -12,12 +12,14 @@ use super::slot::Slot;
 use crate::wire::{NodeId, RingId};
 
 /// The last state of another node's slot.
+#[derive(Debug)]
 struct Seen {
     slot: Slot,
     unchanged: u32,
 }
 
 /// The device.
+#[derive(Debug)]
 pub struct SharedDisk {
     node: NodeId,
     interval: Duration,

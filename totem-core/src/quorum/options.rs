@@ -127,6 +127,24 @@ struct Draft {
 }
 
 impl Options {
+    /// One vote for each of so many nodes, and no special rules.
+    pub(crate) fn majority_of(nodes: u32) -> Options {
+        Options {
+            votes: 1,
+            expected_votes: nodes,
+            two_node: false,
+            wait_for_all: false,
+            wait_for_all_automatic: true,
+            last_man_standing: false,
+            last_man_standing_window: QuorumSection::default().last_man_standing_window,
+            tie_breaker: TieBreaker::Off,
+            allow_downscale: false,
+            expected_votes_tracking: false,
+            device: None,
+            device_can_operate: false,
+        }
+    }
+
     /// Evaluates the section at the start. `tracked` is the highest stored number of expected votes, or 0.
     ///
     /// # Errors
@@ -261,7 +279,7 @@ impl Options {
 }
 
 /// Step 7: reads the tie breaker.
-fn read_tie_breaker(section: &QuorumSection, log: &mut Vec<LogLine>) -> TieBreaker {
+pub(super) fn read_tie_breaker(section: &QuorumSection, log: &mut Vec<LogLine>) -> TieBreaker {
     match (section.auto_tie_breaker, section.auto_tie_breaker_node.as_deref()) {
         (true, None) => TieBreaker::Lowest,
         (true, Some(text)) => TieBreaker::parse(text).unwrap_or_else(|| {

@@ -19,6 +19,7 @@ pub enum PingRule {
 }
 
 /// The device.
+#[derive(Debug)]
 pub struct PingTarget {
     targets: Vec<IpAddr>,
     rule: PingRule,

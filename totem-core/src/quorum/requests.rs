@@ -60,6 +60,10 @@ impl VoteQuorum {
     pub fn reconfigure(&mut self, section: &QuorumSection, roster: Option<Roster>) {
         let mut log = Vec::new();
         let registered = self.own_flags().has(Flags::REGISTERED);
+        if !self.first_tie_breaker.is_on() {
+            // An odd number of votes at the start has switched it off, and only the section still has it.
+            self.first_tie_breaker = super::options::read_tie_breaker(section, &mut Vec::new());
+        }
         let tie_breaker = self.first_tie_breaker.clone();
         let reread = self.options.reread(section, roster, self.tracked, tie_breaker, registered, &mut log);
         self.outputs.extend(log.into_iter().map(Output::Log));

@@ -39,6 +39,7 @@ pub enum ViewOutput {
 }
 
 /// The quorum service. Without a provider every partition is quorate.
+#[derive(Debug)]
 pub struct QuorumView {
     provided: bool,
     quorate: bool,

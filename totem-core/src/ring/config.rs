@@ -54,6 +54,18 @@ pub enum ConfigError {
         /// Greatest value.
         most: usize,
     },
+    /// The member itself is missing in the list of nodes.
+    #[error("node {0} is not in its own list of nodes")]
+    NotListed(crate::wire::NodeId),
+    /// Two nodes have this id.
+    #[error("node {0} is listed twice")]
+    ListedTwice(crate::wire::NodeId),
+    /// Two nodes have this address and port.
+    #[error("two nodes are listed at {0}")]
+    SharedAddress(std::net::SocketAddr),
+    /// A node has the id 0.
+    #[error("the node id 0 is reserved: count from 1")]
+    ReservedId,
 }
 
 impl Config {

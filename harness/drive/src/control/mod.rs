@@ -34,6 +34,7 @@
 //!    releases ignore them; if they must not, make it a new request.
 
 mod client;
+pub mod errand;
 pub(crate) mod line;
 mod question;
 mod server;
@@ -61,7 +62,7 @@ pub fn socket_path() -> PathBuf {
 
 /// Bytes as hexadecimal digits.
 pub fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|b| format!("{b:02x}")).collect()
+    bytes.iter().flat_map(|b| [b >> 4, b & 15]).filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
 }
 
 /// Bytes from hexadecimal digits.

@@ -1,6 +1,7 @@
 //! Questions of tools beyond the first format, and the replies to them. For how to add one, see the
 //! [module's documentation](super).
 
+use super::errand::{Errand, Round};
 use super::{Answer, Request, line};
 use harness_node::upgrade::Status;
 use harness_node::{FencingQuestion, FencingReply, RecordPart, RecordQuestion};
@@ -25,6 +26,13 @@ pub enum Question {
     ConfirmUpgrade {
         /// Nodes that are gone for good.
         without: Vec<String>,
+    },
+    /// Something for the machines of members to do. Only for root on a member.
+    Errand {
+        /// The members by name; all if there are none.
+        nodes: Vec<String>,
+        /// What to do.
+        errand: Errand,
     },
     /// One part of the journal or of other records of a node. Only for users who may see the whole configuration.
     Record {
@@ -58,6 +66,8 @@ pub enum Reply {
     Fencing(FencingReply),
     /// To [`Question::Upgrade`], and to [`Question::ConfirmUpgrade`] when the cluster has been asked to confirm.
     Upgrade(Status),
+    /// To [`Question::Errand`].
+    Errand(Round),
     /// To [`Question::Record`].
     Record(RecordPart),
     /// To [`Question::SetPrivateAttribute`]: the change is on its way to all nodes.

@@ -4,11 +4,23 @@ use crate::device::DeviceDriver;
 use std::io;
 use std::os::fd::BorrowedFd;
 use std::time::Duration;
-use totem_core::config::Config;
+use totem_core::config::{Config, DeviceSettings};
 use totem_core::member::{Member, Output};
+use totem_core::quorum::Output as VoteOutput;
+use totem_core::wire::NodeId;
+
+/// All that a device is started with: its settings, `tls`, and the nodes in their order.
+type Basis = Option<(DeviceSettings, Option<String>, Vec<u32>)>;
+
+fn basis(config: &Config) -> Basis {
+    let tls = config.map.get_str("quorum.device.net.tls").map(str::to_owned);
+    Some((DeviceSettings::read(config).ok()??, tls, config.nodes.iter().map(|node| node.id).collect()))
+}
 
 /// A node's device, if its configuration names one.
-pub(super) struct DeviceSlot {
+#[doc(hidden)]
+pub struct DeviceSlot {
+    basis: Basis,
     driver: Option<DeviceDriver>,
     /// Whether it has got an output of the ring since it last worked.
     told: bool,
@@ -19,22 +31,42 @@ impl DeviceSlot {
     ///
     /// # Errors
     /// If its keys are wrong, or the system refuses something that it needs.
-    pub(super) fn open(config: &Config) -> io::Result<DeviceSlot> {
-        Ok(DeviceSlot { driver: DeviceDriver::start(config)?, told: false })
+    pub fn open(config: &Config) -> io::Result<DeviceSlot> {
+        Ok(DeviceSlot { basis: basis(config), driver: DeviceDriver::start(config)?, told: false })
+    }
+
+    /// Starts, replaces or ends the device, after the votes have taken a new configuration. The last vote of one that is replaced counts until it expires.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open); then the old device stays.
+    pub fn reconfigure(&mut self, now: Duration, config: &Config, member: &mut Member) -> io::Result<()> {
+        if self.basis == basis(config) {
+            return Ok(());
+        }
+        *self = DeviceSlot::open(config)?;
+        if self.driver.is_none() {
+            // It may never have been registered.
+            member.with_votes(|votes| votes.info(NodeId(0)).and_then(|own| votes.device_unregister(&own.device)));
+        } else if let Some(votes) = member.status().votes {
+            let (ring, members) = votes.members();
+            self.note(now, &Output::Votes(VoteOutput::NodeList { ring, members: members.to_vec() }));
+            self.note(now, &Output::Votes(VoteOutput::Quorum { quorate: votes.is_quorate(), nodes: Vec::new() }));
+        }
+        Ok(())
     }
 
     /// When to call [`work`](DeviceSlot::work) at the latest.
-    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+    pub fn poll_timeout(&self) -> Option<Duration> {
         if self.told { Some(Duration::ZERO) } else { self.driver.as_ref()?.poll_timeout() }
     }
 
     /// The descriptors to wait for.
-    pub(super) fn fds(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
+    pub fn fds(&self) -> impl Iterator<Item = BorrowedFd<'_>> {
         self.driver.iter().flat_map(DeviceDriver::fds)
     }
 
     /// Takes an output of the ring.
-    pub(super) fn note(&mut self, now: Duration, output: &Output) {
+    pub fn note(&mut self, now: Duration, output: &Output) {
         if let Some(driver) = &mut self.driver {
             driver.note(now, output);
             self.told = true;
@@ -42,7 +74,7 @@ impl DeviceSlot {
     }
 
     /// Does what is due. Returns lines for the log.
-    pub(super) fn work(&mut self, now: Duration, member: &mut Member) -> Vec<String> {
+    pub fn work(&mut self, now: Duration, member: &mut Member) -> Vec<String> {
         self.told = false;
         let Some(driver) = &mut self.driver else { return Vec::new() };
         driver.work(now, member);

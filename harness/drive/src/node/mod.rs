@@ -10,6 +10,7 @@ mod answers;
 mod device;
 mod disk;
 mod embedded;
+mod errands;
 mod inputs;
 mod journal;
 mod pauses;
@@ -20,8 +21,12 @@ mod server;
 mod services;
 mod workers;
 
+#[doc(hidden)]
+pub use device::DeviceSlot;
 pub use disk::{Disk, DiskError, backup, restore};
 pub use embedded::{Embedded, NodeHandle, StartError};
+#[doc(hidden)]
+pub use errands::ConfFile;
 #[doc(hidden)]
 pub use inputs::Inputs;
 #[doc(hidden)]
@@ -166,6 +171,9 @@ pub struct Beside {
     /// Reads its configuration again, in a thread that may wait; used instead of [`Adapters::reread`].
     #[doc(hidden)]
     pub reader: Option<Reader>,
+    /// The file that the reader reads. With it, the node runs errands for root on other members.
+    #[doc(hidden)]
+    pub conf: Option<ConfFile>,
     /// Takes the log lines of the ring with their priorities. Without it they are details in the node's log.
     #[doc(hidden)]
     pub ring_log: Option<Listens<LogLine>>,
@@ -265,6 +273,7 @@ struct Driver<'g> {
     log: Sink,
     reread: Reread,
     rereading: rereading::Rereading,
+    errands: Option<errands::Errands>,
     beside: Beside,
     stop: Option<Pin<Box<dyn Future<Output = ()>>>>,
     on_reset: OnReset,
@@ -324,6 +333,7 @@ impl<'g> Driver<'g> {
             log: io.log,
             reread: io.reread,
             rereading: rereading::Rereading::new(beside.reader.take()),
+            errands: None,
             beside,
             stop: Some(io.stop),
             on_reset: io.on_reset,
@@ -339,6 +349,7 @@ impl<'g> Driver<'g> {
             calendar: Calendar::default(),
             end: None,
         };
+        driver.start_errands().map_err(DriveError::Sockets)?;
         driver.node.name_directory(&directory);
         if let Some(inputs) = &driver.beside.inputs {
             driver.node.keep_inputs(&inputs.prefix(), ".bz2", inputs.next());
@@ -567,6 +578,7 @@ impl<'g> Driver<'g> {
             Some(Said::Device(line)) => self.note(Kind::Detail, format!("quorum device: {line}")),
             Some(Said::Reloaded(Ok(config))) => self.reloaded(&config),
             Some(Said::Reloaded(Err(error))) => self.not_reloaded(&error),
+            Some(Said::Errand(from, message)) => self.hear_errand(from, message),
             Some(Said::Late(pause)) => self.note(Kind::Fault, pause.to_string()),
             Some(Said::Failed(error)) => self.end = Some(Err(DriveError::Sockets(error))),
             None => self.end = Some(Err(DriveError::Sockets(io::Error::other("the ring's loop has ended")))),
@@ -619,7 +631,7 @@ impl<'g> Driver<'g> {
     // --- tools -------------------------------------------------------------------------------------------------------
 
     fn answer(&mut self, ask: Ask) {
-        let Some(ask) = self.asked_to_reread(ask) else { return };
+        let Some(ask) = self.asked_to_reread(ask).and_then(|ask| self.asked_for_errand(ask)) else { return };
         let now = self.clock.now();
         let parts = Parts { ring: &self.ring, workers: &mut self.workers, shelf: &self.beside.shelf };
         self.answers.ask(&mut self.node, parts, now, ask);

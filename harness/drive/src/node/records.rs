@@ -138,7 +138,9 @@ fn piece(path: &Path, after: u64) -> io::Result<RecordPart> {
 
 /// `corosync.conf` without the key that it may hold.
 fn configuration(path: &Path) -> String {
-    let text = fs::read_to_string(path).unwrap_or_else(|error| format!("# {}: {error}\n", path.display()));
+    let text = fs::read(path).unwrap_or_else(|error| format!("# {}: {error}\n", path.display()).into());
+    // Comments may be in any code page, and UTF-16 must not hide the key.
+    let text = String::from_utf8_lossy(&text).replace('\0', "");
     let secret = |line: &&str| line.split(':').next().is_some_and(|key| key.trim().eq_ignore_ascii_case("key"));
     text.lines().filter(|line| !secret(line)).map(|line| format!("{line}\n")).collect()
 }

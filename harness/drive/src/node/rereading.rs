@@ -1,11 +1,11 @@
 //! Reads the configuration again while the node runs. That may have to wait for a name service, and for keys on disk, so it has a thread of its own.
 
-use super::workers::Workers;
 use super::{Ask, Driver};
 use crate::control::{Answer, Question, Reply, Request};
 use crate::keys;
 use harness_node::Asker;
 use harness_node::timeline::Kind;
+use std::collections::VecDeque;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use totem_core::config::{Config, CsError};
@@ -19,6 +19,12 @@ pub struct Reread {
     /// Remarks about it for the log.
     #[doc(hidden)]
     pub told: Vec<String>,
+    /// Those of them that say why it is not safe.
+    #[doc(hidden)]
+    pub risks: Vec<String>,
+    /// The bytes of the file.
+    #[doc(hidden)]
+    pub text: Vec<u8>,
 }
 
 /// Reads the configuration, in any thread.
@@ -30,9 +36,44 @@ type Read = Result<(Reread, Option<Guard>), String>;
 /// A configuration that was read, and why.
 pub(super) enum News {
     /// A tool wants the whole cluster to reload. The other nodes are told only if this node can use its file.
-    Checked(Read, Ask),
+    Checked(Result<(), String>, Box<Ask>),
     /// The whole cluster reloads.
-    Read(Read),
+    Read(Box<Read>),
+    /// An errand wants this node to reload.
+    Wanted,
+    /// An errand wants to know how the reloads so far have ended.
+    Asked(oneshot::Sender<Last>),
+    /// An errand has a line for the log.
+    Note(String),
+}
+
+/// How the last reload has ended.
+#[derive(Clone, Default)]
+pub(super) struct Last {
+    /// The file that is in use, unless it is that of the start.
+    pub(super) text: Option<Vec<u8>>,
+    pub(super) told: Vec<String>,
+    pub(super) refused: Option<String>,
+}
+
+/// The end of a thread that may wait for the node. If that has ended, nothing is sent and no answer comes.
+pub(super) struct Reloader(mpsc::UnboundedSender<News>);
+
+impl Reloader {
+    pub(super) fn last(&self) -> Result<Last, String> {
+        let (reply, replied) = oneshot::channel();
+        let _ = self.0.send(News::Asked(reply));
+        replied.blocking_recv().map_err(|_| "the node has ended".to_owned())
+    }
+
+    pub(super) fn reload(&self) -> Result<(), String> {
+        let _ = self.0.send(News::Wanted);
+        self.last()?.refused.map_or(Ok(()), Err)
+    }
+
+    pub(super) fn note(&self, text: String) {
+        let _ = self.0.send(News::Note(text));
+    }
 }
 
 pub(super) struct Rereading {
@@ -41,6 +82,12 @@ pub(super) struct Rereading {
     news: mpsc::UnboundedReceiver<News>,
     /// Tools that wait until the configuration is in use.
     tools: Vec<oneshot::Sender<Reply>>,
+    errands: Vec<oneshot::Sender<Last>>,
+    /// How many reloads have begun and not ended.
+    under_way: usize,
+    /// What becomes of those that the ring's loop has, if it takes them.
+    given: VecDeque<Last>,
+    last: Last,
 }
 
 fn with_keys(read: Result<Reread, String>) -> Read {
@@ -52,36 +99,39 @@ fn with_keys(read: Result<Reread, String>) -> Read {
 impl Rereading {
     pub(super) fn new(reader: Option<Reader>) -> Rereading {
         let (tell, news) = mpsc::unbounded_channel();
-        Rereading { reader, tell, news, tools: Vec::new() }
+        Rereading {
+            reader,
+            tell,
+            news,
+            tools: Vec::new(),
+            errands: Vec::new(),
+            under_way: 0,
+            given: VecDeque::new(),
+            last: Last::default(),
+        }
+    }
+
+    pub(super) fn reloader(&self) -> Reloader {
+        Reloader(self.tell.clone())
     }
 
     pub(super) async fn next(&mut self) -> Option<News> {
         self.news.recv().await
     }
 
-    /// Reads the configuration and reports the result as `news`. Without a reader, the node's `reread` does it at once.
-    fn read(
-        &self,
-        workers: &mut Workers,
-        reread: &mut super::Reread,
-        news: impl FnOnce(Read) -> News + Send + 'static,
-    ) {
-        let tell = self.tell.clone();
-        // The node listens as long as it runs.
-        match self.reader.clone() {
-            Some(reader) => workers.act(move || drop(tell.send(news(with_keys(reader()))))),
-            None => {
-                let read = reread().map(|config| Reread { config, told: Vec::new() });
-                drop(tell.send(news(with_keys(read))));
-            }
-        }
-    }
-
-    /// Answers the tools that wait.
-    fn answer(&mut self, answer: &Answer) {
+    /// A reload has ended: answers the tools that wait.
+    fn end(&mut self, answer: &Answer) {
         for tool in self.tools.drain(..) {
             // The tool may have gone.
             let _ = tool.send(Reply::Answer(answer.clone()));
+        }
+        self.under_way -= 1;
+        self.answer_errands();
+    }
+
+    fn answer_errands(&mut self) {
+        if self.under_way == 0 {
+            self.errands.drain(..).for_each(|errand| drop(errand.send(self.last.clone())));
         }
     }
 }
@@ -90,12 +140,29 @@ impl Rereading {
 const REFUSED: Answer = Answer::Error(CsError::InvalidParam as u8);
 
 impl Driver<'_> {
+    /// Reads the configuration and reports the result as `news`, which runs in a thread that may wait. Without a reader, the node's `reread` reads at once.
+    fn read_again(&mut self, news: impl FnOnce(Read) -> News + Send + 'static) {
+        let read: Box<dyn FnOnce() -> _ + Send> = match self.rereading.reader.clone() {
+            Some(reader) => Box::new(move || reader()),
+            None => {
+                let read = (self.reread)();
+                Box::new(|| read.map(|config| Reread { config, told: Vec::new(), risks: Vec::new(), text: Vec::new() }))
+            }
+        };
+        let tell = self.rereading.tell.clone();
+        // The node listens as long as it runs.
+        self.workers.act(move || drop(tell.send(news(with_keys(read())))));
+    }
+
     /// Handles a tool's request to reload. Returns any other question.
     pub(super) fn asked_to_reread(&mut self, ask: Ask) -> Option<Ask> {
         if !matches!(ask.question, Question::Request(Request::Reload)) {
             return Some(ask);
         }
-        self.rereading.read(&mut self.workers, &mut self.reread, |read| News::Checked(read, ask));
+        let ring = self.ring.remote();
+        self.read_again(move |read| {
+            News::Checked(read.and_then(|(read, protection)| ring.prepare(read.config, protection)), Box::new(ask))
+        });
         None
     }
 
@@ -107,25 +174,39 @@ impl Driver<'_> {
 
     /// The whole cluster reloads: this node reads its configuration, too.
     pub(super) fn reload(&mut self) {
-        self.rereading.read(&mut self.workers, &mut self.reread, News::Read);
+        self.rereading.under_way += 1;
+        self.read_again(|read| News::Read(Box::new(read)));
     }
 
     pub(super) fn was_read(&mut self, news: News) {
         match news {
-            News::Checked(Ok(_), Ask { question, asker, reply }) => {
+            News::Checked(Ok(()), ask) => {
+                let Ask { question, asker, reply } = *ask;
                 self.rereading.tools.push(reply);
                 let (reply, _) = oneshot::channel();
                 self.ring.ask(Ask { question, asker, reply });
             }
             News::Checked(Err(error), ask) => {
-                self.note(Kind::Fault, format!("cannot read the configuration again, so nothing changes: {error}"));
+                self.refuse(&error);
                 let _ = ask.reply.send(Reply::Answer(REFUSED));
             }
-            News::Read(Ok((Reread { config, told }, protection))) => {
-                told.into_iter().for_each(|text| self.note(Kind::Fault, text));
-                self.ring.reload(config, protection);
+            News::Read(read) => match *read {
+                Ok((Reread { config, told, text, .. }, protection)) => {
+                    told.iter().for_each(|text| self.note(Kind::Fault, text.clone()));
+                    self.rereading.given.push_back(Last { text: Some(text), told, refused: None });
+                    self.ring.reload(config, protection);
+                }
+                Err(error) => {
+                    self.refuse(&error);
+                    self.rereading.end(&REFUSED);
+                }
+            },
+            News::Wanted => self.reload(),
+            News::Asked(errand) => {
+                self.rereading.errands.push(errand);
+                self.rereading.answer_errands();
             }
-            News::Read(Err(error)) => self.not_reloaded(&error),
+            News::Note(text) => self.note(Kind::Fault, text),
         }
     }
 
@@ -138,11 +219,18 @@ impl Driver<'_> {
         if let Some(heard) = &mut self.beside.reconfigured {
             heard(config);
         }
-        self.rereading.answer(&Answer::Ok);
+        self.rereading.last = self.rereading.given.pop_front().unwrap_or_default();
+        self.rereading.end(&Answer::Ok);
     }
 
     pub(super) fn not_reloaded(&mut self, error: &str) {
+        self.rereading.given.pop_front();
+        self.refuse(error);
+        self.rereading.end(&REFUSED);
+    }
+
+    fn refuse(&mut self, error: &str) {
         self.note(Kind::Fault, format!("cannot read the configuration again, so nothing changes: {error}"));
-        self.rereading.answer(&REFUSED);
+        (self.rereading.last.told, self.rereading.last.refused) = (Vec::new(), Some(error.to_owned()));
     }
 }

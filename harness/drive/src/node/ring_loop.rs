@@ -6,14 +6,18 @@
 //! Two [bounded queues](crate::queues) connect the loops. While too much waits for the ring, the services take no more requests.
 
 use super::device::DeviceSlot;
+use super::errands::{self, Survey};
 use super::pauses::{Pause, Pauses};
 use super::{Ask, Clock};
+use crate::control::errand::TRIAL;
 use crate::control::{Event as Told, Question, Reply};
 use crate::desk::Desk;
 use crate::queues::{self, Backlog, LOOK_AGAIN, Ordered, Orders};
 use crate::transport::Transport;
 use crate::{keys, priority};
+use bytes::Bytes;
 use harness_node::{Event, RingMember, RingOutput, Wish};
+use std::collections::VecDeque;
 use std::io;
 use std::os::fd::AsFd;
 use std::sync::Arc;
@@ -24,7 +28,8 @@ use std::time::Duration;
 use tokio::sync::{broadcast, mpsc as to_runtime, oneshot};
 use totem_core::config::{Config, ControlOutput};
 use totem_core::link::Guard;
-use totem_core::member::Output;
+use totem_core::member::{Busy, Output};
+use totem_core::ring::Guarantee;
 
 /// How many messages may wait for the ring before tools are told to try again.
 const UNSENT: usize = 4096;
@@ -37,6 +42,13 @@ enum Order {
     Stored(u64),
     /// The configuration was read again, with the keys that it names.
     Reload(Box<Config>, Option<Guard>),
+    /// Check that such a reload would work, and accept its keys already.
+    Prepare(Box<Config>, Option<Guard>, oneshot::Sender<Result<(), String>>),
+    Survey(oneshot::Sender<Survey>),
+    /// Join the group of errands.
+    Join,
+    /// Send to that group.
+    Post(Bytes),
     End,
 }
 
@@ -51,6 +63,8 @@ pub(super) enum Said {
     Device(String),
     /// The result of a reload.
     Reloaded(Result<Box<Config>, String>),
+    /// A message of this node to the group of errands.
+    Errand(u32, Bytes),
     /// The loop did not run for a while.
     Late(Pause),
     /// It cannot go on.
@@ -68,6 +82,34 @@ struct Shared {
     longest: AtomicU64,
     /// Number of turns of the ring's loop.
     turns: AtomicU64,
+}
+
+/// The end of threads that may wait for the loop's answer.
+#[derive(Clone)]
+pub(super) struct Remote(Orders<Order>);
+
+impl Remote {
+    fn ask<T>(&self, order: impl FnOnce(oneshot::Sender<T>) -> Order) -> Result<T, String> {
+        let (reply, replied) = oneshot::channel();
+        self.0.give(order(reply));
+        replied.blocking_recv().map_err(|_| "the node has ended".to_owned())
+    }
+
+    pub(super) fn prepare(&self, config: Config, protection: Option<Guard>) -> Result<(), String> {
+        self.ask(|reply| Order::Prepare(Box::new(config), protection, reply))?
+    }
+
+    pub(super) fn survey(&self) -> Result<Survey, String> {
+        self.ask(Order::Survey)
+    }
+
+    pub(super) fn join(&self) {
+        self.0.give(Order::Join);
+    }
+
+    pub(super) fn post(&self, message: Bytes) {
+        self.0.give(Order::Post(message));
+    }
 }
 
 /// The services' end.
@@ -104,13 +146,28 @@ impl Ring {
             };
             let _ = opened.send(Ok(()));
             let pauses = Pauses::new(desk.config().totem.timers.token);
-            let ring =
-                RingLoop { member, clock, transport, desk, device, events, ordered, say, shared: common, pauses };
+            let ring = RingLoop {
+                member,
+                clock,
+                transport,
+                desk,
+                device,
+                events,
+                ordered,
+                say,
+                shared: common,
+                pauses,
+                posted: VecDeque::new(),
+            };
             ring.run();
         };
         let thread = thread::Builder::new().name("ring".to_owned()).spawn(run)?;
         ready.await.unwrap_or_else(|_| Err(io::Error::other("the ring's loop has not started")))?;
         Ok(Ring { orders, said, shared, thread: Some(thread) })
+    }
+
+    pub(super) fn remote(&self) -> Remote {
+        Remote(self.orders.clone())
     }
 
     pub(super) fn wish(&self, wish: Wish) {
@@ -183,6 +240,8 @@ struct RingLoop {
     say: to_runtime::UnboundedSender<Said>,
     shared: Arc<Shared>,
     pauses: Pauses,
+    /// Messages of errands that the ring has not taken yet.
+    posted: VecDeque<Bytes>,
 }
 
 impl RingLoop {
@@ -243,20 +302,40 @@ impl RingLoop {
                     let _ = reply.send(said);
                 }
                 Ok(Order::Reload(config, protection)) => {
-                    let done = keys::apply(self.member.member(), now, &config, protection);
-                    let ended = match done {
-                        Err(error) => Err(error.to_string()),
-                        Ok(()) => {
-                            self.pauses.set_token(config.totem.timers.token);
-                            let events = self.desk.replace_config((*config).clone(), self.member.member());
-                            self.publish(events);
-                            Ok(config)
-                        }
-                    };
-                    self.tell(Said::Reloaded(ended));
+                    let ended = self.reload(now, &config, protection);
+                    self.tell(Said::Reloaded(ended.map(|()| config)));
                 }
+                Ok(Order::Prepare(config, protection, reply)) => {
+                    drop(reply.send(self.prepare(now, &config, protection)))
+                }
+                Ok(Order::Survey(reply)) => drop(reply.send(Survey::of(self.member.member(), self.desk.config()))),
+                // This fails only for a member that has joined already.
+                Ok(Order::Join) => drop(self.member.member().join(errands::group())),
+                Ok(Order::Post(message)) => self.posted.push_back(message),
             }
         }
+    }
+
+    fn prepare(&mut self, now: Duration, config: &Config, protection: Option<Guard>) -> Result<(), String> {
+        let member = self.member.member();
+        self.transport.prepare(member, config, protection.as_ref()).map_err(|error| error.to_string())?;
+        if let Some(protection) = protection {
+            member.with_links(now, |links| links.expect_protection(now + TRIAL, protection));
+        }
+        Ok(())
+    }
+
+    fn reload(&mut self, now: Duration, config: &Config, protection: Option<Guard>) -> Result<(), String> {
+        // Datagrams that wait name their sockets by the old numbers.
+        self.carry_out();
+        self.transport.reload(self.member.member(), now, config, protection).map_err(|error| error.to_string())?;
+        self.pauses.set_token(config.totem.timers.token);
+        let events = self.desk.replace_config(config.clone(), self.member.member());
+        self.publish(events);
+        if let Err(error) = self.device.reconfigure(now, config, self.member.member()) {
+            self.tell(Said::Event(Event::Warning(format!("the quorum device stays as it was: {error}"))));
+        }
+        Ok(())
     }
 
     fn answer(&mut self, now: Duration, question: Question) -> Reply {
@@ -281,6 +360,12 @@ impl RingLoop {
     }
 
     fn carry_out(&mut self) {
+        while let Some(message) = self.posted.front() {
+            match self.member.member().send(&errands::group(), message.clone(), Guarantee::Agreed) {
+                Err(Busy::Synchronising | Busy::Queue { .. }) => break,
+                _ => self.posted.pop_front(),
+            };
+        }
         while let Some(output) = self.member.poll_output() {
             match output {
                 RingOutput::Transmit { link, to, datagram } => self.transport.queue(link.0, to, datagram),
@@ -297,6 +382,10 @@ impl RingLoop {
 
     fn pass_on(&mut self, output: RingOutput) {
         match output {
+            RingOutput::Tell(Output::Message { group, from, payload, .. }) if group.as_bytes() == errands::GROUP => {
+                self.tell(Said::Errand(from.0, payload));
+            }
+            RingOutput::Tell(Output::Group(change)) if change.group.as_bytes() == errands::GROUP => {}
             RingOutput::Tell(output) => {
                 let now = self.clock.now();
                 let events = self.desk.note(&output);

@@ -207,6 +207,7 @@ async fn answer(remote: &str, asker: Asker, text: &str, asks: &mpsc::Sender<Ask>
         Ok(request) => Question::Request(control::Request::Cluster(of_host(remote, request))),
         Err(_) => match line::question(text.as_bytes()) {
             Ok(Question::Request(_)) => return refused(NOT_UNDERSTOOD),
+            Ok(Question::Errand { .. }) => return refused("Permission denied: only root on a member may do this"),
             Ok(question) => question,
             Err(reply @ Reply::Unknown { .. }) => return line::text(line::of_reply(reply)),
             Err(_) => return refused(NOT_UNDERSTOOD),

@@ -236,6 +236,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let socket = arguments.socket.clone().unwrap_or_else(socket_path);
     let places = places(arguments, &socket)?;
     priority::of_process(&config).iter().for_each(|refused| book.warn(refused));
+    let file = conf::file(&arguments.config, arguments.name.clone(), conf.clone());
     let again = conf::reader(arguments.config.clone(), arguments.name.clone(), conf);
     let control = Some(listener(socket)?.with_ring_users(&config)?);
     let begins = format!(
@@ -246,6 +247,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let book = Rc::new(RefCell::new(book));
     let beside = Beside {
         reader: Some(again.clone()),
+        conf: Some(file),
         ring_log: Some(told(&book, Logbook::ring)),
         reconfigured: Some(told(&book, Logbook::reconfigure)),
         journal: journal(arguments, &own_name, life),

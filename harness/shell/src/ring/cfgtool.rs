@@ -163,13 +163,12 @@ pub fn corosync_cfgtool(args: &[String]) -> ExitCode {
         Action::Kill(id) => println!("Killing node {id}"),
         _ => {}
     }
-    let connected = Client::reach(&socket_path());
-    let Ok(mut client) = connected else {
-        let words = matches!(action, Action::Reload | Action::Reopen);
-        let error = if words { "CS_ERR_LIBRARY" } else { "2" };
-        eprintln!("Could not initialize corosync configuration API error {error}");
-        return ExitCode::from(1);
-    };
+    let connected = super::access::connect(|error| {
+        let in_words = matches!(action, Action::Reload | Action::Reopen);
+        let error = if in_words { error.to_string() } else { error.code().to_string() };
+        format!("Could not initialize corosync configuration API error {error}")
+    });
+    let Ok(mut client) = connected.inspect_err(|text| eprintln!("{text}")) else { return ExitCode::from(1) };
     if action == Action::Shutdown {
         println!("Shutting down corosync");
     }
@@ -177,6 +176,12 @@ pub fn corosync_cfgtool(args: &[String]) -> ExitCode {
         eprintln!("{TOOL}: {error}");
         ExitCode::from(1)
     })
+}
+
+/// Prints what the members have not taken, and why. Where they cannot be asked, it is in their logs alone.
+fn explain_reload(everywhere: bool) {
+    let remarks = super::Members::reach(&socket_path()).and_then(|mut members| members.last_reload(everywhere));
+    remarks.iter().flatten().for_each(|remark| eprintln!("{remark}"));
 }
 
 fn run(client: &mut Client, action: Action, brief: bool, force: bool) -> std::io::Result<ExitCode> {
@@ -225,9 +230,11 @@ fn run(client: &mut Client, action: Action, brief: bool, force: bool) -> std::io
         }
         (Action::Reload, Answer::Error(code)) => {
             eprintln!("Could not reload configuration. Error {}", text(code));
+            explain_reload(false);
             ExitCode::from(code)
         }
         (Action::Reload, _) => {
+            explain_reload(true);
             println!("Done");
             ExitCode::SUCCESS
         }

@@ -150,8 +150,9 @@ pub fn corosync_cmapctl(args: &[String]) -> ExitCode {
     if wants_words && asked.words.is_empty() {
         return fail("Expected key after options");
     }
-    let Ok(mut client) = Client::reach(&socket_path()) else {
-        return fail("Failed to initialize the cmap API. Error CS_ERR_LIBRARY");
+    let mut client = match super::access::connect(|error| format!("Failed to initialize the cmap API. Error {error}")) {
+        Ok(client) => client,
+        Err(text) => return fail(text),
     };
     run(&mut client, &asked).unwrap_or_else(|error| fail(format!("{TOOL}: {error}")))
 }

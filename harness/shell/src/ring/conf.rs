@@ -1,13 +1,15 @@
 //! Reads `corosync.conf` of this machine, with the folder `uidgid.d` next to it, and looks up accounts and host names.
 
 use harness_drive::names::{resolve, with_accounts};
-use harness_drive::node::{Reader, Rereading};
+use harness_drive::node::{ConfFile, Reader, Rereading};
 use harness_drive::transport::{self, host, host_called};
 use harness_tool::reading;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use totem_core::config::{Accounts, Config, Error, Host, Mode, Parsed, parse};
+use totem_core::config::{Accounts, Config, DeviceSettings, Error, Host, Mode, Parsed, Remark, parse};
+use totem_core::quorum::{Options, Roster};
 
 /// A file that cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,7 +27,10 @@ pub(crate) struct Conf {
     pub(crate) config: Config,
     /// Remarks for the administrator.
     pub(crate) remarks: Vec<String>,
+    /// Those of them that say why it is not safe.
+    risks: Vec<String>,
     parsed: Parsed,
+    bytes: Vec<u8>,
 }
 
 /// Reads the file at `path` for this machine. `name` replaces its host name.
@@ -33,18 +38,55 @@ pub(crate) struct Conf {
 /// # Errors
 /// The first thing that is wrong.
 pub(crate) fn read(path: &Path, name: Option<&str>) -> Result<Conf, Refused> {
-    check(path, read_files(path)?, &name.map_or_else(host, host_called))
+    let bytes = bytes_of(path)?;
+    check(path, read_files(path, &bytes)?, bytes, &name.map_or_else(host, host_called))
 }
 
-fn check(path: &Path, parsed: Parsed, host: &Host) -> Result<Conf, Refused> {
+fn check(path: &Path, parsed: Parsed, bytes: Vec<u8>, host: &Host) -> Result<Conf, Refused> {
     let config = resolve(parsed.clone(), Mode::default(), host).map_err(|error| refused(path, error.into()))?;
-    transport::check(&config)
-        .map_err(|problem| Refused { text: format!("{}: {problem}", path.display()), status: 8 })?;
-    let remarks = parsed.remarks_in(&config);
-    let mut remarks: Vec<String> = remarks.iter().map(|remark| format!("{}, {remark}", path.display())).collect();
+    let wrong = |problem: String| Refused { text: format!("{}: {problem}", path.display()), status: 8 };
+    transport::check(&config).map_err(wrong)?;
+    totem_core::Config::of(&config, None)
+        .ring
+        .validate()
+        .map_err(|error| wrong(error.to_string().replace("net_mtu", "netmtu")))?;
+    let votes = check_votes(&config).map_err(wrong)?;
+    DeviceSettings::read(&config).map_err(|error| refused(path, error.into()))?;
+    check_addresses(&config).map_err(wrong)?;
+    let found = parsed.remarks_in(&config);
+    let placed = |remark: &Remark| format!("{}, {remark}", path.display());
+    let risks = found.iter().filter(|remark| matches!(remark, Remark::Unsafe { .. })).map(placed).collect();
+    let mut remarks: Vec<String> = found.iter().map(placed).chain(votes).collect();
     remarks.extend(config.warnings.iter().map(ToString::to_string));
     remarks.extend(unreachable(&config));
-    Ok(Conf { config, remarks, parsed })
+    Ok(Conf { config, remarks, risks, parsed, bytes })
+}
+
+/// Evaluates `quorum {}` as a start does. Returns what there is to say about it.
+fn check_votes(config: &Config) -> Result<Option<String>, String> {
+    let mut log = Vec::new();
+    match config.quorum.provider.as_deref() {
+        None => return Ok(Some("quorum {} has no `provider: corosync_votequorum`, so nobody counts votes".to_owned())),
+        Some("corosync_votequorum") => Options::at_start(&config.quorum, Roster::of(config), 0, &mut log),
+        Some(other) => {
+            return Err(format!("Quorum provider: {other} failed to initialize. The only one is corosync_votequorum"));
+        }
+    }
+    .map_err(|refusal| refusal.to_string())?;
+    Ok(log.into_iter().map(|line| line.text).reduce(|all, line| format!("{all} {line}")))
+}
+
+/// Refuses two nodes at one address, as after a section was copied and only half changed.
+fn check_addresses(config: &Config) -> Result<(), String> {
+    let mut owners = BTreeMap::new();
+    for node in &config.nodes {
+        for (link, address) in &node.addresses {
+            if let Some(other) = owners.insert((link, address), node.id) {
+                return Err(format!("nodes {other} and {} have the same ring{link}_addr, {address}", node.id));
+            }
+        }
+    }
+    Ok(())
 }
 
 fn refused(path: &Path, error: Error) -> Refused {
@@ -74,13 +116,35 @@ fn unreadable(path: &Path, error: &io::Error) -> Refused {
     Refused { text: format!("Can't read file {}: {reason}", path.display()), status: 8 }
 }
 
-fn read_files(path: &Path) -> Result<Parsed, Refused> {
+fn bytes_of(path: &Path) -> Result<Vec<u8>, Refused> {
+    reading::bytes(path).map_err(|error| unreadable(path, &error))
+}
+
+/// The text of a `corosync.conf`. Its comments may be in any encoding, also behind values and after a byte order mark.
+///
+/// # Errors
+/// Bytes outside of comments that could mean several things.
+pub fn text(bytes: &[u8]) -> io::Result<String> {
+    let readable = |line: &[u8]| {
+        let after_blank = |at: usize| matches!(line[..at], [] | [.., b' ' | b'\t' | 0xA0] | [0xEF, 0xBB, 0xBF]);
+        let begins = |at: &usize| matches!(line[*at..], [b'#', ..] | [b'/', b'/', ..]) && after_blank(*at);
+        let (statement, comment) = line.split_at((0..line.len()).find(begins).unwrap_or(line.len()));
+        [statement, String::from_utf8_lossy(comment).as_bytes()].concat()
+    };
+    let is_utf16 = bytes.contains(&0);
+    let lines = bytes.split_inclusive(|byte| matches!(byte, b'\n' | b'\r'));
+    let bytes = if is_utf16 { bytes.to_vec() } else { lines.flat_map(readable).collect() };
+    cib_core::encoding::text(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+}
+
+/// Reads `bytes` as the file at `path`, and the accounts beside it.
+fn read_files(path: &Path, bytes: &[u8]) -> Result<Parsed, Refused> {
     let mut accounts = Accounts::default();
-    let text = reading::text(path).map_err(|error| unreadable(path, &error))?;
+    let text = self::text(bytes).map_err(|error| unreadable(path, &error))?;
     let mut parsed = with_accounts(&mut accounts, |accounts| parse(&text, Mode::default(), accounts))
         .map_err(|error| refused(path, error.into()))?;
     for path in accounts_beside(path)? {
-        let text = reading::text(&path).map_err(|error| unreadable(&path, &error))?;
+        let text = self::text(&bytes_of(&path)?).map_err(|error| unreadable(&path, &error))?;
         with_accounts(&mut accounts, |accounts| parsed.add_accounts(&text, Mode::default(), accounts))
             .map_err(|error| refused(&path, error.into()))?;
     }
@@ -105,24 +169,49 @@ fn accounts_beside(path: &Path) -> Result<Vec<PathBuf>, Refused> {
 /// Makes a function that reads the file again for a node that was started with `started`. Settings that cannot change while it runs stay as they are, and
 /// a remark names them.
 pub(crate) fn reader(path: PathBuf, name: Option<String>, started: Conf) -> Reader {
-    Arc::new(move || read_again(&path, name.as_deref(), &started).map_err(|refused| refused.text))
+    let read = move || read_again(&path, bytes_of(&path)?, name.as_deref(), &started);
+    Arc::new(move || read().map_err(|refused| refused.text))
 }
 
-fn read_again(path: &Path, name: Option<&str>, started: &Conf) -> Result<Rereading, Refused> {
-    let mut parsed = read_files(path)?;
-    let mut fixed = parsed.keep_fixed(&started.parsed);
-    let Conf { mut config, remarks: mut told, .. } = check(path, parsed, &name.map_or_else(host, host_called))?;
+/// The same for texts that other members offer for the file.
+pub(crate) fn file(path: &Path, name: Option<String>, started: Conf) -> ConfFile {
+    let (whole, path) = (std::path::absolute(path).unwrap_or_else(|_| path.to_owned()), path.to_owned());
+    let text = started.bytes.clone();
+    let check = move |bytes: &[u8]| {
+        read_again(&path, bytes.to_vec(), name.as_deref(), &started).map_err(|refused| refused.text)
+    };
+    ConfFile { path: whole, text, check: Box::new(check) }
+}
+
+fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -> Result<Rereading, Refused> {
+    let (written, host) = (read_files(path, &bytes)?, name.map_or_else(host, host_called));
+    let mut parsed = written.clone();
+    let mut fixed = match transport::is_linked(&started.config) {
+        true => parsed.keep_fixed_but_links(&started.parsed),
+        false => parsed.keep_fixed(&started.parsed),
+    };
+    if !fixed.is_empty() {
+        // A mistake in what only the next start takes must not wait until then.
+        check(path, written, Vec::new(), &host)?;
+    }
+    let kept = |refused: Refused| match &fixed[..] {
+        [] => refused,
+        keys => Refused { text: format!("{refused} (while this node runs, it keeps {})", keys.join(", ")), ..refused },
+    };
+    let Conf { config, remarks: mut told, risks, bytes, .. } = check(path, parsed, bytes, &host).map_err(kept)?;
     let (before, wanted) = (started.config.local_node().id, config.local_node().id);
     if before != wanted {
         let text = format!("this node has the id {before} and cannot become {wanted} while it runs");
         return Err(Refused { text, status: 8 });
     }
-    fixed.extend(config.keep_links(&started.config));
-    told.retain(|remark| !started.remarks.contains(remark));
+    if config.local_node().name != started.config.local_node().name {
+        fixed.push(format!("nodelist.node.{}.name", config.local_node().position));
+    }
+    told.retain(|remark| risks.contains(remark) || !started.remarks.contains(remark));
     told.extend(fixed.iter().map(|key| {
         format!("Modified entry '{key}' in corosync.conf cannot be changed at run-time. It takes effect when this node is started again")
     }));
-    Ok(Rereading { config, told })
+    Ok(Rereading { config, told, risks, text: bytes })
 }
 
 #[cfg(test)]
@@ -177,12 +266,45 @@ mod tests {
     }
 
     #[test]
+    fn what_would_end_a_start_is_refused_with_the_file() {
+        let quorum = |lines: &str| format!("{TEXT}quorum {{\nprovider: corosync_votequorum\n{lines}}}\n");
+        for (text, word) in [
+            (quorum("").replace("votequorum", "votequorom"), "corosync_votequorom"),
+            (quorum("device {\nmodel: net\n}\n"), "net.host"),
+            (quorum("two_node: 1\ndevice {\nmodel: net\n}\n"), "two_node"),
+            (TEXT.replace("version: 2", "version: 2\nnetmtu: 100"), "netmtu"),
+            (
+                TEXT.replace("nodelist {", "nodelist {\nnode {\nnodeid: 2\nring0_addr: 127.0.0.1\n}"),
+                "the same ring0_addr",
+            ),
+        ] {
+            let refused = read(&folder(&text).1, Some("me")).unwrap_err();
+            assert!(refused.text.contains(word) && refused.status == 8, "{word}: {refused}");
+        }
+    }
+
+    #[test]
+    fn comments_may_be_in_any_encoding() {
+        let (_folder, path) = folder(TEXT);
+        let plain = read(&path, Some("me")).unwrap().config.map;
+        // KOI8-R, CP866, and Big5 with second bytes that look like a backslash and a brace.
+        for words in [&b"\xD5\xDA\xC5\xCC"[..], b"\xA0\xE3\xFF", b"\xB3\\\xA6{"] {
+            for mark in [&b""[..], b"\xEF\xBB\xBF"] {
+                let lines = TEXT.lines().flat_map(|line| [b"#", words, b"\n", line.as_bytes(), b" # ", words, b"\n"]);
+                std::fs::write(&path, [mark].into_iter().chain(lines).collect::<Vec<_>>().concat()).unwrap();
+                assert_eq!(read(&path, Some("me")).unwrap().config.map, plain);
+            }
+        }
+        assert!(text(b"cluster_name: \xD5 # a\n").is_err());
+    }
+
+    #[test]
     fn what_is_read_again_keeps_what_a_start_alone_takes_in() {
         let (_folder, path) = folder(TEXT);
         let started = read(&path, Some("me")).unwrap();
         let again = reader(path.clone(), Some("me".to_owned()), started);
         std::fs::write(&path, TEXT.replace("cluster_name: a", "cluster_name: b\ntoken: 7000")).unwrap();
-        let Rereading { config, told } = again().unwrap();
+        let Rereading { config, told, .. } = again().unwrap();
         assert_eq!((config.totem.cluster_name.as_deref(), config.totem.timers.token.as_millis()), (Some("a"), 7000));
         assert!(told.len() == 1 && told[0].contains("'totem.cluster_name'"), "{told:?}");
         std::fs::write(&path, TEXT.replace("nodeid: 1", "nodeid: 2")).unwrap();

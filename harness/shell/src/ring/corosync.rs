@@ -6,7 +6,7 @@ use super::logbook::{Logbook, Terminal};
 use super::member::{Frame, drive, listen};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Client, socket_path};
-use harness_drive::{keys, priority};
+use harness_drive::{keys, priority, transport};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{File, OpenOptions};
 use std::io::Write;
@@ -77,6 +77,9 @@ pub fn corosync(args: &[String]) -> ExitCode {
         Err(refused) => return end(&refused),
     };
     if check {
+        if let Err(error) = transport::check_addresses(&conf.config) {
+            return end(&Refused { text: error.to_string(), status: 8 });
+        }
         conf.remarks.iter().for_each(|remark| say("warning", remark));
         say("notice", "Corosync Cluster Engine exiting normally");
         return ExitCode::SUCCESS;

@@ -6,7 +6,8 @@ use totem_core::groups::escape;
 
 use super::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
-use harness_drive::control::{Answer, Client, GroupRow, Request, from_hex, socket_path};
+use harness_drive::control::{Answer, GroupRow, Request, from_hex};
+use totem_core::config::CsError;
 
 const TOOL: &str = "corosync-cpgtool";
 #[doc(hidden)]
@@ -93,9 +94,10 @@ pub fn corosync_cpgtool(args: &[String]) -> ExitCode {
             _ => {}
         }
     }
-    let answer = Client::reach(&socket_path()).and_then(|mut client| client.ask(Request::Groups));
-    let Ok(Answer::Groups(rows)) = answer else {
-        eprintln!("Could not initialize corosync cpg API error 2");
+    let words = |error: CsError| format!("Could not initialize corosync cpg API error {}", error.code());
+    let answer = super::access::connect(words).map(|mut client| client.ask(Request::Groups));
+    let Ok(Ok(Answer::Groups(rows))) = answer else {
+        eprintln!("{}", answer.err().unwrap_or_else(|| words(CsError::Library)));
         return ExitCode::from(1);
     };
     use std::io::Write as _;

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use super::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use crate::playground::inside;
+use harness_drive::control::socket_path;
 
 const TOOL: &str = "corosync-keygen";
 /// The key of this machine's node.
@@ -24,6 +25,8 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
         // The released program has it in its help and manual, but refuses it. Here it works as described there.
         Opt('m', "", Takes::Value, "FILE", ""),
         Opt('l', "less-secure", Takes::Nothing, "", ""),
+        Opt('R', "renew", Takes::Nothing, "", "replace the key on all nodes of the running cluster"),
+        Opt('F', "force", Takes::Nothing, "", "with --renew: even if some nodes do not run"),
         Opt('h', "help", Takes::Nothing, "", "this help"),
     ],
     notes: "",
@@ -51,8 +54,11 @@ pub fn corosync_keygen(args: &[String]) -> ExitCode {
         }
     };
     let (mut file, mut source, mut size) = (KEY.to_owned(), "/dev/urandom".to_owned(), 256);
+    let (mut renew, mut force) = (false, false);
     for word in words {
         match word {
+            Word::Option('R') => renew = true,
+            Word::Option('F') => force = true,
             Word::Valued('k', text) => file = text,
             Word::Valued('r' | 'm', text) => source = text,
             Word::Valued('s', text) => match text.parse().ok().filter(|n| SIZES.contains(n)) {
@@ -69,6 +75,11 @@ pub fn corosync_keygen(args: &[String]) -> ExitCode {
             _ => {}
         }
     }
+    if renew && file != KEY {
+        return fail(1, "--renew replaces the file that corosync.conf names: leave out --key-file".to_owned());
+    } else if renew {
+        return renew_key(&source, size, force).unwrap_or_else(|(status, text)| fail(status, text));
+    }
     if file == KEY
         && let Err(reason) = inside::keep_out()
     {
@@ -82,12 +93,24 @@ pub fn corosync_keygen(args: &[String]) -> ExitCode {
     write_key(&file, &source, size).unwrap_or_else(|(status, text)| fail(status, text))
 }
 
-fn write_key(file: &str, source: &str, size: usize) -> Result<ExitCode, (u8, String)> {
+fn renew_key(source: &str, size: usize, force: bool) -> Result<ExitCode, (u8, String)> {
+    let key = draw(source, size)?;
+    let renewed = super::Members::reach(&socket_path()).and_then(|mut members| members.renew_key(key, force));
+    println!("{}", renewed.map_err(|why| (1, why.to_string()))?);
+    Ok(ExitCode::SUCCESS)
+}
+
+fn draw(source: &str, size: usize) -> Result<Vec<u8>, (u8, String)> {
     let mut random =
         std::fs::File::open(source).map_err(|e| (1, format!("Failed to open random source: {}", reason(&e))))?;
     let mut key = vec![0; size];
     // The released program never ends if the source has too few bytes.
     random.read_exact(&mut key).map_err(|e| (1, format!("Could not read {source}: {}", reason(&e))))?;
+    Ok(key)
+}
+
+fn write_key(file: &str, source: &str, size: usize) -> Result<ExitCode, (u8, String)> {
+    let key = draw(source, size)?;
     let mut out = std::fs::OpenOptions::new()
         .write(true)
         .create(true)

@@ -7,8 +7,7 @@ use bytes::Bytes;
 use clap::Parser;
 use harness_drive::control::{Answer, Event, Question, Reply, Request, Server, socket_path};
 use harness_drive::desk::Desk;
-use harness_drive::device::DeviceDriver;
-use harness_drive::node::{Reader, Rereading, line_of};
+use harness_drive::node::{DeviceSlot, Reader, Rereading, line_of};
 use harness_drive::priority;
 use harness_drive::ring::RingDriver;
 use std::collections::VecDeque;
@@ -146,8 +145,8 @@ pub(super) fn listen() -> io::Result<UnixStream> {
 pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
     let Frame { path, conf, state, socket, end, talks, mut signals, log: logbook } = frame;
     let config = conf.config.clone();
-    let mut log = Vec::new();
-    let mut driver = RingDriver::start(&config, &state, &mut log)?;
+    // What there is to say about the votes is among the remarks.
+    let mut driver = RingDriver::start(&config, &state, &mut Vec::new())?;
     let mut session = Session {
         talks,
         logbook,
@@ -159,9 +158,6 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
         phases: Vec::new(),
         done: false,
     };
-    for line in log {
-        session.tell(Output::Log(line));
-    }
     session.say(|| format!("node {}", driver.member().node()));
     let mut desk = Desk::new(config);
     let mut server = match Server::open(socket.unwrap_or_else(socket_path)) {
@@ -171,7 +167,7 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
             None
         }
     };
-    let mut device = DeviceDriver::start(desk.config())?;
+    let mut device = DeviceSlot::open(desk.config())?;
     let mut reloads = Reloads::new(conf::reader(path, None, conf));
     let mut input = BufReader::new(std::io::stdin());
     let mut input_open = talks.is_some();
@@ -182,14 +178,14 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
             false => Duration::from_millis(1),
         };
         let now = driver.now();
-        let device_wait = device.as_ref().and_then(DeviceDriver::poll_timeout).map(|at| at.saturating_sub(now));
+        let device_wait = device.poll_timeout().map(|at| at.saturating_sub(now));
         let wait = device_wait.map_or(wait, |due| due.min(wait));
         let stdin = std::io::stdin();
         let mut others: Vec<_> = if input_open { vec![stdin.as_fd()] } else { Vec::new() };
         let signalled = others.len();
         others.extend(signals.as_ref().map(AsFd::as_fd));
         others.extend(server.iter().flat_map(Server::fds));
-        others.extend(device.iter().flat_map(DeviceDriver::fds));
+        others.extend(device.fds());
         let (mut events, mut votes) = (Vec::new(), Vec::new());
         let ready = driver.turn(Some(wait), &others, &mut |output| {
             events.extend(desk.note(&output));
@@ -207,26 +203,16 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
                 session.done = true;
             }
         }
-        if let Some(device) = &mut device {
-            let now = driver.now();
-            votes.iter().for_each(|output| device.note(now, output));
-            device.work(now, driver.member());
-            for line in device.take_log() {
-                session.main(&format!("quorum device: {line}"));
-                session.say(|| format!("device {line}"));
-            }
+        votes.iter().for_each(|output| device.note(driver.now(), output));
+        for line in device.work(driver.now(), driver.member()) {
+            session.main(&format!("quorum device: {line}"));
+            session.say(|| format!("device {line}"));
         }
         if session.reload_all {
-            match reloads.check() {
-                Err(CsError::TryAgain) => {}
-                Ok(()) => {
-                    session.reload_all = false;
-                    desk.reply(driver.now(), driver.member(), Question::Request(Request::Reload));
-                }
-                Err(_) => {
-                    session.reload_all = false;
-                    session.complain("Unable to reload config file: `corosync -t` says what is wrong with it");
-                }
+            let checked = reloads.check(&driver, &mut session);
+            session.reload_all = checked == Err(CsError::TryAgain);
+            if checked.is_ok() {
+                desk.reply(driver.now(), driver.member(), Question::Request(Request::Reload));
             }
         }
         if std::mem::take(&mut session.reload) {
@@ -234,12 +220,15 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
         }
         if let Some(read) = reloads.ended() {
             events.extend(reload(read, &mut desk, &mut driver, &mut session));
+            if let Err(error) = device.reconfigure(driver.now(), desk.config(), driver.member()) {
+                session.complain(&format!("the quorum device stays as it was: {error}"));
+            }
         }
         std::mem::take(&mut session.phases).into_iter().for_each(|(by, said)| driver.crypto_phase(by, said));
         if let Some(server) = &mut server {
             let now = driver.now();
             server.serve_all(|question| match &question {
-                Question::Request(Request::Reload) => match reloads.check() {
+                Question::Request(Request::Reload) => match reloads.check(&driver, &mut session) {
                     Ok(()) => desk.reply(now, driver.member(), question),
                     Err(why) => Reply::Answer(Answer::Error(why.code())),
                 },
@@ -272,7 +261,7 @@ struct Reloads {
     reader: Reader,
     reading: Option<Receiver<Result<Rereading, String>>>,
     /// The result of a check, for a tool that asks until there is one.
-    checking: Option<Receiver<bool>>,
+    checking: Option<Receiver<Result<Rereading, String>>>,
 }
 
 impl Reloads {
@@ -281,6 +270,10 @@ impl Reloads {
     }
 
     fn begin(&mut self) {
+        self.reading = Some(self.read());
+    }
+
+    fn read(&self) -> Receiver<Result<Rereading, String>> {
         let (tell, told) = channel();
         let reader = self.reader.clone();
         // If the file is read again meanwhile, nobody takes this result.
@@ -288,7 +281,7 @@ impl Reloads {
             priority::ordinary();
             drop(tell.send(reader()));
         });
-        self.reading = Some(told);
+        told
     }
 
     fn ended(&mut self) -> Option<Result<Rereading, String>> {
@@ -298,24 +291,19 @@ impl Reloads {
     }
 
     /// Checks whether the file can be used. Returns "try again" until that is known.
-    fn check(&mut self) -> Result<(), CsError> {
-        let Some(checking) = &self.checking else {
-            let (tell, told) = channel();
-            let reader = self.reader.clone();
-            thread::spawn(move || {
-                priority::ordinary();
-                tell.send(reader().is_ok())
-            });
-            self.checking = Some(told);
-            return Err(CsError::TryAgain);
+    fn check(&mut self, driver: &RingDriver, session: &mut Session) -> Result<(), CsError> {
+        let checking = self.checking.take().unwrap_or_else(|| self.read());
+        let checked = match checking.try_recv() {
+            Err(TryRecvError::Empty) => {
+                self.checking = Some(checking);
+                return Err(CsError::TryAgain);
+            }
+            Err(TryRecvError::Disconnected) => return Err(CsError::InvalidParam),
+            Ok(read) => read.and_then(|read| driver.check(&read.config).map_err(|error| error.to_string())),
         };
-        let result = match checking.try_recv() {
-            Err(TryRecvError::Empty) => return Err(CsError::TryAgain),
-            Ok(true) => Ok(()),
-            Ok(false) | Err(TryRecvError::Disconnected) => Err(CsError::InvalidParam),
-        };
-        self.checking = None;
-        result
+        checked
+            .inspect_err(|why| session.complain(&format!("Unable to reload config file: {why}")))
+            .or(Err(CsError::InvalidParam))
     }
 }
 
@@ -328,7 +316,7 @@ fn reload(
 ) -> Vec<Event> {
     let read = read.and_then(|read| driver.reload(&read.config).map(|()| read).map_err(|e| e.to_string()));
     match read {
-        Ok(Rereading { config, told }) => {
+        Ok(Rereading { config, told, .. }) => {
             told.iter().for_each(|text| session.complain(text));
             if let Some(log) = &mut session.logbook {
                 log.reconfigure(&config);

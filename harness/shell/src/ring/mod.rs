@@ -1,5 +1,6 @@
 //! Commands that run a ring member, and the tools for ring and quorum.
 
+mod access;
 mod cfgtool;
 mod cmapctl;
 pub(crate) mod conf;
@@ -14,6 +15,7 @@ mod member;
 mod notifyd;
 mod qnetd;
 mod quorumtool;
+mod spread;
 
 #[doc(hidden)]
 pub use cfgtool::OPTIONS as CFGTOOL;
@@ -21,6 +23,8 @@ pub use cfgtool::corosync_cfgtool;
 #[doc(hidden)]
 pub use cmapctl::OPTIONS as CMAPCTL;
 pub use cmapctl::corosync_cmapctl;
+#[doc(hidden)]
+pub use conf::text as conf_text;
 #[doc(hidden)]
 pub use corosync::OPTIONS as COROSYNC;
 pub use corosync::corosync;
@@ -42,3 +46,5 @@ pub use qnetd::corosync_qnetd;
 #[doc(hidden)]
 pub use quorumtool::OPTIONS as QUORUMTOOL;
 pub use quorumtool::corosync_quorumtool;
+#[doc(hidden)]
+pub use spread::{Members, Spread, Unspread};

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use super::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use crate::signals;
-use harness_drive::control::{Answer, Client, Event, MapName, QuorumReport, Request, socket_path};
+use harness_drive::control::{Answer, Event, MapName, QuorumReport, Request};
 
 const TOOL: &str = "corosync-notifyd";
 #[doc(hidden)]
@@ -99,8 +99,8 @@ pub fn corosync_notifyd(args: &[String]) -> ExitCode {
 
 fn follow() -> std::io::Result<()> {
     let connect = || {
-        let down = |_| std::io::Error::other("[error] Failed to initialize the cmap API. Error 2");
-        Client::connect(&socket_path()).map_err(down)
+        super::access::connect(|error| format!("[error] Failed to initialize the cmap API. Error {}", error.code()))
+            .map_err(std::io::Error::other)
     };
     signals::end_at_once()?;
     let (mut client, mut watch) = (connect()?, connect()?);

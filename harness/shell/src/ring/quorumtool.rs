@@ -243,8 +243,9 @@ pub fn corosync_quorumtool(args: &[String]) -> ExitCode {
             _ => {}
         }
     }
-    let Ok(mut client) = Client::reach(&socket_path()) else {
-        return fail("Cannot initialize CMAP service");
+    let mut client = match super::access::connect(|_| "Cannot initialize CMAP service".to_owned()) {
+        Ok(client) => client,
+        Err(text) => return fail(&text),
     };
     run(&mut client, action, node, display).unwrap_or_else(|error| fail(&format!("{TOOL}: {error}")))
 }

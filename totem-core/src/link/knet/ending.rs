@@ -51,7 +51,7 @@ impl Knet {
 
     /// Where lifelines to other hosts begin: host, link, address. Hosts that offer none are missing.
     pub fn lifelines(&self) -> impl Iterator<Item = (NodeId, u8, SocketAddr)> {
-        let paths = self.hosts.iter().flat_map(|(id, host)| host.paths.iter().map(|(link, path)| (*id, *link, path)));
+        let paths = self.hosts.iter().flat_map(|(id, host)| host.listed().map(|(link, path)| (*id, *link, path)));
         paths.filter_map(|(id, link, path)| Some((id, link, SocketAddr::new(path.remote.ip(), path.lifeline?))))
     }
 

@@ -3,6 +3,7 @@
 mod ending;
 mod follow;
 mod guest;
+mod listing;
 mod paths;
 mod receive;
 mod rekey;
@@ -18,10 +19,11 @@ use rand::rngs::ChaCha12Rng;
 use rand::{Rng, SeedableRng};
 
 use self::ending::Doubt;
+use self::listing::FORMER;
 use self::rekey::Rekeying;
 use super::crypto::{Guard, Slots};
 use super::heartbeat::{Heartbeats, Timers};
-use super::mtu::{self, Search};
+use super::mtu::Search;
 use super::output::{Lapse, Output};
 use super::sentry::Sentry;
 use super::standstill::Clocks;
@@ -47,6 +49,9 @@ struct Path {
     remote: SocketAddr,
     /// The address in the configuration.
     listed: SocketAddr,
+    /// This node's end, and the number of its socket.
+    own: SocketAddr,
+    socket: u8,
     priority: u8,
     beats: Heartbeats,
     mtu: u32,
@@ -69,6 +74,8 @@ impl Path {
         Path {
             remote,
             listed: remote,
+            own: SocketAddr::new(link.bind, link.port),
+            socket: link.number,
             priority: link.priority.max(1),
             beats: Heartbeats::new(now, Timers::of(link)),
             mtu,
@@ -91,7 +98,10 @@ impl Path {
 
 /// One remote host.
 struct Host {
+    /// By the number of their link; those of an earlier configuration from [`FORMER`] on.
     paths: BTreeMap<u8, Path>,
+    /// Since when the latter are not needed.
+    relieved: Option<Duration>,
     window: Window,
     reachable: bool,
     /// The link for passive mode.
@@ -116,6 +126,7 @@ impl Host {
     fn new() -> Self {
         Host {
             paths: BTreeMap::new(),
+            relieved: None,
             window: Window::new(),
             reachable: false,
             chosen: None,
@@ -130,13 +141,23 @@ impl Host {
         }
     }
 
+    /// The paths that the configuration names.
+    fn listed(&self) -> impl Iterator<Item = (&u8, &Path)> {
+        self.paths.range(..FORMER)
+    }
+
+    /// The paths that may carry messages. Former ones do while no listed one works.
+    fn carriers(&self) -> impl Iterator<Item = (&u8, &Path)> {
+        let relieved = self.listed().any(|(_, path)| path.usable());
+        self.paths.iter().filter(move |(key, path)| path.usable() && (**key < FORMER) == relieved)
+    }
+
     /// The link for passive mode: the one with the highest priority, and among equals the lowest number [LK-10.2]. But links that were down a short time ago
     /// come last, because their next failure would be noticed late [LK-9.4], too late for the ring. Corosync uses such a link again at once: three members of
     /// 3.1.7 with `token: 1000` formed six new rings while their first link went down and up seven times for 3 s each.
     fn best(&self) -> Option<u8> {
-        let usable = self.paths.iter().filter(|(_, path)| path.usable());
         let rank = |(link, path): &(&u8, &Path)| (Reverse(path.beats.patience()), path.priority, Reverse(**link));
-        usable.max_by_key(rank).map(|(link, _)| *link)
+        self.carriers().max_by_key(rank).map(|(link, _)| *link)
     }
 }
 
@@ -205,6 +226,14 @@ pub struct Knet {
     mode: LinkMode,
     slots: Slots,
     rekeying: Option<Rekeying>,
+    /// Until when keys are accepted that were expected and have not come into use.
+    expected_until: Option<Duration>,
+    /// Names of keys that others have announced before this node loaded any, and when.
+    announced_early: BTreeMap<NodeId, (u32, Duration)>,
+    /// This node's addresses, by the number of their socket.
+    sockets: BTreeMap<u8, SocketAddr>,
+    /// Whether paths of an earlier configuration stay until the new ones work.
+    hands_over: bool,
     hosts: BTreeMap<NodeId, Host>,
     /// Ports of hosts that do not use the link's port.
     ports: BTreeMap<(NodeId, u8), u16>,
@@ -231,6 +260,18 @@ pub struct Knet {
     outputs: VecDeque<Output>,
 }
 
+/// Shows neither keys nor random values.
+impl std::fmt::Debug for Knet {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Knet")
+            .field("me", &self.me)
+            .field("mode", &self.mode)
+            .field("links", &self.links().collect::<Vec<_>>())
+            .field("refusals", &self.refusals)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Knet {
     /// A link layer with all links down; the first pings are due at once.
     pub fn new(settings: Settings, now: Duration) -> Self {
@@ -248,6 +289,10 @@ impl Knet {
             data_mtu: slots.overhead().minimum(),
             slots,
             rekeying: None,
+            expected_until: None,
+            announced_early: BTreeMap::new(),
+            sockets: BTreeMap::new(),
+            hands_over: false,
             hosts: BTreeMap::new(),
             ports,
             interface_mtu,
@@ -270,35 +315,21 @@ impl Knet {
         links
     }
 
-    /// Updates hosts and paths from the configuration. Those that stay are not changed.
-    fn list_hosts(&mut self, now: Duration, config: &Config) {
-        self.hosts.retain(|id, _| config.nodes.iter().any(|node| node.id == id.0));
-        for node in config.nodes.iter().filter(|node| node.id != self.me.0) {
-            let id = NodeId(node.id);
-            let host = self.hosts.entry(id).or_insert_with(Host::new);
-            let address = |link: &crate::config::Link| {
-                let port = self.ports.get(&(id, link.number)).copied().unwrap_or(link.port);
-                node.addresses.get(&link.number).map(|address| SocketAddr::new(*address, port))
-            };
-            let listed = |number: u8| config.links.iter().find(|link| link.number == number).and_then(address);
-            host.paths.retain(|number, path| listed(*number) == Some(path.listed));
-            for link in &config.links {
-                let Some(remote) = address(link) else { continue };
-                let mtu = self.slots.overhead().initial(remote.ip());
-                let largest = self.interface_mtu.get(&link.number).copied().unwrap_or(mtu::LARGEST);
-                host.paths.entry(link.number).or_insert_with(|| Path::new(remote, link, mtu, largest, now));
-            }
-        }
-    }
-
     /// Sets ports of hosts that do not use the link's port. They count from the next [`reconfigure`](Self::reconfigure) on.
     pub fn set_ports(&mut self, ports: BTreeMap<(NodeId, u8), u16>) {
         self.ports = ports;
     }
 
-    /// Takes over a configuration that was read again: hosts and their addresses, timers and priorities. New links of this node itself need a socket, so
-    /// they stay down until the node is restarted.
+    /// Takes over a configuration that was read again: hosts and their addresses, mode, timers and priorities. If links of this node itself change, the driver
+    /// has to follow with its [`sockets`](Self::sockets).
     pub fn reconfigure(&mut self, now: Duration, config: &Config) {
+        self.mode = config.totem.link_mode;
+        self.block_unlisted = config.totem.block_unlisted_ips;
+        self.search_interval = Duration::from_secs(config.totem.knet.pmtud_interval.into());
+        let resized = std::mem::replace(&mut self.manual_mtu, config.totem.knet.mtu) != self.manual_mtu;
+        for path in self.hosts.values_mut().flat_map(|host| host.paths.values_mut()) {
+            path.search_at = if resized { now } else { path.search_at.min(now + self.search_interval) };
+        }
         self.list_hosts(now, config);
         self.set_links(config);
     }
@@ -322,7 +353,7 @@ impl Knet {
     /// All links to all hosts.
     pub fn links(&self) -> impl Iterator<Item = LinkStatus> {
         self.hosts.iter().flat_map(move |(id, host)| {
-            host.paths.iter().map(move |(link, path)| LinkStatus {
+            host.listed().map(move |(link, path)| LinkStatus {
                 host: *id,
                 link: *link,
                 remote: path.remote,

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use super::listing::{FORMER, number_of};
 use super::{Knet, Output, PATIENCE, Path};
 use crate::config::LinkMode;
 use crate::link::heartbeat::Change;
@@ -30,6 +31,7 @@ impl Knet {
             }
             self.search_timers(now, id, link);
         }
+        self.retire_paths(now);
         self.choose_again();
         self.rekeying_timeout(now);
     }
@@ -116,7 +118,7 @@ impl Knet {
                     *at = now + path.beats.effective_timeout() * patience;
                 }
                 let fill = (clear as usize).saturating_sub(packet::PROBE_LEN);
-                let body = Body::Probe { link, size: (size as u16).to_le_bytes(), fill };
+                let body = Body::Probe { link: number_of(link), size: (size as u16).to_le_bytes(), fill };
                 let clear = Packet { from: self.me, max_version: packet::VERSION, body }.encode();
                 self.transmit(id, link, &clear);
             }
@@ -134,7 +136,7 @@ impl Knet {
                 path.discovered = true;
                 path.doubted = false;
                 path.search_at = now + if valid || manual { interval } else { path.beats.effective_timeout() };
-                if old != found {
+                if old != found && link < FORMER {
                     let text = format!("PMTUD link change for host: {id} link: {link} from {old} to {found}");
                     self.log(Level::Info, text);
                 }
@@ -169,9 +171,11 @@ impl Knet {
     }
 
     pub(super) fn link_changed(&mut self, id: NodeId, link: u8, up: bool) {
-        self.outputs.push_back(Output::Link { host: id, link, up });
-        let word = if up { "up" } else { "down" };
-        self.log(Level::Info, format!("host: {id} link: {link} is {word}"));
+        if link < FORMER {
+            self.outputs.push_back(Output::Link { host: id, link, up });
+            let word = if up { "up" } else { "down" };
+            self.log(Level::Info, format!("host: {id} link: {link} is {word}"));
+        }
         self.recompute(id);
     }
 
@@ -179,7 +183,7 @@ impl Knet {
     pub(super) fn recompute(&mut self, id: NodeId) {
         let mode = self.mode;
         let Some(host) = self.hosts.get_mut(&id) else { return };
-        host.rotation = host.paths.iter().filter(|(_, path)| path.usable()).map(|(link, _)| *link).collect();
+        host.rotation = host.carriers().map(|(link, _)| *link).collect();
         host.chosen = host.best();
         let reachable = !host.rotation.is_empty();
         let changed = std::mem::replace(&mut host.reachable, reachable) != reachable;
@@ -200,6 +204,7 @@ impl Knet {
             self.log(Level::Info, format!("host: {id} has {usable} active links"));
         } else if let Some(link) = self.hosts.get(&id).and_then(|h| h.chosen) {
             let priority = self.hosts.get(&id).and_then(|h| h.paths.get(&link)).map_or(0, |p| p.priority);
+            let link = number_of(link);
             self.log(Level::Info, format!("host: {id} (passive) best link: {link} (pri: {priority})"));
         }
         let minimum = self.slots.overhead().minimum();

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::listing::number_of;
 use super::{COMPLAINTS, Host, Knet, Output, Path, TARGET};
 use crate::link::crypto::{Opened, Refused};
 use crate::link::heartbeat::Change;
@@ -17,6 +18,15 @@ use crate::wire::NodeId;
 impl Knet {
     /// Takes a datagram from the socket of any link. A wrong one changes nothing but a counter.
     pub fn handle_datagram(&mut self, now: Duration, from: SocketAddr, datagram: &Bytes) {
+        self.receive(now, None, from, datagram);
+    }
+
+    /// The same with the number of the [socket](Self::sockets), which tells old paths from new ones while links [change](Self::hand_over).
+    pub fn handle_datagram_at(&mut self, now: Duration, socket: u8, from: SocketAddr, datagram: &Bytes) {
+        self.receive(now, Some(socket), from, datagram);
+    }
+
+    fn receive(&mut self, now: Duration, socket: Option<u8>, from: SocketAddr, datagram: &Bytes) {
         let (envelope, clear, slot) = match self.slots.open(datagram) {
             Ok((Opened::Stock(clear), slot)) => (None, clear, slot),
             Ok((Opened::Own(envelope, clear), slot)) => (Some(envelope), clear, slot),
@@ -33,7 +43,7 @@ impl Knet {
             }
         };
         if let Some(envelope) = &envelope
-            && !(self.follow(envelope.from, envelope.link, from) && self.admit(now, from, envelope, &clear))
+            && !(self.follow(envelope.from, envelope.link, from) && self.admit(now, socket, from, envelope, &clear))
         {
             return;
         }
@@ -48,8 +58,7 @@ impl Knet {
             }
         };
         let id = packet.from;
-        let Some(link) = self.link_of(&packet, from.ip()).filter(|link| envelope.is_none_or(|e| e.link == *link))
-        else {
+        let Some(link) = self.link_of(&packet, envelope.map(|e| e.link), socket, from.ip()) else {
             self.refusals.unlisted += 1;
             if let Body::Ping(Heartbeat { link, .. }) = packet.body {
                 self.greet(now, id, link, from);
@@ -69,6 +78,9 @@ impl Knet {
                 host.window.ping(link, beat.sequence, beat.timed);
                 if let Some(path) = host.paths.get_mut(&link) {
                     path.lifeline = packet::lifeline(&beat.time);
+                    if self.hands_over && path.beats.ups == 0 {
+                        path.beats.started();
+                    }
                 }
                 if beat.timed && beat.sequence == 0 {
                     host.paths.values_mut().for_each(|path| path.beats.started());
@@ -103,16 +115,25 @@ impl Knet {
 
     /// Checks a packet of the own mode. Returns true if it is for this node, comes from a valid address, and was not received before. Challenges and answers
     /// are handled here [LK-25].
-    fn admit(&mut self, now: Duration, from: SocketAddr, envelope: &Envelope, clear: &Bytes) -> bool {
+    fn admit(
+        &mut self,
+        now: Duration,
+        socket: Option<u8>,
+        from: SocketAddr,
+        envelope: &Envelope,
+        clear: &Bytes,
+    ) -> bool {
         if envelope.to.0 != 0 && envelope.to != self.me {
             self.refusals.misdirected += 1;
             return false;
         }
         let (id, link, source) = (envelope.from, envelope.link, from.ip());
-        let path = self.hosts.get(&id).and_then(|host| host.paths.get(&link));
+        let key = self.path_of(id, link, socket, source);
+        let path = self.hosts.get(&id).and_then(|host| host.paths.get(&key));
         if !path.is_some_and(|path| path.remote.ip() == source || !self.block_unlisted) {
             self.refusals.unlisted += 1;
-            if self.is_reachable(id) {
+            // A link that is unknown here is one that the sender has added earlier, or removed later.
+            if path.is_some() && self.is_reachable(id) {
                 self.complain_of_copy(now, id, source);
             }
             self.greet(now, id, link, from);
@@ -136,16 +157,16 @@ impl Knet {
                         None
                     }
                 };
-                self.ask(envelope, challenge);
+                self.ask(envelope, key, challenge);
             }
             (Kind::Challenge, Some(_)) if self.sentry.is_over(now, id, envelope.boot) => self.refusals.replayed += 1,
             (Kind::Challenge, Some(value)) => {
                 if self.sentry.is_set_back(link, clear) {
                     self.start_anew(id, value);
                 }
-                self.transmit_proof(envelope, Kind::Answer, &clear.slice(..CHALLENGE));
+                self.transmit_proof(envelope, key, Kind::Answer, &clear.slice(..CHALLENGE));
                 let challenge = self.sentry.challenge_of(now, envelope, &mut self.random);
-                self.ask(envelope, challenge);
+                self.ask(envelope, key, challenge);
             }
             (Kind::Answer, Some(value)) => match self.sentry.answered(now, envelope, value) {
                 Some(true) => {
@@ -164,23 +185,29 @@ impl Knet {
     }
 
     /// Sends a challenge to the sender of a packet, if one is due.
-    fn ask(&mut self, sender: &Envelope, challenge: Option<[u8; CHALLENGE]>) {
+    fn ask(&mut self, sender: &Envelope, link: u8, challenge: Option<[u8; CHALLENGE]>) {
         if let Some(value) = challenge {
             let question = self.sentry.question(value, sender);
-            self.transmit_proof(sender, Kind::Challenge, &question);
+            self.transmit_proof(sender, link, Kind::Challenge, &question);
         }
     }
 
-    /// The link of a packet, from its number and source, or only from its source [LK-5].
-    fn link_of(&self, packet: &Packet, source: IpAddr) -> Option<u8> {
+    /// The path of a packet, from its link's number and its source, or only from its source [LK-5]. In the own mode the number is `sealed` with it.
+    fn link_of(&self, packet: &Packet, sealed: Option<u8>, socket: Option<u8>, source: IpAddr) -> Option<u8> {
         let host = self.hosts.get(&packet.from)?;
+        let agrees = |key: &u8| sealed.is_none_or(|link| link == number_of(*key));
         let listed = |path: &Path| path.remote.ip() == source || !self.block_unlisted;
         match &packet.body {
             Body::Ping(Heartbeat { link, .. })
             | Body::Pong(Heartbeat { link, .. })
             | Body::Probe { link, .. }
-            | Body::ProbeReply { link, .. } => host.paths.get(link).filter(|path| listed(path)).map(|_| *link),
-            Body::Data(_) => host.paths.iter().find(|(_, path)| path.remote.ip() == source).map(|(link, _)| *link),
+            | Body::ProbeReply { link, .. } => {
+                let key = self.path_of(packet.from, *link, socket, source);
+                (agrees(&key) && host.paths.get(&key).is_some_and(listed)).then_some(key)
+            }
+            Body::Data(_) => {
+                host.paths.iter().filter(|(_, path)| path.remote.ip() == source).map(|(key, _)| *key).find(agrees)
+            }
         }
     }
 

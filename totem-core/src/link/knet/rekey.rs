@@ -38,16 +38,28 @@ pub(super) struct Rekeying {
 }
 
 impl Knet {
+    /// Accepts packets with these keys `until` then, and goes on sending with the present ones. If all nodes do so before the first
+    /// [loads](Self::load_protection) them, the change loses no packet. Does nothing while a change is under way.
+    pub fn expect_protection(&mut self, until: Duration, protection: Guard) {
+        if self.rekeying.is_none() && self.slots.sending() != Some(&protection) {
+            self.slots.load(Some(protection));
+            self.expected_until = Some(until);
+        }
+    }
+
     /// Loads new keys in addition to those in use. Both are accepted from now on. The returned value goes into the announcement of phase 1.
     pub fn load_protection(&mut self, now: Duration, protection: Option<Guard>) -> u32 {
         let name = protection.as_ref().and_then(Guard::name);
         let slot = self.slots.load(protection);
+        self.expected_until = None;
+        let early = std::mem::take(&mut self.announced_early).into_iter();
+        let early = early.filter(|(_, (theirs, at))| Some(*theirs) == name && now < *at + PATIENCE / 2);
         self.rekeying = Some(Rekeying {
             slot,
             heard: BTreeSet::new(),
             finishing: false,
             name,
-            announced: BTreeSet::new(),
+            announced: early.map(|(by, _)| by).collect(),
             told: false,
             deadline: name.map(|_| now + PATIENCE),
         });
@@ -69,7 +81,13 @@ impl Knet {
 
     /// Takes phase 1 of a node, with the name of the key that it has loaded. Returns true if this node has to announce its phase 2 now.
     pub fn announced(&mut self, now: Duration, by: NodeId, name: u32) -> bool {
-        let Some(rekeying) = &mut self.rekeying else { return false };
+        let Some(rekeying) = &mut self.rekeying else {
+            // This node may still be reading its file.
+            if self.hosts.contains_key(&by) {
+                self.announced_early.insert(by, (name, now));
+            }
+            return false;
+        };
         let switched = self.slots.in_use() == rekeying.slot;
         match rekeying.name {
             Some(ours) if ours != name => {
@@ -163,11 +181,14 @@ impl Knet {
 
     /// When a change of keys must have ended.
     pub(super) fn rekeying_deadline(&self) -> Option<Duration> {
-        self.rekeying.as_ref().and_then(|r| r.deadline)
+        self.rekeying.as_ref().and_then(|r| r.deadline).or(self.expected_until)
     }
 
     /// Ends a change of keys that has taken too long.
     pub(super) fn rekeying_timeout(&mut self, now: Duration) {
+        if self.expected_until.take_if(|until| *until <= now).is_some() {
+            self.slots.clean_up();
+        }
         let Some(rekeying) = self.rekeying.as_ref().filter(|r| r.deadline.is_some_and(|at| at <= now)) else { return };
         if self.slots.in_use() == rekeying.slot {
             self.slots.clean_up();

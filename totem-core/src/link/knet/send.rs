@@ -1,11 +1,13 @@
 //! Sends messages: splits them into fragments, encrypts them, and chooses links [LK-12].
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use rand::Rng;
 
+use super::listing::number_of;
 use super::{FORCED_PING, Knet, Output, STAMPS, TARGET};
 use crate::config::LinkMode;
 use crate::link::crypto::Guard;
@@ -46,18 +48,22 @@ impl Knet {
         for id in targets {
             let version = self.sentry.version(id);
             for link in self.links_to(now, id) {
-                let Some(remote) = self.hosts.get(&id).and_then(|h| h.paths.get(&link)).map(|p| p.remote) else {
-                    continue;
-                };
+                let Some((socket, remote)) = self.way(id, link) else { continue };
+                let link = number_of(link);
                 let datagrams = sealed.entry(if own { (link, version) } else { (0, None) }).or_insert_with(|| {
                     let to = to.unwrap_or(ALL);
                     packets.iter().map(|clear| self.seal(to, link, version, Kind::Packet, clear)).collect()
                 });
                 for datagram in datagrams.iter() {
-                    self.outputs.push_back(Output::Transmit { link, to: remote, datagram: datagram.clone() });
+                    self.outputs.push_back(Output::Transmit { link: socket, to: remote, datagram: datagram.clone() });
                 }
             }
         }
+    }
+
+    /// The socket and the remote address of a path.
+    fn way(&self, id: NodeId, link: u8) -> Option<(u8, SocketAddr)> {
+        self.hosts.get(&id)?.paths.get(&link).map(|path| (path.socket, path.remote))
     }
 
     fn fragments(&self, message: &Bytes, broadcast: bool) -> Vec<Bytes> {
@@ -106,7 +112,7 @@ impl Knet {
         let Some(host) = self.hosts.get_mut(&id) else { return Vec::new() };
         match mode {
             LinkMode::Passive => host.chosen.into_iter().collect(),
-            LinkMode::Active => host.paths.iter().filter(|(_, path)| path.usable()).map(|(link, _)| *link).collect(),
+            LinkMode::Active => host.carriers().map(|(link, _)| *link).collect(),
             LinkMode::RoundRobin => {
                 let answers = |link: &u8| host.paths.get(link).is_some_and(|path| !path.beats.is_silent(now));
                 let next = host.rotation.iter().position(answers).unwrap_or(0);
@@ -123,15 +129,15 @@ impl Knet {
     }
 
     fn transmit_kind(&mut self, id: NodeId, link: u8, version: Option<u8>, kind: Kind, clear: &Bytes) {
-        let Some(to) = self.hosts.get(&id).and_then(|h| h.paths.get(&link)).map(|p| p.remote) else { return };
-        let datagram = self.seal(id, link, version, kind, clear);
-        self.outputs.push_back(Output::Transmit { link, to, datagram });
+        let Some((socket, to)) = self.way(id, link) else { return };
+        let datagram = self.seal(id, number_of(link), version, kind, clear);
+        self.outputs.push_back(Output::Transmit { link: socket, to, datagram });
     }
 
     /// Replies to a packet with a challenge or an answer, by which a host proves that it is there now. Only the own mode has these.
-    pub(super) fn transmit_proof(&mut self, to: &Envelope, kind: Kind, content: &Bytes) {
+    pub(super) fn transmit_proof(&mut self, to: &Envelope, link: u8, kind: Kind, content: &Bytes) {
         if matches!(self.slots.sending(), Some(Guard::Own(_))) {
-            self.transmit_kind(to.from, to.link, Some(to.reads.min(NEWEST)), kind, content);
+            self.transmit_kind(to.from, link, Some(to.reads.min(NEWEST)), kind, content);
         }
     }
 
@@ -147,7 +153,7 @@ impl Knet {
             path.stamps.pop_front();
         }
         let time = packet::stamp(now, self.offered.get(&link).copied());
-        let body = Body::Ping(Heartbeat { link, time, sequence, timed });
+        let body = Body::Ping(Heartbeat { link: number_of(link), time, sequence, timed });
         let clear = Packet { from: self.me, max_version: packet::VERSION, body }.encode();
         self.transmit(id, link, &clear);
     }

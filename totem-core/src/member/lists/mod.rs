@@ -543,7 +543,9 @@ impl Member {
     pub(super) fn relist(&mut self, config: &crate::config::Config) {
         let Some(own) = &self.lists.own else { return };
         let mut list = NodeList::of(config, &BTreeMap::new());
-        for (id, listed) in &mut list.nodes {
+        // Where sockets follow the file, it has the ports.
+        let kept = !self.links.as_ref().is_some_and(crate::link::Knet::hands_over);
+        for (id, listed) in list.nodes.iter_mut().filter(|_| kept) {
             for (link, address) in &mut listed.addresses {
                 // Nodes on one machine have ports that the file does not know.
                 let before = own.list.nodes.get(id).and_then(|before| before.addresses.get(link));

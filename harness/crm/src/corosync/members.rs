@@ -1,0 +1,118 @@
+//! The commands that reach the files of other members, over the ring: `push`, `pull`, `diff`, `copy`.
+
+use std::path::{Path, PathBuf};
+
+use crate::session::Session;
+use harness_drive::control::errand::{Content, Round};
+use harness_drive::control::socket_path;
+use harness_shell::difference::unified;
+use harness_shell::playground::inside::keep_out;
+use harness_shell::ring::{Members, conf_text};
+use harness_tool::reading;
+
+type Outcome = Result<(), Box<dyn std::error::Error>>;
+
+fn with_members(session: &mut Session, act: impl FnOnce(&mut Members, bool) -> Outcome) -> bool {
+    if crate::live::node(session).is_none() {
+        return crate::others::no_cluster(session, &[]);
+    }
+    let socket = session.socket.as_ref().map_or_else(socket_path, PathBuf::from);
+    match Members::reach(&socket).map_err(Into::into).and_then(|mut members| act(&mut members, session.force())) {
+        Ok(()) => true,
+        Err(error) => session.fail(&error.to_string()),
+    }
+}
+
+/// Whether an option is among the arguments, and the others.
+fn option(arguments: &[String], name: &str) -> (bool, Vec<String>) {
+    let (found, others): (Vec<_>, Vec<_>) = arguments.iter().cloned().partition(|word| word == name);
+    (!found.is_empty(), others)
+}
+
+/// `push [--back] [NODE...]`.
+pub(crate) fn push(session: &mut Session, arguments: &[String]) -> bool {
+    let (back, rest) = option(arguments, "--back");
+    let (forced, nodes) = option(&rest, "--force");
+    with_members(session, |members, force| {
+        let (_, own) = members.here()?;
+        let path = match back {
+            true => format!("{}.previous", own.display()).into(),
+            false => reading::variable(super::OTHER_FILE).map_or(own, PathBuf::from),
+        };
+        let conf = reading::bytes(&path).map_err(|error| format!("{}: {error}", path.display()))?;
+        println!("{}", members.push_to(&conf, &nodes, force || forced)?);
+        Ok(())
+    })
+}
+
+/// `pull NODE`.
+pub(crate) fn pull(session: &mut Session, arguments: &[String]) -> bool {
+    with_members(session, |members, force| {
+        let round = members.fetch(None, arguments)?;
+        let here = [round.here.clone()];
+        let (files, missing) = files(round);
+        for (_, conf) in files {
+            println!("{}", members.push_to(&conf.0, &here, force)?);
+        }
+        missing
+    })
+}
+
+/// `copy FILE [NODE...]`.
+pub(crate) fn copy(session: &mut Session, arguments: &[String]) -> bool {
+    with_members(session, |members, force| {
+        keep_out()?;
+        println!("{}", members.copy(Path::new(&arguments[0]), &arguments[1..], force)?);
+        Ok(())
+    })
+}
+
+/// `crm corosync diff [--checksum] [NODE...]`.
+pub(crate) fn diff(session: &mut Session, arguments: &[String]) -> bool {
+    let (sums, nodes) = option(arguments, "--checksum");
+    with_members(session, |members, _| compare(members, None, &nodes, sums))
+}
+
+/// `crm cluster diff [--checksum] FILE [NODE...]`.
+pub(crate) fn diff_file(session: &mut Session, arguments: &[String]) -> bool {
+    let (sums, words) = option(arguments, "--checksum");
+    let Some((path, nodes)) = words.split_first() else { return session.fail("Expected a file") };
+    with_members(session, |members, _| compare(members, Some(Path::new(path)), nodes, sums))
+}
+
+/// The files that have come, by node and this one's first; and why the others have not.
+fn files(round: Round) -> (Vec<(String, Content)>, Outcome) {
+    let mut missing: Vec<String> = round.absent.iter().map(|node| format!("{node} is not in the ring")).collect();
+    missing.extend(round.older.iter().map(|node| format!("{node} runs an older release, or a ring alone")));
+    let mut files = Vec::new();
+    for (node, found) in round.findings {
+        match found {
+            Ok(found) => files.extend(found.file.map(|file| (node, file.content))),
+            Err(why) => missing.push(format!("{node}: {why}")),
+        }
+    }
+    files.sort_by_key(|(node, _)| *node != round.here);
+    (files, if missing.is_empty() { Ok(()) } else { Err(missing.join("\n").into()) })
+}
+
+/// Prints how the files differ from the first. A single node is compared with this one.
+fn compare(members: &mut Members, path: Option<&Path>, nodes: &[String], sums: bool) -> Outcome {
+    let mut nodes = nodes.to_vec();
+    if nodes.len() == 1 {
+        nodes.push(members.here()?.0);
+    }
+    let (files, missing) = files(members.fetch(path, &nodes)?);
+    let Some((first, base)) = files.first() else { return missing };
+    for (node, content) in &files {
+        if sums {
+            println!("{}  {node}", content.digest());
+        } else if content != base {
+            let texts = conf_text(&base.0).ok().zip(conf_text(&content.0).ok());
+            match texts.map(|(base, other)| unified(first, node, &base, &other)).filter(|lines| !lines.is_empty()) {
+                Some(lines) => println!("{}", lines.trim_end()),
+                None => println!("The files of {first} and {node} differ"),
+            }
+        }
+    }
+    missing
+}

@@ -1,0 +1,162 @@
+//! What root on one node asks of the machines of all members, over the ring: to show and take files, and to change `corosync.conf` and the key together.
+//!
+//! A change has steps, and the tool goes on only when every member has done the last one: [offer](Errand::Offer), [write](Step::Write), [use](Step::Use),
+//! [look](Errand::Look) until nothing is pending, [keep](Step::Keep). A member that hears of no next step within [`TRIAL`] goes back by itself.
+
+use super::{from_hex, to_hex};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// How long a member waits for the next step of a change.
+pub const TRIAL: Duration = Duration::from_secs(60);
+/// The largest file that travels, in bytes. The cluster's own messages wait behind it.
+pub const LARGEST_FILE: u64 = 4 << 20;
+
+/// Something for each member to do.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Errand {
+    /// Say how the last reload went, and what of it does not work yet.
+    Look,
+    /// Send a file.
+    Fetch {
+        /// Its whole path; the member's `corosync.conf` if absent.
+        path: Option<PathBuf>,
+    },
+    /// Write a file.
+    Put {
+        /// Its whole path.
+        path: PathBuf,
+        /// The file.
+        file: File,
+    },
+    /// Check a change, and remember it.
+    Offer {
+        /// A number by which later steps name it.
+        change: u64,
+        /// The new `corosync.conf`, if that changes.
+        conf: Option<Content>,
+        /// The new key, if that changes.
+        key: Option<Content>,
+    },
+    /// Go on with a change.
+    Step {
+        /// Its number.
+        change: u64,
+        /// What to do.
+        step: Step,
+    },
+}
+
+/// A step of a change that was offered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Step {
+    /// Write its files.
+    Write,
+    /// Read the files again.
+    Use,
+    /// It stays.
+    Keep,
+    /// Take back what was done of it.
+    Undo,
+}
+
+/// The bytes of a file. They may be secret, so `Debug` shows only how many they are.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct Content(pub Vec<u8>);
+
+impl std::fmt::Debug for Content {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} bytes", self.0.len())
+    }
+}
+
+impl From<Content> for String {
+    fn from(content: Content) -> String {
+        to_hex(&content.0)
+    }
+}
+
+impl TryFrom<String> for Content {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Content, Self::Error> {
+        from_hex(&text).map(Content).ok_or("not hexadecimal digits")
+    }
+}
+
+impl Content {
+    /// Its SHA-256, in hexadecimal digits.
+    pub fn digest(&self) -> String {
+        to_hex(&Sha256::digest(&self.0))
+    }
+
+    /// Whether a `corosync.conf` has the key itself in it. Zero bytes are passed over, for UTF-16.
+    pub fn holds_key(&self) -> bool {
+        let text = String::from_utf8_lossy(&self.0).replace('\0', "");
+        text.split(['\n', '\r']).any(|line| line.split_once(':').is_some_and(|(name, _)| name.trim() == "key"))
+    }
+}
+
+/// A file with its rights.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct File {
+    /// What is in it.
+    pub content: Content,
+    /// Its permissions.
+    pub mode: u32,
+    /// Its owner: the name, or the number if there is none.
+    pub user: String,
+    /// Its group, likewise.
+    pub group: String,
+}
+
+/// What a member has found.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Finding {
+    /// What the administrator should know.
+    pub remarks: Vec<String>,
+    /// Why a change that is valid would do harm.
+    pub risks: Vec<String>,
+    /// Why its last reload has failed.
+    pub refused: Option<String>,
+    /// Links to other members that do not answer.
+    pub silent: Vec<String>,
+    /// Whether it still accepts another key than that of its configuration.
+    pub old_key: bool,
+    /// Equal on members that would have the same key after the change.
+    pub key_digest: Option<String>,
+    /// The file that was asked for.
+    pub file: Option<File>,
+}
+
+/// The answers to an errand.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Round {
+    /// The name of the node that was asked.
+    pub here: String,
+    /// Where its `corosync.conf` is.
+    pub conf: PathBuf,
+    /// Whether the ring is encrypted.
+    pub encrypted: bool,
+    /// The ids of the members that were asked.
+    pub asked: Vec<u32>,
+    /// What each member has found, or why it has failed, by name.
+    pub findings: BTreeMap<String, Result<Finding, String>>,
+    /// Nodes that are listed, and not in the ring.
+    pub absent: Vec<String>,
+    /// Members that run no errands: older releases, and rings without a node.
+    pub older: Vec<String>,
+}

@@ -1,0 +1,118 @@
+//! Values that Corosync takes without a word, although they cannot be what the administrator meant.
+
+use super::{Config, Parsed, Remark};
+use crate::quorum::{Roster, TieBreaker};
+
+const YES_OR_NO: &[&str] = &["yes", "no"];
+
+/// Keys of `totem {}` for which any other word counts as the default.
+const WORDS: &[(&str, &[&str])] = &[
+    ("block_unlisted_ips", YES_OR_NO),
+    ("broadcast", YES_OR_NO),
+    ("cancel_token_hold_on_retransmit", YES_OR_NO),
+    ("clear_node_high_bit", YES_OR_NO),
+    ("rrp_mode", &["none", "active", "passive"]),
+    ("secauth", &["on", "off"]),
+];
+
+/// The subsystems that write to the log.
+const SUBSYSTEMS: &[&str] = &["CFG", "CMAP", "CPG", "KNET", "MAIN", "NODE", "QUORUM", "TOTEM", "VOTEQ"];
+/// Those of Corosync's releases and of its companions, which have nothing to say here.
+const SILENT: &[&str] = &[
+    "AMF", "APIDEF", "CKPT", "CLM", "CMAN", "CONFDB", "EVS", "EVT", "IPC", "LCK", "MON", "MSG", "PLOAD", "QB",
+    "QDEVICE", "SERV", "STATS", "SYNC", "TMR", "WD", "YKD", "pcmk",
+];
+
+/// What a key could be, if `value` is none of that.
+fn allowed(config: &Config, key: &str, value: &str) -> Option<String> {
+    match (key.split_once('.')?.0, key.rsplit_once('.')?.1) {
+        ("totem", "mcastaddr") => value.parse::<std::net::IpAddr>().is_err().then(|| "a multicast address".to_owned()),
+        ("totem", name) => {
+            let (_, words) = WORDS.iter().find(|(known, _)| *known == name)?;
+            (!words.contains(&value)).then(|| words.join(" or "))
+        }
+        ("quorum", "auto_tie_breaker_node") => {
+            let known = match TieBreaker::parse(value) {
+                Some(TieBreaker::List(ids)) => {
+                    config.implicit_nodes || ids.iter().any(|id| config.node(id.0).is_some())
+                }
+                other => other.is_some(),
+            };
+            (!known).then(|| "lowest, highest, or ids of listed nodes with blanks between them".to_owned())
+        }
+        _ => None,
+    }
+}
+
+impl Parsed {
+    /// Values that mean nothing.
+    pub(super) fn mistyped(&self, config: &Config) -> Vec<Remark> {
+        let mut remarks = Vec::new();
+        let mut told = None;
+        for (key, &line) in &self.lines {
+            let Some(value) = self.map.get_str(key) else { continue };
+            if let Some(allowed) = allowed(config, key, value) {
+                remarks.push(Remark::Value { key: key.clone(), line, value: value.to_owned(), allowed });
+            }
+            let subsystem = key.strip_prefix("logging.logger_subsys.").and_then(|rest| rest.split('.').next());
+            let unknown = subsystem.filter(|name| !SUBSYSTEMS.contains(name) && !SILENT.contains(name));
+            if let Some(name) = unknown.filter(|name| told.replace(*name) != Some(*name)) {
+                let key = "logging.logger_subsys.subsys".to_owned();
+                remarks.push(Remark::Value { key, line, value: name.to_owned(), allowed: SUBSYSTEMS.join(" or ") });
+            }
+        }
+        remarks
+    }
+
+    /// Settings of a smaller cluster that were left in the file when it grew.
+    pub(super) fn unsafe_votes(&self, config: &Config) -> Option<Remark> {
+        let quorum = &config.quorum;
+        let Roster { nodes, votes, .. } = Roster::of(config).filter(|_| quorum.provider.is_some())?;
+        let (key, why) = if quorum.two_node && !quorum.auto_tie_breaker && nodes > 2 {
+            ("quorum.two_node", format!("{nodes} nodes are listed. Remove two_node"))
+        } else if quorum.expected_votes > 0 && quorum.expected_votes / 2 < votes / 2 {
+            ("quorum.expected_votes", format!("the listed nodes have {votes} votes. Remove expected_votes"))
+        } else {
+            return None;
+        };
+        Some(Remark::Unsafe { key: key.to_owned(), line: self.lines.get(key).copied().unwrap_or(0), why })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::{Accounts, Config, Host, Mode, parse};
+
+    fn remarks(nodes: u32, totem: &str, quorum: &str, logging: &str) -> Vec<String> {
+        let node = |n| format!("node {{\nnodeid: {n}\nname: n{n}\nring0_addr: fe80::{n}%eth0\n}}\n");
+        let nodes: String = (1..=nodes).map(node).collect();
+        let text = format!(
+            "totem {{\nversion: 2\n{totem}\n}}\nquorum {{\nprovider: corosync_votequorum\n{quorum}\n}}\nlogging {{\n{logging}\n}}\nnodelist {{\n{nodes}}}\n"
+        );
+        let parsed = parse(&text, Mode::Legacy, &Accounts::default()).unwrap();
+        let config = Config::resolve(parsed.clone(), Mode::Legacy, &Host::new("n1", [])).unwrap();
+        parsed.remarks_in(&config).iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn what_cannot_be_meant_is_named_once() {
+        for (told, word) in [
+            (remarks(2, "secauth: yes", "", ""), "'yes' means nothing for totem.secauth"),
+            (remarks(2, "block_unlisted_ips: maybe", "", ""), "yes or no"),
+            (remarks(2, "keyfile: /key", "", ""), "nothing is encrypted"),
+            (remarks(2, "interface {\nlink_priority: 2\n}", "", ""), "knet_link_priority"),
+            (remarks(2, "interface {\nlinknumber: 1\nknet_link_priority: 2\n}", "", ""), "no address"),
+            (remarks(2, "", "auto_tie_breaker_node: lowst", ""), "lowst"),
+            (remarks(2, "", "auto_tie_breaker_node: 7", ""), "'7'"),
+            (remarks(2, "", "device {\nvotes: 1\n}", ""), "no model"),
+            (remarks(2, "", "", "to_logfile: yes"), "no logfile"),
+            (remarks(2, "", "", "logger_subsys {\nsubsys: QURUM\ndebug: on\nto_syslog: no\n}"), "QURUM"),
+            (remarks(3, "", "two_node: 1", ""), "DANGER: with quorum.two_node"),
+            (remarks(4, "", "expected_votes: 3", ""), "DANGER: with quorum.expected_votes"),
+        ] {
+            assert!(told.len() == 1 && told[0].contains(word), "{word}: {told:?}");
+        }
+        assert_eq!(remarks(2, "secauth: on", "two_node: 1", "logger_subsys {\nsubsys: AMF\ndebug: off\n}"), [""; 0]);
+        assert_eq!(remarks(3, "", "expected_votes: 2", ""), [""; 0], "two of three are a majority all the same");
+    }
+}
