@@ -70,6 +70,11 @@ impl Desk {
         let mut map = config.view();
         if config.quorum.provider.is_some() {
             FIXED.iter().for_each(|key| map.make_read_only(key));
+            if config.quorum.auto_tie_breaker {
+                // The votes name only a tie breaker that is in effect. The name is valid.
+                let _ = map.set("runtime.votequorum.atb_type", Value::U32(0));
+                map.take_changes();
+            }
         }
         Desk {
             config,

@@ -135,8 +135,10 @@ impl ConfigVersions {
 
     /// The addresses of a node, for its `ip` key.
     pub fn set_addresses(&mut self, node: NodeId, addresses: impl Iterator<Item = (u8, std::net::IpAddr)>) {
-        let text = addresses.map(|(link, ip)| format!("r({link}) ip({ip}) ")).collect();
-        self.addresses.insert(node, text);
+        let text: String = addresses.map(|(link, ip)| format!("r({link}) ip({ip}) ")).collect();
+        if self.addresses.insert(node, text.clone()).is_some_and(|old| old != text) && self.joins.contains_key(&node) {
+            self.member_key(node, "ip", Value::Str(text));
+        }
     }
 
     /// Sets this node's version, and announces it.

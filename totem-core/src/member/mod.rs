@@ -438,9 +438,8 @@ impl Member {
         timers.nodes.clone_from(&listed);
         self.ring.reconfigure(timers);
         self.ring.accelerate(config.accelerated_window());
-        for peer in &new.peers {
-            let links = peer.addresses.iter().enumerate();
-            self.versions.set_addresses(peer.node, links.map(|(link, address)| (link as u8, address.ip())));
+        for node in &config.nodes {
+            self.versions.set_addresses(NodeId(node.id), node.addresses.iter().map(|(link, ip)| (*link, *ip)));
         }
         // Nobody can pass them the token any more.
         let unlisted = |node: &NodeId| !listed.is_empty() && !listed.contains(node);

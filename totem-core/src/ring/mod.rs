@@ -42,7 +42,7 @@
 //!
 //! # What differs from Corosync
 //!
-//! See the table on the [crate's front page](crate).
+//! See `docs/ring-differences.md` in the repository.
 
 mod commit;
 mod config;

@@ -5,10 +5,13 @@ mod groups;
 mod knet;
 #[cfg(feature = "links")]
 mod knet_vectors;
+#[cfg(feature = "links")]
+mod moving;
 mod network;
 #[cfg(feature = "links")]
 mod node_lists;
 mod old_configurations;
+mod plain_list;
 #[cfg(feature = "links")]
 mod protected_ring;
 mod quorum;

@@ -117,6 +117,8 @@ pub struct File {
     pub user: String,
     /// Its group, likewise.
     pub group: String,
+    /// Whether a folder around it is closed to other users. Then so is one that has to be made for it.
+    pub enclosed: bool,
 }
 
 /// What a member has found.

@@ -156,7 +156,7 @@ impl Members {
         let path = whole(path)?;
         let round = self.demand(nodes, Errand::Look)?;
         let file = File::read(&path).map_err(failed)?;
-        if file.is_private(&path) && !round.encrypted && !force {
+        if file.is_private() && !round.encrypted && !force {
             return Err(in_clear(&format!("not everybody may read {}", path.display())));
         }
         let what = format!("{} was copied to", path.display());

@@ -38,6 +38,8 @@ const BARRED: Duration = Duration::from_secs(10);
 const AGAIN: Duration = Duration::from_secs(1);
 /// How long a member tells its ring of a new list.
 const FRESH: Duration = Duration::from_secs(10);
+/// How often it sends them the list itself, since a datagram may be lost.
+const RETELL: u8 = 3;
 /// Packets that cannot be read count after this time, since a change of keys or members brings some. They are forgotten when no more have come for as long.
 const STRANGE: Duration = Duration::from_secs(3);
 /// Addresses of strangers that are kept.
@@ -96,6 +98,8 @@ pub struct Lists {
     own: Option<Own>,
     /// Until when this member's list is told in its ring, too, because it has changed.
     fresh: Duration,
+    /// How often it is still to be sent to each of them: of a ring at rest only one member announces anything.
+    retell: u8,
     others: BTreeMap<NodeId, Other>,
     /// All lists of this member and the others, by digest. Nearly always, there is one.
     known: BTreeMap<u128, Known>,
@@ -277,6 +281,9 @@ impl Member {
         }
         lists.news += 1;
         lists.fresh = now + FRESH;
+        if lists.own.is_some() {
+            (lists.retell, lists.unheard) = (RETELL, now);
+        }
         lists.own = Some(list).filter(|list| !list.nodes.is_empty()).map(Own::new);
         if let Some(own) = &lists.own {
             let nodes = Some(Arc::new(own.list.nodes.clone()));
@@ -461,6 +468,17 @@ impl Member {
         for node in unheard.collect::<Vec<_>>() {
             self.answer(node, Purpose::Ask);
         }
+        self.retell();
+    }
+
+    /// Sends a list that has changed to the members of the ring that compare lists.
+    fn retell(&mut self) {
+        let Some(left) = self.lists.retell.checked_sub(1) else { return };
+        self.lists.retell = left;
+        let compares = |node: &NodeId| *node != self.lists.me && self.lists.digest(*node).is_some();
+        for node in self.ring.status().members.iter().copied().filter(compares).collect::<Vec<_>>() {
+            self.answer(node, Purpose::Tell);
+        }
     }
 
     /// Says this member's word to one node. One that is kept out learns why: others of this ring announce it, and may not reach that node.
@@ -553,6 +571,7 @@ impl Member {
             }
         }
         self.introduce(list);
+        self.retell();
         for (id, other) in &mut self.lists.others {
             other.here &= self.config.peers.iter().any(|peer| peer.node == *id);
         }

@@ -74,6 +74,16 @@ impl Cluster {
         Ok(())
     }
 
+    /// The running nodes read a file with so many nodes of one vote, one after the other.
+    pub(crate) fn reload(&mut self, size: u32, section: QuorumSection) {
+        (self.size, self.section, self.partitions) = (size, section, vec![(1..=size).collect()]);
+        for node in self.running.keys().copied().collect::<Vec<_>>() {
+            let roster = Roster { own_votes: 1, nodes: size, votes: size };
+            self.running.get_mut(&node).expect("it runs").service.reconfigure(&self.section, Some(roster));
+            self.settle();
+        }
+    }
+
     /// Nodes end without a word.
     pub(crate) fn kill(&mut self, nodes: &[u32]) {
         for node in nodes {

@@ -2,5 +2,6 @@
 
 mod arbitrated;
 mod cluster;
+mod growth;
 mod splits;
 mod tables;

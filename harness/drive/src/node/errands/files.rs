@@ -37,15 +37,16 @@ impl File {
             let (uid, gid) = (found.uid(), found.gid());
             let user = User::from_uid(uid.into()).ok().flatten().map_or_else(|| uid.to_string(), |user| user.name);
             let group = Group::from_gid(gid.into()).ok().flatten().map_or_else(|| gid.to_string(), |group| group.name);
-            Ok(File { content: Content(content), mode: found.mode() & 0o777, user, group })
+            let closed = |folder: &Path| fs::metadata(folder).is_ok_and(|found| found.mode() & 0o001 == 0);
+            let enclosed = fs::canonicalize(path)?.ancestors().skip(1).any(closed);
+            Ok(File { enclosed, content: Content(content), mode: found.mode() & 0o777, user, group })
         };
         read().map_err(|error| named(path, &error))
     }
 
-    /// Whether not every user of a machine may read it at `path`, because of its own permissions or those of a folder.
-    pub fn is_private(&self, path: &Path) -> bool {
-        let closed = |folder: &Path| fs::metadata(folder).is_ok_and(|found| found.mode() & 0o001 == 0);
-        self.mode & 0o004 == 0 || fs::canonicalize(path).is_ok_and(|path| path.ancestors().skip(1).any(closed))
+    /// Whether not every user of its machine may read it.
+    pub fn is_private(&self) -> bool {
+        self.mode & 0o004 == 0 || self.enclosed
     }
 
     /// The same rights with another content.
@@ -62,7 +63,7 @@ impl File {
             }
             let (user, group) = self.owner()?;
             let folder = path.parent().filter(|_| path.is_absolute()).ok_or(ErrorKind::InvalidInput)?;
-            fs::DirBuilder::new().recursive(true).mode(0o755).create(folder)?;
+            fs::DirBuilder::new().recursive(true).mode(if self.enclosed { 0o700 } else { 0o755 }).create(folder)?;
             // It may be left from a crash.
             let _ = fs::remove_file(&new);
             let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
@@ -98,7 +99,7 @@ mod tests {
         fs::write(&from, b"\xff\0").unwrap();
         fs::set_permissions(&from, Permissions::from_mode(0o400)).unwrap();
         let file = File::read(&from).unwrap();
-        assert!(file.is_private(&from));
+        assert!(file.is_private());
         file.write(&to).unwrap();
         std::os::unix::fs::symlink(&to, &link).unwrap();
         file.with(Content(Vec::new())).write(&link).unwrap();

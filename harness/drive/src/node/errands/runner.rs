@@ -81,7 +81,8 @@ impl Runner {
 
     fn fetch(&self, survey: &Survey, path: Option<&Path>) -> Outcome<Finding> {
         let file = File::read(path.unwrap_or(&self.conf.path))?;
-        if !survey.is_encrypted() && path.map_or_else(|| file.content.holds_key(), |path| file.is_private(path)) {
+        let secret = if path.is_some() { file.is_private() } else { file.content.holds_key() };
+        if !survey.is_encrypted() && secret {
             return Err("the file is secret, and the ring is not encrypted".into());
         }
         Ok(Finding { file: Some(file), ..Finding::default() })
