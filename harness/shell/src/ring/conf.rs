@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use totem_core::config::{Accounts, Config, DeviceSettings, Error, Host, Mode, Parsed, Remark, parse};
+use totem_core::config::{Accounts, Config, DeviceSettings, Error, Host, Mode, Parsed, Problem, Remark, parse};
 use totem_core::quorum::{Options, Roster};
 
 /// A file that cannot be used.
@@ -194,9 +194,13 @@ fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -
         // A mistake in what only the next start takes must not wait until then.
         check(path, written, Vec::new(), &host)?;
     }
-    let kept = |refused: Refused| match &fixed[..] {
-        [] => refused,
-        keys => Refused { text: format!("{refused} (while this node runs, it keeps {})", keys.join(", ")), ..refused },
+    let kept = |mut refused: Refused| {
+        if refused.text.contains(&Problem::NoLocalNode.to_string()) {
+            refused.text += ". This node runs, and the file does not list it: stop it first";
+        } else if !fixed.is_empty() {
+            refused.text += &format!(" (while this node runs, it keeps {})", fixed.join(", "));
+        }
+        refused
     };
     let Conf { config, remarks: mut told, risks, bytes, .. } = check(path, parsed, bytes, &host).map_err(kept)?;
     let (before, wanted) = (started.config.local_node().id, config.local_node().id);

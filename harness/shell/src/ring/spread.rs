@@ -1,6 +1,6 @@
 //! Brings `corosync.conf`, the key and other files to the running members, over the ring. It leads them through the steps of [`errand`](harness_drive::control::errand).
 
-use harness_drive::control::errand::{Content, Errand, File, Finding, Round, Step, TRIAL};
+use harness_drive::control::errand::{Content, Errand, File, Finding, LARGEST_FILE, Round, Step, TRIAL};
 use harness_drive::control::{Client, Question, Reply, Unanswered};
 use harness_drive::transport::random;
 use std::collections::BTreeMap;
@@ -181,7 +181,9 @@ impl Members {
     /// As [`push`](Self::push).
     pub fn push_to(&mut self, conf: &[u8], nodes: &[String], force: bool) -> Result<Spread, Unspread> {
         let (conf, round) = (Content(conf.to_vec()), self.demand(nodes, Errand::Look)?);
-        if conf.holds_key() && !round.encrypted && !force {
+        if conf.0.len() as u64 > LARGEST_FILE {
+            return Err(failed(format!("the ring carries files of at most {} MiB", LARGEST_FILE >> 20)));
+        } else if conf.holds_key() && !round.encrypted && !force {
             return Err(in_clear("the file has the key in it"));
         }
         let used = nodes.is_empty();
