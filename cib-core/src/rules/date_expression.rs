@@ -156,6 +156,23 @@ fn date_spec(doc: &Document, node: XmlNode, now: &DateTime) -> Result<DateVerdic
     Ok(DateVerdict::Satisfied)
 }
 
+/// When to look at the element `date_spec` again: the first moment after `now` at which it begins or ends to match, or a time before that if it is far away.
+/// `None` if it is malformed.
+///
+/// [`Evaluation::next_change`] leaves these moments out, as the released programs do [IN-6.6].
+pub fn next_change_of_spec(doc: &Document, spec: XmlNode, now: &DateTime) -> Option<DateTime> {
+    /// How many of its smallest units are looked ahead.
+    const AHEAD: i64 = 200;
+    let matches = |time: &DateTime| date_spec(doc, spec, time).ok().map(|verdict| verdict == DateVerdict::Satisfied);
+    let present = matches(now)?;
+    let mut units = [("seconds", 1), ("minutes", 60), ("hours", 3600)].into_iter();
+    let unit = units.find(|(name, _)| doc.attr(spec, name).is_some()).map_or(86_400, |(_, seconds)| seconds);
+    let (hour, minute, second) = now.hour_minute_second();
+    let begun = (i64::from(hour) * 3600 + i64::from(minute) * 60 + i64::from(second)) % unit;
+    let after = |units: i64| now.add_seconds(units * unit - begun);
+    Some((1..AHEAD).map(after).find(|time| matches(time) != Some(present)).unwrap_or_else(|| after(AHEAD)))
+}
+
 /// `N`, `N-M`, `N-` or `-M`, both ends inclusive [IN-3.8].
 fn parse_range(text: &str) -> Option<(Option<i64>, Option<i64>)> {
     let number = |text: &str| -> Option<i64> {
@@ -174,6 +191,22 @@ fn parse_range(text: &str) -> Option<(Option<i64>, Option<i64>)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_specification_changes_where_its_units_begin() {
+        // Friday, 16:20:30 in a zone that is half an hour off.
+        let now = DateTime::from_epoch(86_400 + 10 * 3600 + 50 * 60 + 30, 5 * 3600 + 1800);
+        let wait = |attributes: &str| {
+            let doc = Document::parse(&format!("<date_spec id='s' {attributes}/>")).unwrap();
+            next_change_of_spec(&doc, doc.root(), &now).map(|time| time.epoch_seconds() - now.epoch_seconds())
+        };
+        assert_eq!(wait("hours='9-16'"), Some(39 * 60 + 30));
+        assert_eq!(wait("hours='9-12' weekdays='1-5'"), Some(64 * 3600 + 39 * 60 + 30));
+        assert_eq!(wait("weekdays='6-7'"), Some(7 * 3600 + 39 * 60 + 30));
+        assert_eq!(wait("seconds='0-39'"), Some(10));
+        assert_eq!(wait("years='2030' seconds='0'"), Some(200));
+        assert_eq!(wait("hours='noon'"), None);
+    }
 
     #[test]
     fn ranges() {

@@ -38,6 +38,7 @@ mod tests;
 pub use check::{CheckError, Effect};
 pub use context::{Context, Evaluation, OperationKind, Remark, ResourceKind, Severity, Values};
 pub use date::{DateError, DateStyle, DateTime};
+pub use date_expression::next_change_of_spec;
 pub use duration::{DurationError, IsoDuration};
 pub use nvset::Table;
 pub use period::{Period, PeriodError};

@@ -36,6 +36,8 @@ pub struct Plan {
     pub utc_offset: i32,
     /// The time of the plan, in seconds since 1970.
     pub(super) clock: i64,
+    /// When it has to be made anew at the latest, in seconds since 1970.
+    expires: Option<i64>,
     /// The series in which its input is kept.
     pub(super) series: Series,
     /// What the scheduler finds wrong in the configuration.
@@ -59,6 +61,7 @@ pub(super) fn plan(stored: Document, request: &ScheduleRequest, options: &Option
     let mut model = Model::read(&input, options).map_err(|error| error.to_string())?;
     let mut graph = model.decide_compact();
     graph.header.transition_id = request.transition;
+    let expires = model.next_expiry();
     // Other warnings do not count: the released coordinator, too, keeps a plain `pe-input` when it warns that it may not fence unseen nodes.
     let series = match () {
         () if model.messages.iter().any(|m| matches!(m.level, Level::ConfigError | Level::Error)) => Series::Wrong,
@@ -72,6 +75,7 @@ pub(super) fn plan(stored: Document, request: &ScheduleRequest, options: &Option
         graph,
         utc_offset: options.utc_offset,
         clock: options.clock,
+        expires,
         series,
         complaints: wrong.map(|message| message.text).collect(),
     })
@@ -96,13 +100,16 @@ impl Services {
                     self.outputs.push_back(super::Output::Event(super::Event::Warning(text)));
                 }
                 self.planning.complaints = std::mem::take(&mut plan.complaints);
-                if self.config.observed {
+                let expires = plan.expires;
+                let mut graph = if self.config.observed {
                     let graph = plan.graph.clone();
                     self.planning.last = Some(plan);
                     graph
                 } else {
                     plan.graph
-                }
+                };
+                graph.header.recheck_by = expires;
+                graph
             }
             Err(reason) => {
                 let text = format!(

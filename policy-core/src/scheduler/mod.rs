@@ -16,6 +16,7 @@
 pub mod actions;
 pub mod collectives;
 pub mod config;
+mod expiry;
 pub mod fencing;
 pub mod graph;
 pub mod model;

@@ -40,6 +40,8 @@ pub(super) struct Scheduling {
     runs: u32,
     source: String,
     delayed: Option<String>,
+    /// When the last plan has to be made anew, even if it was not carried out, in seconds since 1970.
+    expires: Option<i64>,
 }
 
 impl Scheduling {
@@ -135,6 +137,7 @@ impl Controller {
             return;
         }
         self.schedule.forget();
+        self.schedule.expires = graph.header.recheck_by;
         if self.repetitions.must_wait(now, &graph) {
             return self.append(Input::TeSuccess);
         }
@@ -382,18 +385,15 @@ impl Controller {
 
     /// On becoming idle ([CT-5.15]).
     pub(super) fn start_recheck(&mut self, now: Duration) {
-        let interval = self.options.recheck_interval;
-        let mut period = interval;
-        if let (false, Some(due)) = (interval.is_zero(), self.transition.recheck_by()) {
-            let due = Duration::from_secs(due.max(0) as u64);
-            let left = due.saturating_sub(self.me.epoch + now);
-            period = if left < Duration::from_secs(1) { Duration::from_millis(500) } else { left.min(interval) };
+        let interval = Some(self.options.recheck_interval).filter(|interval| !interval.is_zero());
+        let expiry = self.schedule.expires.map(|due| {
+            let left = Duration::from_secs(due.max(0) as u64).saturating_sub(self.me.epoch + now);
+            left.max(Duration::from_millis(500))
+        });
+        let repetition = self.repetitions.due().map(|due| due.saturating_sub(now).max(Duration::from_millis(1)));
+        if let Some(period) = [interval, expiry, repetition].into_iter().flatten().min() {
+            self.start_timer(Timer::Recheck, now, period);
         }
-        if let Some(due) = self.repetitions.due() {
-            let left = due.saturating_sub(now).max(Duration::from_millis(1));
-            period = if period.is_zero() { left } else { period.min(left) };
-        }
-        self.start_timer(Timer::Recheck, now, period);
     }
 
     /// A node was lost, and will not answer for its actions any more: they fail ([CT-5.13]).

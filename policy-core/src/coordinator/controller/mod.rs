@@ -322,12 +322,11 @@ impl Controller {
     }
 
     /// Sets the calendar time of `now`, counted from 1970, and the offset of local time from UTC in seconds, positive to the east. To be called
-    /// at the start, when the clock was set, and when summer time begins or ends. An idle coordinator then evaluates rules with dates again,
-    /// unless that is switched off (`cluster-recheck-interval=0`).
+    /// at the start, when the clock was set, and when summer time begins or ends. An idle coordinator then evaluates rules with dates again.
     pub fn set_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
         self.me.epoch = calendar.saturating_sub(now);
         self.utc_offset = utc_offset;
-        if self.state == State::Idle && !self.options.recheck_interval.is_zero() {
+        if self.state == State::Idle {
             self.timers.insert(Timer::Recheck, now);
         }
     }

@@ -191,6 +191,8 @@ pub struct Model {
     pub op_defaults: Option<Element>,
     /// The earliest time at which the result could change by itself, seconds since the epoch; 0 if none [ST-2.3].
     pub recheck_by: i64,
+    /// When the first failed operation expires. One without a fail count is not in `recheck_by`.
+    pub(crate) failure_expires: Option<i64>,
     /// The partition has quorum.
     pub quorate: bool,
     /// The input comes from a file or pipe: private parameters may be masked [AC-6.5]. Always so in a simulation.
@@ -305,6 +307,7 @@ impl Model {
             rsc_defaults: None,
             op_defaults: None,
             recheck_by: 0,
+            failure_expires: None,
             quorate: false,
             sanitized: true,
             unreadable: false,

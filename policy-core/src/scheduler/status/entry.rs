@@ -154,6 +154,8 @@ fn is_expired(m: &mut Model, case: &Case) -> bool {
         count = effective;
         if count.value() != 0 && m.now < last.saturating_add(limit).saturating_add(1) {
             m.recheck_at(last.saturating_add(limit).saturating_add(1));
+        } else if case.rc != case.expected && case.status != status::PENDING {
+            m.failure_expires_at(time.saturating_add(limit));
         }
     }
     let mut reason = None;
