@@ -1,6 +1,7 @@
 //! The ring member of a node, and the requests of its services to it.
 
 use super::event::Order;
+use super::timeline::ATTENTION;
 use super::wire::Stamp;
 use super::{Event, Output};
 use bytes::Bytes;
@@ -8,6 +9,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 use totem_core::groups::GroupName;
+use totem_core::link::Lapse;
 use totem_core::member::Stock;
 use totem_core::member::{self, Busy, LinkIx, Member, Signs};
 use totem_core::ring::Guarantee;
@@ -69,11 +71,21 @@ pub struct RingMember {
     sequence: u64,
     stock: Option<Stock<RingOutput>>,
     outputs: VecDeque<RingOutput>,
+    /// Whether its machine was set back to a snapshot [LK-25.2].
+    set_back: bool,
 }
 
 impl RingMember {
     pub(super) fn new(member: Member, sequence: u64, observed: bool) -> Self {
-        RingMember { member, unsent: VecDeque::new(), observed, sequence, stock: None, outputs: VecDeque::new() }
+        RingMember {
+            member,
+            unsent: VecDeque::new(),
+            observed,
+            sequence,
+            stock: None,
+            outputs: VecDeque::new(),
+            set_back: false,
+        }
     }
 
     /// From here on the driver reports when a sequence is stored, and the member goes on meanwhile.
@@ -132,7 +144,11 @@ impl RingMember {
                 return Some(output);
             }
             let output = self.member.poll_output()?;
+            if let Some(Lapse::SetBack(_)) = self.member.take_lapse() {
+                self.end_set_back();
+            }
             match (output, &mut self.stock) {
+                (member::Output::Transmit { .. }, _) if self.set_back => {}
                 (member::Output::PersistRingSequence(sequence), Some(stock)) => {
                     if let Some(number) = stock.enter(sequence) {
                         return Some(RingOutput::Store(number));
@@ -155,6 +171,15 @@ impl RingMember {
                     return Some(RingOutput::Tell(other));
                 }
             }
+        }
+    }
+
+    /// All that the node knows is of the past, and the services that ran then may run elsewhere. It says nothing more and ends, so that its guardian stops them.
+    fn end_set_back(&mut self) {
+        if !std::mem::replace(&mut self.set_back, true) {
+            let text = "this machine was set back to a snapshot: the node ends, and its services are stopped. Start it again to join the cluster";
+            self.outputs.push_back(RingOutput::Event(Event::Warning(format!("{ATTENTION}{text}"))));
+            self.outputs.push_back(RingOutput::Tell(member::Output::Stop));
         }
     }
 

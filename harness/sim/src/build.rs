@@ -29,8 +29,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
-use totem_core::config::Config;
-use totem_core::link::Settings;
+use totem_core::config::{Config, CryptoModel};
+use totem_core::link::{Secret, Settings};
 use totem_core::services::State;
 
 /// Seconds since the epoch at the beginning of every simulation: 2026-01-01 00:00:00 UTC.
@@ -510,6 +510,7 @@ impl Builder {
                 boot: 0,
                 life: None,
                 installing: false,
+                reverted: false,
                 own: OwnAgents::default(),
                 copies: Copies::default(),
                 observed: None,
@@ -525,6 +526,7 @@ impl Builder {
             check.spare(*from, &self.nodes, spared);
         }
         let mut simulation = Simulation {
+            past: super::snapshots::Past::of(self.clone()),
             now: Duration::ZERO,
             rng,
             hosts,
@@ -566,7 +568,7 @@ impl Builder {
         }
         let (mut events, mut steps) = (self.events, self.steps);
         if let Some(kinds) = &self.ordinary {
-            let day = kinds.day(self.seed, &self.nodes, &check::primitives(&doc));
+            let day = kinds.within(&self.totem).day(self.seed, &self.nodes, &check::primitives(&doc));
             events.extend(day.events);
             steps.extend(day.steps);
             if !day.spared.is_empty() {
@@ -613,7 +615,10 @@ const INTERFACE_MTU: u32 = 1500;
 /// The redundant links of a node. Each start has another seed for them.
 fn knet(config: &Config) -> Settings {
     let interface_mtu = config.links.iter().map(|link| (link.number, INTERFACE_MTU)).collect();
-    Settings { config: config.clone(), protection: None, interface_mtu, seed: [0; 32] }
+    // Corosync's own ciphers change nothing that a simulation could show.
+    let sealed = config.totem.crypto_model == CryptoModel::Metronome;
+    let protection = sealed.then(|| Secret::new("metronome", &[1; 128]).expect("long enough").into());
+    Settings { config: config.clone(), protection, interface_mtu, seed: [0; 32] }
 }
 
 impl Builder {

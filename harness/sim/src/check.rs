@@ -82,8 +82,15 @@ impl Mutation {
 
 /// How long a new ring may take until only one node coordinates.
 const SETTLING: Duration = Duration::from_secs(3);
-/// Copies are compared at every version of the configuration, and after so many changes of the status.
+/// Copies are compared at every version of the configuration, and in a small cluster after so many changes of the status.
 const COMPARE_EVERY: i64 = 16;
+
+/// After how many changes of the status copies are compared. A comparison reads the history of each resource on each node, so in a large cluster it waits
+/// for as many changes.
+fn compare_every(cib: &Document, members: usize) -> i64 {
+    let hosts = members + resources(cib).filter(|&n| cib.attr(n, "type") == Some("remote")).count();
+    COMPARE_EVERY.max((hosts * resources(cib).count() / 2) as i64)
+}
 
 /// The ring that a copy of the CIB belongs to, and its version.
 type CopyName = (String, (i64, i64, i64));
@@ -95,6 +102,7 @@ pub(super) struct Checker {
     /// Primitives that may run only once.
     single: BTreeSet<String>,
     fencing: bool,
+    compare_every: i64,
     ring_since: Vec<Duration>,
     fenced: Vec<bool>,
     fenced_remotes: BTreeSet<String>,
@@ -108,6 +116,8 @@ pub(super) struct Checker {
     joins: Joins,
     plans: Plans,
     steady: Steady,
+    /// When a node last woke by a timer, and how many did at that instant.
+    woken: (Duration, u32),
 }
 
 impl Checker {
@@ -116,6 +126,7 @@ impl Checker {
             violations: Vec::new(),
             single: single_primitives(cib),
             fencing: has_fencing(cib),
+            compare_every: compare_every(cib, nodes.len()),
             ring_since: vec![Duration::ZERO; nodes.len()],
             fenced: vec![false; nodes.len()],
             fenced_remotes: BTreeSet::new(),
@@ -129,6 +140,7 @@ impl Checker {
             joins: Joins::new(nodes.len()),
             plans: Plans::new(nodes.len()),
             steady: Steady::default(),
+            woken: (Duration::ZERO, 0),
         }
     }
 
@@ -240,6 +252,15 @@ impl Checker {
         }
     }
 
+    /// Invariant 11: a timer that was served does not stay due. On a machine the node would spin, and here time would stand still.
+    pub(super) fn wakes(&mut self, now: Duration, name: &str) {
+        const AT_ONE_INSTANT: u32 = 10_000;
+        self.woken = (now, if self.woken.0 == now { self.woken.1 + 1 } else { 0 });
+        if self.woken.1 == AT_ONE_INSTANT {
+            self.broken(now, 11, format!("a timer of {name} stays due, however often it is served"));
+        }
+    }
+
     /// Invariant 4: a stable ring has one coordinator.
     pub(super) fn coordinators(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
         let works = |h: &Host| {
@@ -287,7 +308,7 @@ impl Checker {
             check.broken(now, 2, text);
         }
         // Only synchronized copies can be compared: separated parts of a cluster may use the same version for different changes.
-        if version.2 % COMPARE_EVERY != 0 || !node.cib_is_synchronized() {
+        if version.2 % check.compare_every != 0 || !node.cib_is_synchronized() {
             return;
         }
         let digest = quick_digest(node.cib());
@@ -307,7 +328,7 @@ impl Checker {
 }
 
 /// A number that differs where the versioned digest differs, except for how elements are nested. It is cheaper, and so can be computed often.
-fn quick_digest(doc: &Document) -> u64 {
+pub(super) fn quick_digest(doc: &Document) -> u64 {
     const TRACKING: [&str; 5] =
         ["crm-debug-origin", "cib-last-written", "update-origin", "update-client", "update-user"];
     // Comparing lengths first is faster, since few other names have these.

@@ -249,7 +249,7 @@ impl Simulation {
     }
 
     /// Whether the sequence of a node's last ring is not on disk. A node whose disk is full can enter such a ring only alone, so no other node knows it.
-    fn has_forgotten(&self, at: NodeIx, sequence: u64) -> bool {
+    pub(super) fn has_forgotten(&self, at: NodeIx, sequence: u64) -> bool {
         let stored =
             self.hosts[at].disk.read("ringid").and_then(|text| std::str::from_utf8(text).ok()?.trim().parse().ok());
         stored.is_none_or(|stored: u64| stored < sequence)

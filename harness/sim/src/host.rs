@@ -42,6 +42,8 @@ pub(super) struct Host {
     pub(super) wakes_at: Option<Duration>,
     /// Whether it was stopped to install another release, and starts again.
     pub(super) installing: bool,
+    /// Whether its node runs with the memory of a snapshot. What it believes is not judged, only what it does to others.
+    pub(super) reverted: bool,
     /// The test's own agents in its process.
     pub(super) own: OwnAgents,
     /// Its copies of replicated states.
@@ -53,8 +55,9 @@ pub(super) struct Host {
 }
 
 impl Host {
+    /// Its node, if that runs and lives in the present.
     pub(super) fn node(&self) -> Option<&Node> {
-        self.node.as_deref()
+        self.node.as_deref().filter(|_| !self.reverted)
     }
 
     /// Virtual time of its next timer, from [`Host::refresh`].
@@ -92,6 +95,7 @@ impl Host {
         }
         self.power = Power::On;
         self.installing = false;
+        self.reverted = false;
         self.paused = None;
         Ok(())
     }

@@ -140,6 +140,7 @@ pub mod report;
 mod rules;
 mod run;
 pub mod scenario;
+mod snapshots;
 mod starts;
 mod steady;
 mod story;
@@ -282,6 +283,7 @@ pub struct Simulation {
     states: Vec<replicated::StateMaker>,
     commands: Vec<Command>,
     known: known::Known,
+    past: snapshots::Past,
     always: std::sync::Arc<[rules::Rule]>,
     broken_rule: Option<&'static std::panic::Location<'static>>,
     /// Number of changes of where resources are active.
@@ -364,6 +366,7 @@ impl Simulation {
     pub fn try_event(&mut self, event: Event) -> Result<(), BuildError> {
         self.known.learn_from(&event);
         self.known.event(&event)?;
+        self.past.note(self.steps, self.now, snapshots::Ordered::Event(event.clone()));
         self.happen(Happening::Script(Box::new(event)));
         Ok(())
     }

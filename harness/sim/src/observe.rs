@@ -27,6 +27,10 @@ pub(super) struct Observer {
 impl Simulation {
     /// Adds an event of a node to the timeline.
     pub(super) fn note_event(&mut self, at: NodeIx, event: &Event) {
+        if self.hosts[at].reverted {
+            let (kind, text) = headline(event, false);
+            return self.note(Some(at), kind, text);
+        }
         if let Event::Controller(ControllerEvent::NodeState { .. }) = event {
             self.check.ring_changed(at, self.now);
         }
@@ -239,6 +243,10 @@ impl Simulation {
         let lost = self.lost_marks();
         if !lost.is_empty() {
             return Some((2, format!("acknowledged writes are lost: {lost:?}")));
+        }
+        let copies = self.hosts.iter().filter_map(|h| h.node()).map(|node| super::check::quick_digest(node.cib()));
+        if copies.collect::<BTreeSet<u64>>().len() > 1 {
+            return Some((2, "copies of the CIB differ at the end".to_owned()));
         }
         if let Some(text) = self.untrue_status() {
             return Some((5, text));

@@ -13,7 +13,7 @@ use std::time::Duration;
 use totem_core::member::LinkIx;
 use totem_core::wire::NodeId;
 
-/// Everything that was drawn is over after this time.
+/// Everything that was drawn is over after this time, at the usual pace.
 const LONGEST: Duration = Duration::from_secs(90);
 /// Nodes that were started again at the end are back after this time.
 const BACK: Duration = Duration::from_secs(31);
@@ -26,6 +26,8 @@ pub struct Ordinary {
     pub from: Duration,
     /// When the last may begin.
     pub until: Duration,
+    /// Each lasts up to 90 seconds, divided by this.
+    pub pace: u32,
     /// The most that are drawn.
     pub most: u32,
     /// The network reports that nothing listens at a living member's port.
@@ -38,6 +40,8 @@ pub struct Ordinary {
     pub notify: u32,
     /// Guests and their clocks stand still.
     pub standstill: u32,
+    /// A guest is set back to a snapshot, with its memory. Drawn only with `crypto_model: metronome`, whose links notice it.
+    pub snapshot: u32,
     /// Whether all this happens to one member. Then the others, if they are a majority, must keep their ring and their services.
     pub to_one: bool,
 }
@@ -57,12 +61,14 @@ impl Ordinary {
         Ordinary {
             from: Duration::from_secs(60),
             until: Duration::from_secs(240),
+            pace: 1,
             most: 4,
             unreachable: 3,
             old_list: 2,
             full_disk: 2,
             notify: 2,
             standstill: 2,
+            snapshot: 2,
             to_one: true,
         }
     }
@@ -72,23 +78,39 @@ impl Ordinary {
         Ordinary { to_one: false, ..Self::for_one() }
     }
 
+    /// One member has such a day within ten seconds, so that one thing meets the next, and a seed costs little.
+    pub fn brief() -> Self {
+        Ordinary { from: Duration::from_secs(25), until: Duration::from_secs(35), pace: 6, ..Self::for_one() }
+    }
+
+    /// When all that was drawn is over.
+    fn over(&self) -> Duration {
+        self.until + LONGEST / self.pace.max(1)
+    }
+
+    /// Without what a cluster with these keys of `totem` has no means against.
+    pub(super) fn within(&self, totem: &[(String, String)]) -> Self {
+        let sealed = totem.iter().any(|(key, value)| key == "crypto_model" && value == "metronome");
+        Ordinary { snapshot: if sealed { self.snapshot } else { 0 }, ..self.clone() }
+    }
+
     /// When everything is repaired.
     pub(super) fn end(&self) -> Duration {
-        self.until + LONGEST + BACK
+        self.over() + BACK
     }
 
     /// Draws a day. At its end everything is repaired.
     pub(super) fn day(&self, seed: u64, nodes: &[String], resources: &[String]) -> Day {
         let mut rng = ChaCha8Rng::seed_from_u64(seed ^ 0x0da1_1900_0000_0000);
         let Some(one) = nodes.choose(&mut rng) else { return Day::default() };
-        let mut plan = Plan { rng, nodes, resources, day: Day::default() };
+        let mut plan = Plan { rng, pace: self.pace.max(1), nodes, resources, day: Day::default() };
         for _ in 0..plan.rng.random_range(1..=self.most.max(1)) {
             let span = (self.until - self.from).as_millis() as u64;
             let at = self.from + Duration::from_millis(plan.rng.random_range(0..=span));
             let node = if self.to_one { one } else { nodes.choose(&mut plan.rng).unwrap_or(one) };
             plan.draw(self, at, node.clone());
         }
-        plan.mend(self.until + LONGEST);
+        plan.mend(self.over());
         let mut day = plan.day;
         if self.to_one && nodes.len() > 2 {
             day.spared = nodes.iter().filter(|node| *node != one).cloned().collect();
@@ -101,6 +123,7 @@ impl Ordinary {
 
 struct Plan<'a> {
     rng: ChaCha8Rng,
+    pace: u32,
     nodes: &'a [String],
     resources: &'a [String],
     day: Day,
@@ -116,11 +139,12 @@ impl Plan<'_> {
     }
 
     fn seconds(&mut self, from: u64, to: u64) -> Duration {
-        Duration::from_millis(self.rng.random_range(from * 1000..=to * 1000))
+        Duration::from_millis(self.rng.random_range(from * 1000..=to * 1000)) / self.pace
     }
 
     fn draw(&mut self, kinds: &Ordinary, at: Duration, node: String) {
-        let weights = [kinds.unreachable, kinds.old_list, kinds.full_disk, kinds.notify, kinds.standstill];
+        let weights =
+            [kinds.unreachable, kinds.old_list, kinds.full_disk, kinds.notify, kinds.snapshot, kinds.standstill];
         let mut pick = self.rng.random_range(0..weights.iter().sum::<u32>().max(1));
         let kind = weights.iter().position(|&weight| {
             let hit = pick < weight;
@@ -133,7 +157,7 @@ impl Plan<'_> {
                 let mut time = at;
                 for _ in 0..self.rng.random_range(1..=40) {
                     self.step(time, Step::Unreachable(node.clone()));
-                    time += Duration::from_millis(self.rng.random_range(1..500));
+                    time += Duration::from_millis(self.rng.random_range(1..500)) / self.pace;
                 }
             }
             Some(1) => {
@@ -168,11 +192,15 @@ impl Plan<'_> {
                 let killed = at + self.seconds(1, 20);
                 self.event(killed, Event::Kill(resource, node));
             }
+            Some(4) => {
+                let age = self.seconds(1, 50);
+                self.step(at, Step::Revert(node, age));
+            }
             _ => {
                 // One guest, or all on a host that stands still.
                 let all = self.rng.random_bool(0.5);
                 let guests = if all { self.nodes.to_vec() } else { vec![node] };
-                let span = Duration::from_millis(self.rng.random_range(50..60_000));
+                let span = Duration::from_millis(self.rng.random_range(50..60_000)) / self.pace;
                 self.step(at, Step::Suspend(guests, span));
             }
         }
@@ -212,7 +240,7 @@ impl Script {
     /// The configuration is wrong.
     pub fn with_day(&self, seed: u64, kinds: &Ordinary) -> Result<Script, BuildError> {
         let resources = check::primitives(&Builder::cib(&self.scenario.configuration)?);
-        let day = kinds.day(seed, &self.scenario.nodes, &resources);
+        let day = kinds.within(&self.scenario.totem).day(seed, &self.scenario.nodes, &resources);
         let mut script = self.clone();
         script.scenario.events.extend(day.events);
         script.scenario.settles = true;
@@ -285,6 +313,6 @@ mod tests {
             assert!(events.iter().all(|e| !matches!(&e.what, Event::Crash(node) | Event::Stop(node) if !hits(node))));
             had.extend(steps.iter().map(|step| step.what.to_string().split(' ').next().map(str::to_owned)));
         }
-        assert_eq!(had.len(), 3, "{had:?}");
+        assert_eq!(had.len(), 4, "{had:?}");
     }
 }

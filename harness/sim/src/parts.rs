@@ -145,6 +145,7 @@ impl Simulation {
 
     /// Timers of a node are due, or something that was on its way arrives.
     pub(super) fn wakes(&mut self, at: NodeIx) {
+        self.check.wakes(self.now, &self.hosts[at].name);
         let local = self.hosts[at].clock.local(self.now);
         let Some(node) = self.hosts[at].node.as_mut() else { return };
         let (ring, services) = node.parts();

@@ -3,6 +3,7 @@
 use super::host::Power;
 use super::parts::Input;
 use super::scenario::{Event, Step};
+use super::snapshots::Ordered;
 use super::{Happening, Kind, NodeIx, Simulation};
 use harness_node::NodeConfig;
 use std::time::Duration;
@@ -24,6 +25,7 @@ impl Simulation {
     #[track_caller]
     pub fn order_step(&mut self, step: Step) {
         self.known.step(&step).unwrap_or_else(|error| panic!("{step}: {error}"));
+        self.past.note(self.steps, self.now, Ordered::Step(step.clone()));
         self.happen(Happening::Release(step));
     }
 
@@ -57,6 +59,7 @@ impl Simulation {
             }
             Step::Unreachable(name) => self.on_node(&name, &text, Self::unreachable),
             Step::List(name, listed) => self.on_node(&name, &text, |s, at| s.list(at, &listed)),
+            Step::Revert(name, age) => self.on_node(&name, &text, |s, at| s.revert(at, age)),
             Step::Suspend(guests, span) => {
                 guests.iter().for_each(|name| self.on_node(name, &text, |s, at| s.suspend(at, span)));
             }

@@ -34,8 +34,10 @@ enum FaultMix {
     /// Loss up to 20 % and one crash
     Light,
     /// An ordinary day of one member: wrong reports that it cannot be reached, an old list of members, a full disk, agents that fail in `notify`, a guest that
-    /// stands still. The others must keep their ring and their services
+    /// stands still or, with `crypto_model: metronome`, is set back to a snapshot. The others must keep their ring and their services
     Ordinary,
+    /// The same within ten seconds, in a run of two and a half minutes
+    Brief,
     /// The standard mix, and such a day for all members
     All,
 }
@@ -43,7 +45,7 @@ enum FaultMix {
 impl FaultMix {
     fn faults(self) -> Option<Faults> {
         match self {
-            FaultMix::None | FaultMix::Ordinary => None,
+            FaultMix::None | FaultMix::Ordinary | FaultMix::Brief => None,
             FaultMix::Standard | FaultMix::All => Some(Faults::standard()),
             FaultMix::Light => Some(Faults::loss_and_one_crash()),
         }
@@ -55,6 +57,7 @@ impl FaultMix {
             FaultMix::Standard => " --faults standard",
             FaultMix::Light => " --faults light",
             FaultMix::Ordinary => " --faults ordinary",
+            FaultMix::Brief => " --faults brief",
             FaultMix::All => " --faults all",
         }
     }
@@ -63,6 +66,7 @@ impl FaultMix {
     fn script(self, script: &Script, seed: u64) -> Result<Cow<'_, Script>, BuildError> {
         match self {
             FaultMix::Ordinary => script.with_day(seed, &Ordinary::for_one()).map(Cow::Owned),
+            FaultMix::Brief => script.with_day(seed, &Ordinary::brief()).map(Cow::Owned),
             FaultMix::All => script.with_day(seed, &Ordinary::for_all()).map(Cow::Owned),
             _ => Ok(Cow::Borrowed(script)),
         }
@@ -77,7 +81,8 @@ fn rule(text: &str) -> Result<Mutation, String> {
 
 fn run_options(mix: FaultMix, mutation: Option<Mutation>) -> RunOptions {
     let faults = mix.faults();
-    RunOptions { stable_at_end: faults.is_some(), faults, mutation, ..RunOptions::default() }
+    let until = matches!(mix, FaultMix::Brief).then_some(std::time::Duration::from_secs(150));
+    RunOptions { stable_at_end: faults.is_some(), faults, until, mutation, ..RunOptions::default() }
 }
 
 fn flags(mix: FaultMix, mutation: Option<Mutation>) -> String {

@@ -1,9 +1,13 @@
-//! `simulate SCENARIO`: the same as `metronome simulate`, in a program that compiles quickly.
+//! `simulate SCENARIO`, `simulate sweep` and `simulate replay`: the same as these commands of `metronome`, in a program that compiles quickly.
 
 fn main() -> std::process::ExitCode {
     harness_tool::end_when_output_is_lost();
     match harness_tool::reading::arguments(std::env::args_os().skip(1)) {
-        Ok(args) => simulate::simulate(&args),
+        Ok(args) => match args.first().map(String::as_str) {
+            Some("sweep") => simulate::sweep(&args[1..]),
+            Some("replay") => simulate::replay(&args[1..]),
+            _ => simulate::simulate(&args),
+        },
         Err(text) => {
             eprintln!("simulate: {text}");
             std::process::ExitCode::from(2)

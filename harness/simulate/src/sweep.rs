@@ -72,6 +72,10 @@ pub fn sweep(args: &[String]) -> ExitCode {
         Err(code) => return code,
     };
     let options = run_options(args.faults, args.mutation);
+    if let Err(error) = script.run(args.seeds.0, &RunOptions { until: Some(Duration::ZERO), ..RunOptions::default() }) {
+        eprintln!("sweep: {}: {error}", args.scenario);
+        return ExitCode::from(2);
+    }
     let (i, n) = args.shard.unwrap_or((1, 1));
     let seeds: Vec<u64> = (args.seeds.0..args.seeds.1).filter(|s| s % n == i - 1).collect();
     let pool =

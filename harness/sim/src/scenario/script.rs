@@ -8,7 +8,7 @@ use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 /// The words that begin a [`Step`].
-pub(super) const VERBS: [&str; 6] = ["upgrade", "downgrade", "confirm", "unreachable", "list", "suspend"];
+pub(super) const VERBS: [&str; 7] = ["upgrade", "downgrade", "confirm", "unreachable", "list", "suspend", "revert"];
 
 /// Everything that a scenario file can say: a [`Scenario`], which can get no new fields, and the statements that came later.
 #[derive(Clone, Debug, PartialEq, Default)]
@@ -42,6 +42,9 @@ pub enum Step {
     List(String, Vec<String>),
     /// `suspend NODE... for D`: guests stand still, and so do their clocks.
     Suspend(Vec<String>, Duration),
+    /// `revert NODE by D`: a guest is set back to a snapshot of this age: its node's memory, its disk and its clock. Its services stay as they are. Nothing happens
+    /// unless the node ran then and runs now.
+    Revert(String, Duration),
 }
 
 impl fmt::Display for Step {
@@ -54,6 +57,7 @@ impl fmt::Display for Step {
             Step::Unreachable(node) => write!(f, "unreachable {node}"),
             Step::List(node, listed) => write!(f, "list {node} {}", listed.join(" ")),
             Step::Suspend(guests, time) => write!(f, "suspend {} for {}", guests.join(" "), span(*time)),
+            Step::Revert(node, age) => write!(f, "revert {node} by {}", span(*age)),
         }
     }
 }
@@ -125,6 +129,11 @@ impl Script {
                     "downgrade" => Step::Downgrade(node(&self.scenario, words)?),
                     "unreachable" => Step::Unreachable(node(&self.scenario, words)?),
                     "list" => Step::List(node(&self.scenario, words)?, nodes(&self.scenario, words)?),
+                    "revert" => {
+                        let guest = node(&self.scenario, words)?;
+                        words.expect("by")?;
+                        Step::Revert(guest, words.duration()?)
+                    }
                     "suspend" => {
                         let mut guests = vec![node(&self.scenario, words)?];
                         while !words.accept("for") {
@@ -187,8 +196,7 @@ mod tests {
 
     #[test]
     fn an_ordinary_day_is_read_and_written() {
-        let text =
-            "nodes a b c\nat 5s unreachable a\nat 6s list a a b\nat 7s suspend a b for 20s\nspared b c from 1min\n";
+        let text = "nodes a b c\nat 5s unreachable a\nat 6s list a a b\nat 7s suspend a b for 20s\nat 9s revert a by 3s\nspared b c from 1min\n";
         let script = Script::read(text).unwrap();
         assert_eq!(script.steps[1].what, Step::List("a".into(), vec!["a".into(), "b".into()]));
         assert_eq!(script.steps[2].what, Step::Suspend(vec!["a".into(), "b".into()], Duration::from_secs(20)));
