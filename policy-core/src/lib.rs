@@ -35,10 +35,14 @@
 #![forbid(unsafe_code)]
 #![warn(missing_docs, unreachable_pub)]
 
+mod cluster;
 pub mod coordinator;
 pub mod display;
+mod plan;
 pub mod scheduler;
 
+pub use cluster::{Cluster, ClusterError, INFINITY, Time};
+pub use plan::{Change, Circle, Difference, Place, Plan, Problem, Shift, Step};
 pub use scheduler::{Error, Options, PrepareError, Schedule, prepare, prepare_for, schedule};
 
 /// Keeps the module names of the first release.

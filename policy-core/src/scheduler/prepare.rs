@@ -26,7 +26,7 @@ pub enum PrepareError {
 ///
 /// let stored = Document::parse(
 ///     r#"<cib have-quorum="1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
-///          <crm_config><cluster_property_set id="o"><nvpair id="f" name="stonith-enabled" value="false"/></cluster_property_set></crm_config>
+///          <crm_config><cluster_property_set id="o"><nvpair id="f" name="fencing-enabled" value="false"/></cluster_property_set></crm_config>
 ///          <nodes><node id="1" uname="n1"/></nodes>
 ///          <resources><master id="ms"><primitive id="db" class="ocf" provider="pacemaker" type="Stateful"/></master></resources>
 ///          <constraints/></configuration>

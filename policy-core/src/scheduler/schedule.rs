@@ -1,7 +1,8 @@
 //! Runs the passes of the scheduler in order.
 
+use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{CompactGraph, Graph};
-use crate::scheduler::model::{Document, Model, Wants};
+use crate::scheduler::model::{Document, Level, Model, Wants};
 use crate::scheduler::{actions, config, graph, ordering, placement, planned, status};
 use cib_core::rules::DateTime;
 
@@ -54,6 +55,13 @@ pub struct Schedule {
 pub fn schedule(cib: &Document, options: &Options) -> Result<Schedule, Error> {
     let mut model = Model::read(cib, options)?;
     let graph = model.decide();
+    for deadlock in Sequence::of(&graph).deadlocks {
+        let keys: Vec<&str> =
+            deadlock.circle.iter().map(|&at| graph.synapses[at].action.element.key.as_str()).collect();
+        if let Some(first) = keys.first() {
+            model.tell(Level::Info, format!("Orders go round in a circle: {} after {first}", keys.join(" after ")));
+        }
+    }
     Ok(Schedule { model, graph })
 }
 

@@ -3,6 +3,7 @@
 mod cluster_options;
 mod controller;
 mod decided;
+mod described;
 mod hostile;
 mod orderings;
 mod placement;

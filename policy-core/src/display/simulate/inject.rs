@@ -94,24 +94,24 @@ pub fn inject(copy: &mut Copy<'_>, model: &Model, what: &Injections, report: &mu
     Ok(())
 }
 
-fn told(action: &str, text: std::fmt::Arguments<'_>, node: &str, report: &mut Report) {
+fn report_node(action: &str, text: std::fmt::Arguments<'_>, node: &str, report: &mut Report) {
     report.tell("modify_node", text).with("action", action).with("node", node);
 }
 
 fn nodes(copy: &mut Copy<'_>, what: &Injections, report: &mut Report) -> Result<(), String> {
     for name in &what.node_up {
-        told("Online", format_args!("Bringing node {name} online"), name, report);
+        report_node("Online", format_args!("Bringing node {name} online"), name, report);
         let state = copy.node_state(name, None)?;
         copy.set_state(state, Target::Up, "crm_simulate");
     }
     for name in &what.node_down {
-        told("Offline", format_args!("Taking node {name} offline"), name, report);
+        report_node("Offline", format_args!("Taking node {name} offline"), name, report);
         let state = copy.node_state(name, None)?;
         copy.set_state(state, Target::Down, "crm_simulate");
         copy.forget(state);
     }
     for name in &what.node_fail {
-        told("Failing", format_args!("Failing node {name}"), name, report);
+        report_node("Failing", format_args!("Failing node {name}"), name, report);
         let state = copy.node_state(name, None)?;
         copy.set_state(state, Target::Fail, "crm_simulate");
     }

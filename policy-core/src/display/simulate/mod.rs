@@ -5,15 +5,18 @@
 //! writes the results into the status section. It changes nothing outside the document.
 
 mod action;
+mod declare;
 mod execute;
 mod inject;
 mod key;
 mod record;
 mod state;
 
+pub(crate) use declare::{Condition, recorded_name};
 pub use execute::{Failure, execute, execute_compact};
 pub use inject::{Injections, inject};
 pub use key::{OperationKey, parse_key};
+pub(crate) use state::Target;
 
 use crate::scheduler::model::{Document, Element};
 use rustc_hash::FxHashMap;

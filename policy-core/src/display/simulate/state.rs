@@ -8,7 +8,7 @@ use cib_core::rules::parse_integer;
 
 /// The new state of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Target {
+pub(crate) enum Target {
     Up,
     Down,
     Fail,
@@ -223,13 +223,13 @@ impl Copy<'_> {
         self.add_transient(state, &format!("last-failure-{resource}#{task}_{interval_ms}"), &time, report);
     }
 
-    fn transient(&self, state: Element, name: &str) -> Option<String> {
+    pub(super) fn transient(&self, state: Element, name: &str) -> Option<String> {
         let set = self.cib.path(state, &["transient_attributes", "instance_attributes"])?;
         let pair = self.cib.children_named(set, "nvpair").find(|&p| self.cib.attr(p, "name") == Some(name))?;
         self.cib.attr(pair, "value").map(str::to_owned)
     }
 
-    fn add_transient(&mut self, state: Element, name: &str, value: &str, report: &mut Report) {
+    pub(super) fn add_transient(&mut self, state: Element, name: &str, value: &str, report: &mut Report) {
         let node_id = self.cib.id(state).unwrap_or_default().to_owned();
         report
             .tell("inject_attr", format_args!("Injecting attribute {name}={value} into /node_state '{node_id}'"))

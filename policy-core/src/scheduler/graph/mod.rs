@@ -12,6 +12,7 @@ mod dot;
 mod element;
 pub(crate) mod keep;
 mod plan;
+pub(crate) mod sequence;
 #[cfg(feature = "petgraph")]
 mod steps;
 mod xml;

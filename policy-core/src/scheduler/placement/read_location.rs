@@ -88,7 +88,10 @@ fn for_resource(
     let id = m.symbols.intern(&id);
     let (nodes, role) = match (own(m, "node"), score) {
         (Some(node), Some(score)) => {
-            let Some(node) = m.node(&node) else { return };
+            let Some(node) = m.node(&node) else {
+                let text = format!("Constraint '{}' has no effect: there is no node '{node}'", m.text(id));
+                return m.tell(Level::Info, text);
+            };
             let Some(score) = m.parse_score(&score) else {
                 invalid(m, constraint, "score", &score);
                 return;

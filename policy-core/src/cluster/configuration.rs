@@ -1,0 +1,160 @@
+//! Writes resources and constraints, through the statements of `crm configure`.
+
+use super::declaration::{Declaration, Edit, Object};
+use super::error::require;
+use super::names::{Names, clone_around, within};
+use super::{ClusterError, INFINITY, settings};
+use crate::scheduler::config::valid_id;
+use cib_core::Document;
+use cib_core::crmsh::{self, Configuration, ConfigureError, Level};
+
+/// Adds the declarations to a CIB. Between two edits, each comes after those that it refers to.
+pub(super) fn write(cib: &mut Document, declarations: &[Declaration]) -> Result<(), ClusterError> {
+    for part in declarations.split_inclusive(|declaration| matches!(declaration, Declaration::Edit(_))) {
+        let (mut objects, mut values, mut last) = (Vec::new(), Vec::new(), None);
+        for declaration in part {
+            match declaration {
+                Declaration::Object(object) => objects.push(object),
+                Declaration::Setting(setting) => values.push(setting),
+                Declaration::Edit(edit) => last = Some(edit),
+            }
+        }
+        create(cib, objects)?;
+        settings::write(cib, &values)?;
+        last.map_or(Ok(()), |last| edit(cib, last))?;
+    }
+    Ok(())
+}
+
+pub(super) fn score_text(score: i32) -> String {
+    match score {
+        INFINITY.. => "INFINITY".to_owned(),
+        _ if score <= -INFINITY => "-INFINITY".to_owned(),
+        _ => score.to_string(),
+    }
+}
+
+fn create(cib: &mut Document, mut objects: Vec<&Object>) -> Result<(), ClusterError> {
+    if objects.is_empty() {
+        return Ok(());
+    }
+    objects.sort_by_key(|object| object.rank());
+    let mut shell = Shell::new(cib);
+    for rank in objects.chunk_by(|a, b| a.rank() == b.rank()) {
+        shell.names = Names::of(shell.copy.document());
+        rank.iter().try_for_each(|object| shell.create(object))?;
+    }
+    shell.copy.commit(cib);
+    Ok(())
+}
+
+fn edit(cib: &mut Document, edit: &Edit) -> Result<(), ClusterError> {
+    match edit {
+        Edit::Text(text) => _ = crmsh::configure(cib, text)?,
+        Edit::Remove(name) => {
+            let mut shell = Shell::new(cib);
+            if !shell.copy.delete(&[name], false) {
+                return Err(shell.names.no_resource(name));
+            }
+            shell.copy.commit(cib);
+        }
+        Edit::Clear { resource, node } => {
+            let names = Names::of(cib);
+            names.node(node)?;
+            let clone = clone_around(cib, names.resource(resource)?).and_then(|clone| cib.id(clone));
+            let concerned = within(cib, "constraints").filter(|&n| {
+                cib.attr(n, "rsc").is_some_and(|named| named == resource || Some(named) == clone)
+                    && cib.attr(n, "node").is_some_and(|named| named.eq_ignore_ascii_case(node))
+            });
+            concerned.collect::<Vec<_>>().into_iter().for_each(|location| cib.remove(location));
+        }
+    }
+    Ok(())
+}
+
+struct Shell {
+    copy: Configuration<'static>,
+    names: Names,
+}
+
+impl Shell {
+    fn new(cib: &Document) -> Shell {
+        let mut copy = Configuration::new(cib);
+        copy.take_messages();
+        Shell { names: Names::of(copy.document()), copy }
+    }
+
+    fn create(&mut self, object: &Object) -> Result<(), ClusterError> {
+        let points = |score: &i32| format!("{}:", score_text(*score));
+        let qualified = |name: String, promoted: &bool, word| if *promoted { format!("{name}:{word}") } else { name };
+        match object {
+            Object::Service { name, agent } => self.run(["primitive", name, agent]),
+            Object::Monitor { service, every } => {
+                self.names.resource(service)?;
+                let interval = match every.subsec_millis() {
+                    0 => format!("{}s", every.as_secs()),
+                    _ => format!("{}ms", every.as_millis()),
+                };
+                self.run(["monitor", service, &interval])
+            }
+            Object::Group { name, members } => {
+                members.iter().try_for_each(|member| self.names.resource(member).map(drop))?;
+                self.run(["group", name].into_iter().chain(members.iter().map(String::as_str)))
+            }
+            Object::Clone { name, of, promotable } => {
+                self.names.resource(of)?;
+                let meta = ["meta", "promotable=true"].into_iter().filter(|_| *promotable);
+                self.run(["clone", name, of].into_iter().chain(meta))
+            }
+            Object::Location { resource, node, score, promoted } => {
+                self.names.node(node)?;
+                let resource = self.subject(resource, *promoted)?;
+                let relation = if *score <= -INFINITY { "not-on" } else { "on" };
+                let id = self.id(&qualified(resource.clone(), promoted, "promoted"), relation, node);
+                let role = promoted.then_some("role=Promoted");
+                self.run(["location", &id, &resource].into_iter().chain(role).chain([points(score).as_str(), node]))
+            }
+            Object::Colocation { resource, with, score, promoted } => {
+                let resource = self.subject(resource, false)?;
+                let with = qualified(self.subject(with, *promoted)?, promoted, "Promoted");
+                let id = self.id(&resource, "with", &with);
+                self.run(["colocation", &id, &points(score), &resource, &with])
+            }
+            Object::Order { first, then, promoted } => {
+                let first = qualified(self.subject(first, *promoted)?, promoted, "promote");
+                let then = self.subject(then, false)?;
+                let id = self.id(&then, "after", &first);
+                self.run(["order", &id, "Mandatory:", &first, &qualified(then, promoted, "start")])
+            }
+        }
+    }
+
+    /// Carries out a statement. Its words are never split again, whatever they contain.
+    fn run<'w>(&mut self, words: impl IntoIterator<Item = &'w str>) -> Result<(), ClusterError> {
+        let done = self.copy.execute_words(&words.into_iter().map(str::to_owned).collect::<Vec<_>>());
+        let messages = self.copy.take_messages();
+        let failed = !done || messages.iter().any(|message| message.level == Level::Error);
+        if failed { Err(ConfigureError { messages }.into()) } else { Ok(()) }
+    }
+
+    /// What a constraint names for this resource: its clone, if it is in one.
+    fn subject(&self, resource: &str, promoted: bool) -> Result<String, ClusterError> {
+        let (cib, element) = (self.copy.document(), self.names.resource(resource)?);
+        let name = clone_around(cib, element).and_then(|clone| cib.id(clone)).unwrap_or(resource);
+        let promotable = self.copy.find_resource(name).is_some_and(|clone| self.copy.is_promotable(clone));
+        require(!promoted || promotable || cib.name(element) == "bundle", resource, "a promotable clone")?;
+        Ok(name.to_owned())
+    }
+
+    /// The id of a constraint, such as `web-after-db`. An earlier constraint of this resource with that id makes way.
+    fn id(&mut self, resource: &str, relation: &str, other: &str) -> String {
+        let id = valid_id(&format!("{resource}-{relation}-{other}").replace(':', "-")).to_string();
+        let cib = self.copy.document();
+        let subject = self.copy.find(&id).and_then(|old| cib.attr(old.node, "rsc").or(cib.attr(old.node, "then")));
+        if subject == resource.split(':').next() {
+            self.copy.delete(&[&id], true);
+            return id;
+        }
+        if self.copy.find(&id).is_some() { self.copy.free_id(&id) } else { id }
+    }
+}

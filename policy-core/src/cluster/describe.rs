@@ -1,0 +1,290 @@
+//! The calls that describe a cluster.
+
+use super::configuration::score_text;
+use super::declaration::{Declaration, Edit, Fact, Object, Set, Setting};
+use super::{Cluster, INFINITY};
+use crate::display::simulate::{Condition, Target};
+use std::time::Duration;
+
+/// # Nodes
+impl Cluster {
+    /// A node that is a member and can run services. One that was offline or lost comes back with nothing running; one in standby leaves it.
+    pub fn online(self, node: impl Into<String>) -> Self {
+        let node = node.into();
+        self.set(Set::PresentAttributes(node.clone()), "standby", "off").node(node, Target::Up)
+    }
+
+    /// A node that is a member, but is to run nothing: its services move away.
+    pub fn standby(self, node: impl Into<String>) -> Self {
+        let node = node.into();
+        self.attribute(&node, "standby", "on").node(node, Target::Up)
+    }
+
+    /// A node that was shut down properly. Nothing runs there.
+    pub fn offline(self, node: impl Into<String>) -> Self {
+        self.node(node.into(), Target::Down)
+    }
+
+    /// A node that has stopped answering. With a [`fence_device`](Self::fence_device), the plan fences it and then moves its services. Without one, they
+    /// count as stopped, and are started elsewhere.
+    pub fn lost(self, node: impl Into<String>) -> Self {
+        self.node(node.into(), Target::Fail)
+    }
+
+    /// How much of something, such as `"cpu"` or `"memory"`, a node has for what services [`need`](Self::needs); none unless it is said. This sets the option
+    /// `placement-strategy` to `balanced`, unless that has a value.
+    pub fn capacity(self, node: impl Into<String>, what: impl Into<String>, amount: u32) -> Self {
+        self.set(Set::Capacity(node.into()), what, amount)
+    }
+
+    /// An attribute of a node, for rules, or one that the cluster knows, such as `maintenance`.
+    pub fn attribute(self, node: impl Into<String>, name: impl Into<String>, value: impl ToString) -> Self {
+        self.set(Set::Attributes(node.into()), name, value)
+    }
+
+    /// Whether the nodes that are online have quorum. It is not derived from their number. Without quorum all services stop, unless the option
+    /// `no-quorum-policy` says otherwise.
+    pub fn quorum(self, has_quorum: bool) -> Self {
+        self.state(Fact::Quorum(has_quorum))
+    }
+}
+
+/// # Services
+impl Cluster {
+    /// A service that runs on one node (Pacemaker's *primitive*), with its agent: `ocf:heartbeat:nginx`, `systemd:nginx`. The agent need not be installed.
+    pub fn service(self, name: impl Into<String>, agent: impl Into<String>) -> Self {
+        self.object(Object::Service { name: name.into(), agent: agent.into() })
+    }
+
+    /// A device that can switch nodes off, with an agent such as `fence_ipmilan`. It turns fencing on, and is placed like a service.
+    pub fn fence_device(self, name: impl Into<String>, agent: impl Into<String>) -> Self {
+        let agent = format!("stonith:{}", agent.into().trim_start_matches("stonith:"));
+        self.service(name, agent).option("fencing-enabled", true)
+    }
+
+    /// Services that run on one node, start in this order and stop in reverse.
+    pub fn group(self, name: impl Into<String>, members: impl IntoIterator<Item: AsRef<str>>) -> Self {
+        let members = members.into_iter().map(|member| member.as_ref().to_owned()).collect();
+        self.object(Object::Group { name: name.into(), members })
+    }
+
+    /// A clone called `name`: the service or group `of` runs once on every node, or in as many [`copies`](Self::copies) as are asked for. Constraints that
+    /// name `of` apply to the clone.
+    pub fn cloned(self, name: impl Into<String>, of: impl Into<String>) -> Self {
+        self.object(Object::Clone { name: name.into(), of: of.into(), promotable: false })
+    }
+
+    /// A [clone](Self::cloned) of which one copy is promoted, like the primary of a database. [`promotion_score`](Self::promotion_score) and
+    /// [`prefers_promoted`](Self::prefers_promoted) decide which.
+    pub fn promotable(self, name: impl Into<String>, of: impl Into<String>) -> Self {
+        self.object(Object::Clone { name: name.into(), of: of.into(), promotable: true })
+    }
+
+    /// How many copies of a clone run (`clone-max`).
+    pub fn copies(self, clone: impl Into<String>, count: u32) -> Self {
+        self.set(Set::CloneMeta(clone.into()), "clone-max", count)
+    }
+
+    /// A parameter for the agent. Changing it after [`Plan::apply`](crate::Plan::apply) restarts the service.
+    pub fn param(self, resource: impl Into<String>, name: impl Into<String>, value: impl ToString) -> Self {
+        self.set(Set::Parameters(resource.into()), name, value)
+    }
+
+    /// The service is checked at this interval while it runs.
+    pub fn monitor(self, service: impl Into<String>, every: Duration) -> Self {
+        self.object(Object::Monitor { service: service.into(), every })
+    }
+
+    /// How much of a node's [`capacity`](Self::capacity) a service takes.
+    pub fn needs(self, service: impl Into<String>, what: impl Into<String>, amount: u32) -> Self {
+        self.set(Set::Needs(service.into()), what, amount)
+    }
+
+    /// The score of a resource for the node on which it runs: only a higher preference for another node moves it.
+    pub fn stickiness(self, resource: impl Into<String>, score: i32) -> Self {
+        self.meta(resource, "resource-stickiness", score_text(score))
+    }
+
+    /// The [`stickiness`](Self::stickiness) of all resources without their own. Otherwise it is 0, and they move to even out the load.
+    pub fn default_stickiness(self, score: i32) -> Self {
+        self.set(Set::Defaults, "resource-stickiness", score_text(score))
+    }
+
+    /// When there is no room for all, resources with a higher priority run. It is 0 unless it is set.
+    pub fn priority(self, resource: impl Into<String>, priority: i32) -> Self {
+        self.meta(resource, "priority", priority)
+    }
+
+    /// After this many [failures](Self::failed) on one node, the resource leaves it. Otherwise it is restarted there each time.
+    pub fn migration_threshold(self, resource: impl Into<String>, failures: u32) -> Self {
+        self.meta(resource, "migration-threshold", failures)
+    }
+
+    /// The resource is not to run (`target-role=Stopped`).
+    pub fn disable(self, resource: impl Into<String>) -> Self {
+        self.meta(resource, "target-role", "Stopped")
+    }
+
+    /// Undoes [`disable`](Self::disable).
+    pub fn enable(self, resource: impl Into<String>) -> Self {
+        self.meta(resource, "target-role", "Started")
+    }
+
+    /// Any of Pacemaker's meta attributes, such as `is-managed`, `allow-migrate` or `promoted-max`.
+    pub fn meta(self, resource: impl Into<String>, name: impl Into<String>, value: impl ToString) -> Self {
+        self.set(Set::Meta(resource.into()), name, value)
+    }
+}
+
+/// # Constraints
+///
+/// The scores of a resource for a node are added up. It goes to the node with the highest sum, and never to one with a negative sum. [`INFINITY`]
+/// outweighs all other scores, and `-INFINITY` outweighs that.
+impl Cluster {
+    /// `then` starts after `first`, stops before it, and does not run without it. They may be on different nodes.
+    pub fn order(self, first: impl Into<String>, then: impl Into<String>) -> Self {
+        self.object(Object::Order { first: first.into(), then: then.into(), promoted: false })
+    }
+
+    /// `then` starts after a copy of the promotable clone `first` has been promoted.
+    pub fn order_after_promotion(self, first: impl Into<String>, then: impl Into<String>) -> Self {
+        self.object(Object::Order { first: first.into(), then: then.into(), promoted: true })
+    }
+
+    /// The score of a resource for a node.
+    pub fn prefers(self, resource: impl Into<String>, node: impl Into<String>, score: i32) -> Self {
+        self.object(Object::Location { resource: resource.into(), node: node.into(), score, promoted: false })
+    }
+
+    /// The score of a promotable clone for being promoted on a node.
+    pub fn prefers_promoted(self, clone: impl Into<String>, node: impl Into<String>, score: i32) -> Self {
+        self.object(Object::Location { resource: clone.into(), node: node.into(), score, promoted: true })
+    }
+
+    /// The resource never runs on this node, whatever it prefers.
+    pub fn ban(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
+        self.prefers(resource, node, -INFINITY)
+    }
+
+    /// The resource runs where `with` runs, or not at all. `with` does not depend on it.
+    pub fn colocate(self, resource: impl Into<String>, with: impl Into<String>) -> Self {
+        self.colocation(resource, with, INFINITY)
+    }
+
+    /// The resource runs where the promotable clone `with` is promoted, or not at all.
+    pub fn colocate_with_promoted(self, resource: impl Into<String>, with: impl Into<String>) -> Self {
+        self.object(Object::Colocation {
+            resource: resource.into(),
+            with: with.into(),
+            score: INFINITY,
+            promoted: true,
+        })
+    }
+
+    /// The resource never runs where `from` runs. If only one node is left, `from` gets it.
+    pub fn apart(self, resource: impl Into<String>, from: impl Into<String>) -> Self {
+        self.colocation(resource, from, -INFINITY)
+    }
+
+    /// The score of a resource for the node on which `with` runs.
+    pub fn colocation(self, resource: impl Into<String>, with: impl Into<String>, score: i32) -> Self {
+        self.object(Object::Colocation { resource: resource.into(), with: with.into(), score, promoted: false })
+    }
+}
+
+/// # What is so at the moment
+///
+/// Nothing runs unless it is said here, or comes from a CIB or an [applied](crate::Plan::apply) plan. These calls are events, and count in their order.
+impl Cluster {
+    /// The resource runs on this node. A service that runs on two nodes and is no clone is stopped on both, and started once.
+    pub fn running(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
+        self.condition(resource.into(), node.into(), Condition::Running)
+    }
+
+    /// A copy of a promotable clone runs on this node, and is promoted.
+    pub fn promoted(self, clone: impl Into<String>, node: impl Into<String>) -> Self {
+        self.condition(clone.into(), node.into(), Condition::Promoted)
+    }
+
+    /// The resource was stopped properly on this node.
+    pub fn stopped(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
+        self.condition(resource.into(), node.into(), Condition::Stopped)
+    }
+
+    /// The resource ran on this node, and was found broken. Each call counts as one failure.
+    pub fn failed(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
+        self.condition(resource.into(), node.into(), Condition::Failed)
+    }
+
+    /// The resource could not be started on this node, which is then closed to it until a [`cleanup`](Self::cleanup).
+    pub fn failed_to_start(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
+        self.condition(resource.into(), node.into(), Condition::FailedToStart)
+    }
+
+    /// The resource could not be stopped on this node. The node is fenced; without fencing, the resource stays blocked there.
+    pub fn failed_to_stop(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
+        self.condition(resource.into(), node.into(), Condition::FailedToStop)
+    }
+
+    /// Forgets the failures of the resource on this node.
+    pub fn cleanup(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
+        self.condition(resource.into(), node.into(), Condition::CleanedUp)
+    }
+
+    /// How fit the copy on this node is for promotion, as its agent would report it; a negative score rules it out. It is 1 unless it is said. In a cluster
+    /// [from a CIB](Self::from_cib), copies without a score are not promoted.
+    pub fn promotion_score(self, clone: impl Into<String>, node: impl Into<String>, score: i32) -> Self {
+        self.condition(clone.into(), node.into(), Condition::PromotionScore(score))
+    }
+}
+
+/// # Everything else
+///
+/// `configure`, `remove` and `clear` work on what was described before them, so that must be complete in itself.
+impl Cluster {
+    /// One of the [cluster options](cib_core::options::CLUSTER_OPTIONS), such as `no-quorum-policy`.
+    pub fn option(self, name: impl Into<String>, value: impl ToString) -> Self {
+        self.set(Set::Options, name, value)
+    }
+
+    /// Adds a text of `crm configure`, for what has no call: rules, resource sets, bundles, tickets, timeouts.
+    pub fn configure(self, text: impl Into<String>) -> Self {
+        self.declare(Declaration::Edit(Edit::Text(text.into())))
+    }
+
+    /// Removes a resource with its constraints, or one constraint by its id. A service that runs is stopped; the members of a group or clone stay.
+    pub fn remove(self, name: impl Into<String>) -> Self {
+        self.declare(Declaration::Edit(Edit::Remove(name.into())))
+    }
+
+    /// Takes back the bans and preferences of a resource for a node.
+    pub fn clear(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
+        self.declare(Declaration::Edit(Edit::Clear { resource: resource.into(), node: node.into() }))
+    }
+
+    fn declare(mut self, declaration: Declaration) -> Self {
+        self.declarations.push(declaration);
+        self
+    }
+
+    fn object(self, object: Object) -> Self {
+        self.declare(Declaration::Object(object))
+    }
+
+    fn set(self, set: Set, name: impl Into<String>, value: impl ToString) -> Self {
+        self.declare(Declaration::Setting(Setting { set, name: name.into(), value: value.to_string() }))
+    }
+
+    fn state(mut self, fact: Fact) -> Self {
+        self.facts.push(fact);
+        self
+    }
+
+    fn node(self, name: String, state: Target) -> Self {
+        self.state(Fact::Node { name, state })
+    }
+
+    fn condition(self, name: String, node: String, condition: Condition) -> Self {
+        self.state(Fact::Resource { name, node, condition })
+    }
+}

@@ -1,0 +1,140 @@
+//! A cluster that is described with calls, with the text of `crm configure`, or by its CIB.
+
+mod configuration;
+mod declaration;
+mod describe;
+mod error;
+mod names;
+mod settings;
+mod status;
+mod time;
+
+pub use error::ClusterError;
+pub use time::Time;
+
+use crate::{Plan, prepare};
+use cib_core::{Document, crmsh};
+use declaration::{Declaration, Fact};
+use std::sync::Arc;
+
+/// The score that means "must"; its negative means "never".
+pub const INFINITY: i32 = 1_000_000;
+
+/// Nodes, services, the constraints between them, and what runs where at the moment: all that a [`Plan`] is made from.
+///
+/// Calls can come in any order; of two that set the same thing, the later one counts. None of them fails: [`plan`](Self::plan) reports mistakes. Where a
+/// *resource* is asked for, name a service, a group or a clone.
+///
+/// ```
+/// use policy_core::Cluster;
+///
+/// let now = 1_800_000_000;
+/// let cluster = Cluster::new().online("m1").online("m2")
+///     .service("db", "ocf:heartbeat:pgsql").promotable("db-clone", "db").prefers_promoted("db", "m1", 100)
+///     .service("ip", "ocf:heartbeat:IPaddr2").param("ip", "ip", "192.0.2.10")
+///     .service("web", "ocf:heartbeat:nginx").group("site", ["ip", "web"])
+///     .colocate_with_promoted("site", "db").order_after_promotion("db", "site");
+/// let first = cluster.plan(now)?;
+/// assert_eq!(first.places("db"), ["m1", "m2"]);
+/// assert_eq!(first.place("site"), Some("m1"));
+///
+/// // When all that runs, m1 is needed for something else.
+/// let second = first.apply().standby("m1").plan(now)?;
+/// assert_eq!(second.promoted("db"), ["m2"]);
+/// assert_eq!(second.place("site"), Some("m2"));
+/// # Ok::<(), policy_core::ClusterError>(())
+/// ```
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Cluster {
+    /// The document that the declarations and facts are added to.
+    base: Arc<Document>,
+    origin: Origin,
+    declarations: Vec<Declaration>,
+    facts: Vec<Fact>,
+}
+
+/// What a cluster began with, which decides what is assumed where it is silent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Calls,
+    Text,
+    Cib,
+}
+
+impl Default for Cluster {
+    fn default() -> Self {
+        Cluster::new()
+    }
+}
+
+/// # In and out
+impl Cluster {
+    /// A cluster without nodes and services. It has quorum, and fencing is off unless it gets a [`fence_device`](Self::fence_device).
+    pub fn new() -> Cluster {
+        Cluster::of(cib_core::cib::empty(None, 1), Origin::Calls).quorum(true)
+    }
+
+    /// The cluster that a text of `crm configure` describes. Its nodes are online, and nothing runs yet. As in a real cluster, nothing will start without
+    /// a fence device or `property fencing-enabled=false`.
+    ///
+    /// # Errors
+    /// [`ClusterError::Refused`] with the messages of `crm`.
+    pub fn from_crm(text: &str) -> Result<Cluster, ClusterError> {
+        let mut cib = cib_core::cib::empty(None, 1);
+        crmsh::configure(&mut cib, text)?;
+        Ok(Cluster::of(cib, Origin::Text).quorum(true))
+    }
+
+    /// A real cluster with its status, as `cibadmin --query` prints it: `Cluster::from_cib(xml.parse()?)`. Older schemas are upgraded.
+    ///
+    /// # Errors
+    /// [`ClusterError::Invalid`] if the document does not follow its schema.
+    pub fn from_cib(mut cib: Document) -> Result<Cluster, ClusterError> {
+        cib.drop_text();
+        Ok(Cluster::of(prepare(cib)?, Origin::Cib))
+    }
+
+    pub(crate) fn of(cib: Document, origin: Origin) -> Cluster {
+        Cluster { base: Arc::new(cib), origin, declarations: Vec::new(), facts: Vec::new() }
+    }
+
+    /// Decides what is to run where, and the steps that lead there. `now` is a `SystemTime` or seconds since 1970; it matters for rules with dates, which
+    /// are read in UTC, and for failures that expire.
+    ///
+    /// # Errors
+    /// A call named an unknown node or resource, or asked for something that no configuration can hold. What a real cluster would accept and then
+    /// stumble over, such as orders in a circle, is among [`Plan::problems`].
+    pub fn plan(&self, now: impl Into<Time>) -> Result<Plan, ClusterError> {
+        let Time(now) = now.into();
+        Ok(Plan::new(self.build(now)?, now, self.origin)?)
+    }
+
+    /// The configuration as a text for `crm configure load`, passwords included.
+    ///
+    /// # Errors
+    /// As [`plan`](Self::plan).
+    pub fn to_crm(&self) -> Result<String, ClusterError> {
+        Ok(crmsh::show(&self.to_cib()?))
+    }
+
+    /// Configuration and status as a CIB, for `cibadmin`, `crm_simulate` or [`schedule`](crate::schedule). Failures that calls have declared are dated 1970.
+    ///
+    /// # Errors
+    /// As [`plan`](Self::plan).
+    pub fn to_cib(&self) -> Result<Document, ClusterError> {
+        self.build(0)
+    }
+
+    fn build(&self, now: i64) -> Result<Document, ClusterError> {
+        let mut cib = Document::clone(&self.base);
+        status::add_nodes(&mut cib, &self.facts)?;
+        configuration::write(&mut cib, &self.declarations)?;
+        if self.origin == Origin::Calls {
+            settings::fence_only_with_device(&mut cib);
+        }
+        let mut cib = prepare(cib)?;
+        status::write(&mut cib, &self.facts, self.origin, now)?;
+        Ok(cib)
+    }
+}

@@ -1,0 +1,103 @@
+//! What keeps a plan from doing all that the configuration asks for.
+
+use super::Change;
+use crate::scheduler::graph::sequence::Sequence;
+use crate::scheduler::model::{Level, Model};
+use cib_core::{Document, XmlNode};
+use core::fmt;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Something that a person should look at. The rest of the plan holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Problem {
+    /// Orders go round in a circle, so none of its steps can be the first.
+    Circle(Circle),
+    /// A constraint from a text or a CIB names a node that the cluster does not have, and has no effect.
+    UnknownNode {
+        /// The id of the constraint.
+        constraint: String,
+        /// The node.
+        node: String,
+    },
+    /// A change is needed, but not possible.
+    Blocked {
+        /// The change.
+        change: Change,
+        /// Why it is needed or what it waits for, if that is known.
+        reason: Option<String>,
+    },
+    /// An error or a warning about the configuration, as `crm_verify` gives it.
+    Configuration(String),
+}
+
+/// Steps that wait for each other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Circle(Arc<[String]>);
+
+impl Circle {
+    /// `None` without steps.
+    pub(super) fn of(steps: impl Iterator<Item = String>) -> Option<Circle> {
+        Some(Circle(steps.collect())).filter(|circle| !circle.0.is_empty())
+    }
+
+    /// The steps in words. Each waits for the next, and the last for the first.
+    #[must_use]
+    pub fn steps(&self) -> &[String] {
+        &self.0
+    }
+}
+
+fn constraints<'a>(cib: &'a Document, kind: &'a str) -> impl Iterator<Item = XmlNode> {
+    let section = cib.path(cib.root(), &["configuration", "constraints"]);
+    section.into_iter().flat_map(move |section| cib.children_named(section, kind))
+}
+
+pub(super) fn unknown_nodes(cib: &Document, m: &Model) -> Vec<Problem> {
+    let named = constraints(cib, "rsc_location").filter_map(|n| Some((cib.id(n)?, cib.attr(n, "node")?)));
+    let unknown = named.filter(|(_, node)| m.node(node).is_none());
+    unknown.map(|(id, node)| Problem::UnknownNode { constraint: id.into(), node: node.into() }).collect()
+}
+
+pub(super) fn complaints(m: &Model) -> impl Iterator<Item = Problem> {
+    let messages =
+        m.messages.iter().filter(|message| matches!(message.level, Level::ConfigError | Level::ConfigWarning));
+    messages.map(|message| Problem::Configuration(message.text.clone()))
+}
+
+/// Circles among the orders of two resources each. They hold nothing up while their services run, but will at the next start.
+pub(super) fn circles_of_orders(cib: &Document) -> Vec<Circle> {
+    let mut waits: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for order in constraints(cib, "rsc_order").filter(|&n| cib.attr(n, "kind") != Some("Serialize")) {
+        let Some((first, then)) = cib.attr(order, "first").zip(cib.attr(order, "then")) else { continue };
+        let first_action = cib.attr(order, "first-action").unwrap_or("start");
+        let then_action = cib.attr(order, "then-action").unwrap_or(first_action);
+        waits.entry(format!("{then_action} {then}")).or_default().push(format!("{first_action} {first}"));
+    }
+    let steps: Vec<&String> = waits.keys().collect();
+    let inputs =
+        waits.values().map(|firsts| firsts.iter().filter_map(|first| steps.binary_search(&first).ok()).collect());
+    let deadlocks = Sequence::new(inputs.collect()).deadlocks;
+    deadlocks.iter().filter_map(|deadlock| Circle::of(deadlock.circle.iter().map(|&at| steps[at].clone()))).collect()
+}
+
+impl fmt::Display for Circle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "orders go round in a circle: {} after {}", self.0.join(" after "), self.0[0])
+    }
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Problem::Circle(circle) => circle.fmt(f),
+            Problem::UnknownNode { constraint, node } => {
+                write!(f, "constraint '{constraint}' has no effect: there is no node '{node}'")
+            }
+            Problem::Blocked { change, reason: Some(reason) } => write!(f, "cannot {change} ({reason})"),
+            Problem::Blocked { change, reason: None } => write!(f, "cannot {change}"),
+            Problem::Configuration(text) => f.write_str(text),
+        }
+    }
+}
