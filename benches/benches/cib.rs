@@ -1,62 +1,74 @@
-//! The document on a large cluster: 10,000 resources with their status, about 17 MB.
+//! The document of a large cluster: 10,000 resources with their status, about 17 MB.
+//!
+//! What reads the whole document is counted in bytes, what touches one element in elements. Whatever changes a document gets a fresh one in each round.
 
 use benches::large_cib::{document, pair};
-use cib_core::cib::{CallOptions, Cib, Holder, Operation, Request};
-use cib_core::patch::{Ordered, diff, digest};
+use cib_core::cib::{Cib, Holder, Operation, Request};
+use cib_core::patch::{self, Ordered, digest};
 use cib_core::schema;
 use cib_core::xml::{Document, Limits};
-use criterion::{Criterion, Throughput, criterion_group, criterion_main};
+use criterion::{BatchSize::PerIteration, Criterion, Throughput, criterion_group, criterion_main};
+use std::hint::black_box;
+use std::sync::LazyLock;
 
 const RESOURCES: usize = 10_000;
 
-fn parse(text: &str) -> Document {
-    Document::parse_with(text, &Limits::file()).expect("well-formed")
-}
+static TEXT: LazyLock<String> = LazyLock::new(|| document(RESOURCES));
+/// The document, and a copy with one change.
+static PAIR: LazyLock<(Document, Document)> = LazyLock::new(|| pair(&TEXT, RESOURCES));
 
-fn benches(c: &mut Criterion) {
-    let text = document(RESOURCES);
-    let (doc, changed) = pair(&text, RESOURCES);
-    println!("document: {} bytes, {} nodes", text.len(), doc.table_len());
-    let patch = diff(&doc, &changed, Ordered::Yes).expect("one change");
-
+fn whole(c: &mut Criterion) {
+    let (doc, changed) = &*PAIR;
     let mut group = c.benchmark_group("cib-10000");
-    group.sample_size(20);
-    group.throughput(Throughput::Bytes(text.len() as u64));
-    group.bench_function("parse", |b| b.iter(|| parse(&text)));
-    group.bench_function("write", |b| b.iter(|| doc.write()));
-    group.bench_function("digest", |b| b.iter(|| digest::versioned(&doc)));
-    group.bench_function("validate", |b| b.iter(|| schema::validate(&doc)));
-    group.bench_function("clone", |b| b.iter(|| doc.clone()));
-    group.bench_function("diff one change", |b| b.iter(|| diff(&doc, &changed, Ordered::Yes)));
-    let mut target = doc.clone();
-    group.bench_function("apply one change", |b| b.iter(|| patch.apply(&mut target)));
-    group.bench_function("xpath by id", |b| b.iter(|| doc.select("//primitive[@id='rsc5000']")));
-    group.finish();
+    group.throughput(Throughput::Bytes(TEXT.len() as u64));
+    group.bench_function("parse", |b| b.iter(|| Document::parse_with(black_box(&TEXT), &Limits::file())));
+    group.bench_function("write", |b| b.iter(|| black_box(doc).write()));
+    group.bench_function("digest", |b| b.iter(|| digest::versioned(black_box(doc))));
+    group.bench_function("clone", |b| b.iter(|| black_box(doc).clone()));
+    group.bench_function("diff one change", |b| b.iter(|| patch::diff(black_box(doc), changed, Ordered::Yes)));
+    group.bench_function("exact diff one change", |b| b.iter(|| cib_core::diff(black_box(doc), changed)));
 
-    let mut group = c.benchmark_group("operation-10000");
-    group.sample_size(20);
-    let mut cib = Cib::from_document(doc.clone());
-    let mut count = 0;
-    group.bench_function("modify status", |b| {
-        b.iter(|| {
-            count += 1;
-            let text = format!("<node_state id=\"9\" uname=\"node9\" crmd=\"{count}\"/>");
-            let input = Document::parse(&text).expect("well-formed");
-            let request =
-                Request::new(Operation::Modify).section("status").options(CallOptions::MAY_CREATE).input(input);
-            cib.perform(&request, Holder::Member)
-        })
+    // The status, which is most of the text, has no schema.
+    group.throughput(Throughput::Elements(RESOURCES as u64));
+    group.bench_function("validate", |b| b.iter(|| schema::validate(black_box(doc)).expect("valid")));
+
+    group.throughput(Throughput::Elements(1));
+    group.bench_function("xpath by id", |b| b.iter(|| doc.select(black_box("//primitive[@id='rsc5000']"))));
+    group.bench_function("apply one change", |b| {
+        let patch = patch::diff(doc, changed, Ordered::Yes).expect("one change");
+        b.iter_batched_ref(|| in_use(doc), |doc| patch.apply(doc).expect("it fits"), PerIteration);
     });
-    group.bench_function("modify configuration", |b| {
-        b.iter(|| {
-            count += 1;
-            let text = format!("<nvpair id=\"rsc5000-ma-p\" value=\"{count}\"/>");
-            let input = Document::parse(&text).expect("well-formed");
-            cib.perform(&Request::new(Operation::Modify).section("resources").input(input), Holder::Member)
-        })
-    });
-    group.finish();
 }
 
-criterion_group!(cib, benches);
+/// A copy with room to grow, like a document that has been changed before. The first change of a plain copy would move all its text.
+fn in_use(doc: &Document) -> Document {
+    let mut copy = doc.clone();
+    let note = copy.append_comment(copy.root(), "room");
+    copy.remove(note);
+    copy
+}
+
+fn operations(c: &mut Criterion) {
+    let modify = |section, xml: &str| {
+        Request::new(Operation::Modify).section(section).input(Document::parse(xml).expect("well-formed"))
+    };
+    // Like a member's copy, it has been changed and validated before.
+    let running = || {
+        let mut cib = Cib::from_document(PAIR.0.clone());
+        let first = modify("resources", "<nvpair id='rsc0-ma-p' value='99'/>");
+        cib.perform(&first, Holder::Member).result.expect("valid");
+        cib
+    };
+    let mut group = c.benchmark_group("operation-10000");
+    group.throughput(Throughput::Elements(1));
+    for (name, request) in [
+        ("modify status", modify("status", "<node_state id='9' uname='node9' crmd='0'/>")),
+        ("modify configuration", modify("resources", "<nvpair id='rsc5000-ma-p' value='99'/>")),
+    ] {
+        let perform = |cib: &mut Cib| cib.perform(&request, Holder::Member).patch.expect("something changes");
+        group.bench_function(name, |b| b.iter_batched_ref(running, perform, PerIteration));
+    }
+}
+
+criterion_group!(name = cib; config = Criterion::default().sample_size(20); targets = whole, operations);
 criterion_main!(cib);

@@ -1,9 +1,10 @@
 //! Measures how long it takes until another member is "the one": after the holder resigns, after `kill -9` of its process, and after its cable is cut. There
 //! are three processes on loopback with the default timers. For the cut, their datagrams go through this process.
 //!
-//! `cargo bench -p benches --bench handover`, with `-- --rounds 9` for more than five rounds of each.
+//! `cargo bench -p benches --features fleet --bench handover` takes criterion's options. With `-- --rounds 5` it prints a table of where the time goes.
 
-use harness::fleet::{Config, Fleet};
+use criterion::{Criterion, SamplingMode};
+use harness_fleet::{Config, Fleet};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, UdpSocket};
@@ -15,6 +16,7 @@ use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const NAMES: [&str; 3] = ["n1", "n2", "n3"];
+const EVENTS: [&str; 3] = ["resign", "kill -9", "cut"];
 
 fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("later than 1970")
@@ -32,12 +34,12 @@ async fn member(name: &str, addresses: &[String]) {
             println!("view {} {}", now().as_nanos(), view.members.join(","));
         }
     });
-    let (tell, mut told) = tokio::sync::mpsc::unbounded_channel();
+    let (tell, mut requests) = tokio::sync::mpsc::unbounded_channel();
     thread::spawn(move || std::io::stdin().lines().map_while(Result::ok).try_for_each(|_| tell.send(())));
     let mut seat = fleet.exactly_one("bench");
     while let Some(turn) = seat.turn().await {
         println!("begins {} {}", now().as_nanos(), turn.token());
-        let asked = turn.run(told.recv()).await;
+        let asked = turn.run(requests.recv()).await;
         println!("ends {} -", now().as_nanos());
         match asked {
             Some(Some(())) => turn.hand_over().await,
@@ -219,16 +221,30 @@ fn main() {
         return runtime.block_on(member(name, addresses));
     }
     let rounds = arguments.iter().position(|a| a == "--rounds").and_then(|at| arguments.get(at + 1));
-    let rounds = rounds.map_or(5, |text| text.parse().expect("a number of rounds"));
-    // cargo test runs benchmarks, too; then one round is enough.
-    let rounds = if arguments.iter().any(|a| a == "--bench") { rounds } else { 1 };
+    match rounds {
+        Some(rounds) => table(rounds.parse().expect("a number of rounds")),
+        None => with_criterion(),
+    }
+}
+
+/// The time until the next one begins.
+fn with_criterion() {
+    let mut criterion = Criterion::default().sample_size(10).configure_from_args();
+    let mut group = criterion.benchmark_group("handover");
+    group.sampling_mode(SamplingMode::Flat);
+    for event in EVENTS {
+        let mut members = None;
+        group.bench_function(event, |b| {
+            let members = members.get_or_insert_with(|| Members::new(Network::new(event == "cut")));
+            b.iter_custom(|rounds| (0..rounds).map(|_| members.hand_over(event).begun).sum());
+        });
+    }
+}
+
+fn table(rounds: usize) {
     println!("median of {rounds}   the others know   and then wait   the next one begins   the old one had stopped");
-    let mut members = Members::new(Network::new(false));
-    for event in ["resign", "kill -9", "cut"] {
-        if event == "cut" {
-            drop(members);
-            members = Members::new(Network::new(true));
-        }
+    for event in EVENTS {
+        let mut members = Members::new(Network::new(event == "cut"));
         let all: Vec<Took> = (0..rounds).map(|_| members.hand_over(event)).collect();
         println!(
             "{event:<12} {:>15} {:>15} {:>21} {:>25}",

@@ -1,31 +1,26 @@
-//! Rings of several sizes in memory: messages ordered and delivered everywhere, allocations per message, re-formation.
+//! Rings of several sizes in memory: messages ordered and delivered everywhere, and re-formation.
 
 use benches::ring::Rings;
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 
 const MESSAGES: u64 = 2000;
 
-/// Orders `MESSAGES` messages, sent round robin, at all members.
-fn order(rings: &mut Rings, members: u64, payload: &[u8]) {
-    let target = rings.delivered() + MESSAGES * members;
-    for n in 0..MESSAGES {
-        while !rings.send((n % members) as usize, payload) {
-            rings.step();
-        }
-    }
-    rings.until_delivered(target);
-}
-
 fn ordering(c: &mut Criterion) {
     let mut group = c.benchmark_group("ring/order");
-    group.sample_size(10);
-    for members in [3u64, 5, 16, 64] {
+    for members in [3, 5, 16, 64] {
         for size in [64usize, 1600] {
             let payload = vec![7u8; size];
-            let mut rings = Rings::formed(members as usize);
+            // A fresh ring for each round, whose queues have grown to their size.
+            let warm = || {
+                let mut rings = Rings::formed(members);
+                rings.order(MESSAGES, &payload);
+                rings
+            };
             group.throughput(Throughput::Elements(MESSAGES));
             let id = BenchmarkId::new(format!("{members} members"), format!("{size} bytes"));
-            group.bench_function(id, |b| b.iter(|| order(&mut rings, members, &payload)));
+            group.bench_function(id, |b| {
+                b.iter_batched_ref(warm, |rings| rings.order(MESSAGES, &payload), BatchSize::PerIteration)
+            });
         }
     }
     group.finish();
@@ -33,12 +28,11 @@ fn ordering(c: &mut Criterion) {
 
 fn forming(c: &mut Criterion) {
     let mut group = c.benchmark_group("ring/form");
-    group.sample_size(10);
     for members in [3usize, 5, 16, 64] {
         group.bench_function(BenchmarkId::new("after a crash", members), |b| {
-            b.iter_batched(
+            b.iter_batched_ref(
                 || Rings::formed(members),
-                |mut rings| {
+                |rings| {
                     rings.crash_last();
                     rings.until_formed();
                 },
@@ -49,5 +43,5 @@ fn forming(c: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(ring, ordering, forming);
+criterion_group!(name = ring; config = Criterion::default().sample_size(10); targets = ordering, forming);
 criterion_main!(ring);

@@ -2,7 +2,7 @@
 
 use benches::cluster::{Cluster, State};
 use cib_core::xml::{Document, Limits as Size};
-use criterion::{BatchSize, BenchmarkId, Criterion, criterion_group, criterion_main};
+use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use policy_core::Options;
 use policy_core::coordinator::transition::{Limits, Transition};
 use std::collections::VecDeque;
@@ -24,13 +24,13 @@ fn carry_out(mut transition: Transition) -> usize {
 
 fn transition(c: &mut Criterion) {
     let mut group = c.benchmark_group("transition");
-    group.sample_size(10);
     for (nodes, instances) in [(8, 500), (32, 4_000)] {
         let text = Cluster { nodes, instances, state: State::AllStopped }.write();
         let cib = Document::parse_with(&text, &Size::file()).expect("the generator writes XML");
         let graph = policy_core::schedule(&cib, &Options::default()).expect("a valid configuration").graph;
         let whole = Transition::new(graph);
         let actions = whole.unconfirmed().count();
+        group.throughput(Throughput::Elements(actions as u64));
         group.bench_function(BenchmarkId::new("all-stopped", format!("{actions} actions")), |b| {
             b.iter_batched(|| whole.clone(), carry_out, BatchSize::LargeInput);
         });
@@ -38,5 +38,5 @@ fn transition(c: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(all, transition);
+criterion_group!(name = all; config = Criterion::default().sample_size(10); targets = transition);
 criterion_main!(all);

@@ -216,7 +216,7 @@ fn entry(name: &str, task: &str, interval: u32, rc: u32, node: &str, call: u32, 
     );
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "schedule"))]
 mod tests {
     use super::*;
 

@@ -3,7 +3,9 @@
 #![forbid(unsafe_code)]
 
 pub mod cluster;
+#[cfg(feature = "cib")]
 pub mod large_cib;
+#[cfg(feature = "ring")]
 pub mod ring;
 pub mod shapes;
 

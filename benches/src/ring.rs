@@ -44,6 +44,18 @@ impl Rings {
         self.rings[i].send(&[payload], Guarantee::Agreed).is_ok()
     }
 
+    /// Sends `messages` from all members in turn, and runs until all have them.
+    pub fn order(&mut self, messages: u64, payload: &[u8]) {
+        let members = self.rings.len() as u64;
+        let target = self.delivered + messages * members;
+        for n in 0..messages {
+            while !self.send((n % members) as usize, payload) {
+                self.step();
+            }
+        }
+        self.until_delivered(target);
+    }
+
     /// Crashes the last member.
     pub fn crash_last(&mut self) {
         if let Some(last) = self.alive.iter().rposition(|&a| a) {

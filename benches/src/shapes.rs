@@ -196,7 +196,7 @@ fn cib(nodes: usize, resources: &str, constraints: &str, history: impl Fn(usize)
     out
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "schedule"))]
 mod tests {
     use super::*;
 

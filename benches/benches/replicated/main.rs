@@ -1,12 +1,14 @@
 //! Commands per second and their latency for a replicated state: `harness::fleet` beside `openraft`, each with three members in this process that speak
 //! over loopback, both with the state in memory, in turns.
 //!
-//! `cargo bench -p benches --bench replicated`, with `-- --seconds 5` for longer measurements and `-- --only fleet` or `openraft` for a profile of one.
+//! `cargo bench -p benches --features openraft --bench replicated` takes criterion's options. With `-- --seconds 2` it prints a table of both sides with
+//! their latencies, and with `-- --only fleet` or `openraft` of one.
 
 mod raft;
+mod sampled;
 
 use bytes::Bytes;
-use harness::fleet::{Config, Context, Fleet, Outcome, Replicated, Snapshot, State};
+use harness_fleet::{Config, Context, Fleet, Outcome, Replicated, Snapshot, State};
 use std::future::Future;
 use std::net::UdpSocket;
 use std::time::{Duration, Instant};
@@ -101,6 +103,9 @@ fn main() {
     let value = |name: &str| arguments.iter().position(|a| a == name).and_then(|at| arguments.get(at + 1));
     let seconds = value("--seconds").map_or(2.0, |text| text.parse().expect("a number of seconds"));
     let only = value("--only").map(String::as_str);
+    if only.or(value("--seconds").map(String::as_str)).is_none() {
+        return sampled::with_criterion();
+    }
     // cargo test runs benchmarks too: then it is enough that everything works.
     let time = Duration::from_secs_f64(if arguments.iter().any(|a| a == "--bench") { seconds } else { 0.05 });
     tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime").block_on(async {
