@@ -2,9 +2,7 @@
 //!
 //! Run with `cargo run -p agents --example native_agent`.
 
-use agents::executor::{Executor, Operation, Options, Output};
-use agents::native::{Agent, Context, Progress, Registry};
-use agents::standard::{AgentName, Answer, ExecutionStatus, ExitStatus};
+use agents::{Agent, AgentName, Answer, Context, ExecutionStatus, ExitStatus, Host, Operation, Output, Progress};
 use core::time::Duration;
 
 /// A cache that needs a moment to warm up, and can be primary or copy.
@@ -54,42 +52,20 @@ impl Agent for Cache {
 }
 
 fn main() {
-    let mut executor = Executor::new(Options::default());
-    let mut registry = Registry::default();
-    registry.register("shop", "Cache", |_resource| Box::new(Cache::default()));
-    // Time is the driver's: here it jumps from one deadline to the next.
-    let mut now = Duration::ZERO;
-    let mut codes = Vec::new();
+    let mut host = Host::new().agent("shop", "Cache", |_resource| Cache::default());
     for action in ["monitor", "start", "promote", "monitor", "demote", "stop", "monitor"] {
         let operation = Operation::new("cache", AgentName::ocf("shop", "Cache"), action).timeout_ms(1000);
-        executor.request(now, operation).expect("a known kind of agent");
-        let mut over = false;
-        while !over {
-            while let Some(output) = executor.poll_output() {
-                match output {
-                    Output::Spawn(call) => assert!(registry.begin(now, &call), "every agent here is a native one"),
-                    Output::Kill { run, .. } => registry.kill(now, run),
-                    Output::Finished(report) => {
-                        println!(
-                            "{:>5} ms  {:<8} {} ({})",
-                            now.as_millis(),
-                            report.action,
-                            report.rc,
-                            report.rc.text()
-                        );
-                        codes.push(report.rc.0);
-                        over = true;
-                    }
-                    other => println!("{other:?}"),
-                }
-            }
-            if let Some((run, exit)) = registry.poll(now) {
-                executor.handle_exit(now, run, exit);
-            } else if let Some(next) = [registry.poll_timeout(), executor.poll_timeout()].into_iter().flatten().min() {
-                now = now.max(next);
-                executor.handle_timeout(now);
-            }
+        host.request(Duration::ZERO, operation).expect("there is room in the queue");
+    }
+    let mut codes = Vec::new();
+    loop {
+        while let Some(Output::Finished(report)) = host.poll_output() {
+            println!("{report}");
+            codes.push(report.rc.0);
         }
+        // Time is the driver's: here it jumps from one deadline to the next.
+        let Some(next) = host.poll_timeout() else { break };
+        host.handle_timeout(next);
     }
     assert_eq!(codes, [7, 0, 0, 8, 0, 0, 7]);
 }

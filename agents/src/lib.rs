@@ -72,8 +72,20 @@
 
 pub mod executor;
 pub mod fencer;
+mod host;
 pub mod model;
 pub mod native;
 #[cfg(feature = "process")]
 pub mod process;
 pub mod standard;
+
+pub use host::Host;
+#[cfg(feature = "process")]
+#[doc(inline)]
+pub use process::{Local, Places, RunError, Watch};
+#[doc(inline)]
+pub use {
+    executor::{Operation, Output, Report},
+    native::{Agent, Context, Progress},
+    standard::{AgentName, Answer, ExecutionStatus, Exit, ExitStatus},
+};

@@ -2,7 +2,9 @@
 
 use crate::standard::{AgentName, Call, ExecutionStatus, ExitStatus, Parameters, RunId};
 use serde::{Deserialize, Serialize};
+use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The number of an accepted request. Each executor counts its own, from 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -47,6 +49,31 @@ impl Operation {
         }
     }
 
+    /// Another action of the same resource, with the same parameters and timeout. It runs once.
+    #[must_use]
+    pub fn with_action(&self, action: impl Into<String>) -> Self {
+        Self { action: action.into(), interval_ms: 0, ..self.clone() }
+    }
+
+    /// Sets one parameter.
+    #[must_use]
+    pub fn param(mut self, name: impl Into<String>, value: impl ToString) -> Self {
+        Arc::make_mut(&mut self.parameters).insert(name.into(), value.to_string());
+        self
+    }
+
+    /// Kills each run that takes longer. Zero means no limit.
+    #[must_use]
+    pub fn timeout(self, limit: Duration) -> Self {
+        self.timeout_ms(milliseconds(limit))
+    }
+
+    /// Repeats it, with this pause between runs.
+    #[must_use]
+    pub fn every(self, pause: Duration) -> Self {
+        self.interval_ms(milliseconds(pause))
+    }
+
     /// Repeats it, with a pause of `ms` between runs.
     #[must_use]
     pub fn interval_ms(mut self, ms: u64) -> Self {
@@ -86,6 +113,11 @@ impl Operation {
     pub fn key(&self) -> String {
         format!("{}_{}_{}", self.resource, self.action, self.interval_ms)
     }
+}
+
+/// Rounded up, because 0 has a meaning of its own.
+fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
 
 /// Which processes a kill reaches.
@@ -164,6 +196,22 @@ pub struct Report {
     pub parameters: Arc<Parameters>,
     /// Whether the resource was unregistered while the operation ran.
     pub resource_deleted: bool,
+}
+
+impl Report {
+    /// Whether the agent ran to its end and returned [`ExitStatus::OK`]. A monitor has other good answers, such as [`ExitStatus::RUNNING_PROMOTED`].
+    pub fn is_ok(&self) -> bool {
+        self.status == ExecutionStatus::Done && self.rc == ExitStatus::OK
+    }
+}
+
+/// One line with the action, the resource, the result and its reason.
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let result = if self.status == ExecutionStatus::Done { self.rc.text() } else { self.status.text() };
+        write!(f, "{} {}: {result}", self.action, self.resource)?;
+        self.reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
+    }
 }
 
 /// What the driver must do, in order.

@@ -49,6 +49,10 @@ impl Registry {
         self.makers.contains_key(agent)
     }
 
+    pub(crate) fn names(&self) -> impl Iterator<Item = &AgentName> {
+        self.makers.keys()
+    }
+
     /// Begins a run; `false` if its agent is not a native one. [`Self::poll`] returns its end.
     pub fn begin(&mut self, now: Duration, call: &Call) -> bool {
         let Some(make) = self.makers.get_mut(&call.agent) else { return false };

@@ -1,4 +1,4 @@
-//! The only module that starts a process.
+//! The only module that starts a process. Most programs need only [`Local`].
 //!
 //! A [`Runner`] carries out [`Call`]s with real programs: found at their [`Places`], started without a shell in a process group of their own, with an
 //! environment built from nothing, and with bounded capture of what they print. It works without root for agents that do not need it.
@@ -22,13 +22,17 @@ mod capture;
 mod child;
 mod inherited;
 mod listing;
+mod local;
 mod meta;
+mod missing;
 mod places;
 mod secrets;
+mod serve;
 #[cfg(feature = "systemd")]
 pub mod systemd;
 
 pub use listing::Listing;
+pub use local::{Local, RunError, Watch};
 pub use meta::MetadataError;
 pub use places::{Found, Places};
 

@@ -9,6 +9,8 @@ mod fencer;
 #[cfg(feature = "process")]
 mod hostile_agents;
 #[cfg(feature = "process")]
+mod local;
+#[cfg(feature = "process")]
 mod own_agents;
 #[cfg(feature = "process")]
 mod ra_beside_crm;
