@@ -16,7 +16,7 @@ const CONF: &str = "totem {\n version: 2\n transport: udpu\n token: 500\n}\n\
     quorum {\n provider: corosync_votequorum\n two_node: 1\n wait_for_all: 0\n}\n\
     nodelist {\n node {\n ring0_addr: 10.0.0.1\n name: left\n nodeid: 1\n }\n node {\n ring0_addr: 10.0.0.2\n name: right\n nodeid: 2\n }\n}\n";
 const CRM: &str =
-    "primitive counter ocf:demo:Counter op monitor interval=1s\nproperty stonith-enabled=false dc-deadtime=1s\n";
+    "primitive counter ocf:demo:Counter op monitor interval=1s\nproperty fencing-enabled=false dc-deadtime=1s\n";
 
 /// The service: while it runs, it counts once in the whole cluster.
 struct Counter(Arc<AtomicUsize>, bool);

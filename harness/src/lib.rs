@@ -23,7 +23,10 @@
 //! }
 //! ```
 //!
-//! | Room | Feature | What it is |
+//! `Fleet` and `Simulation` are the two types to begin with. To plan, to compare documents or to run agents without a cluster, use the crates
+//! `policy-core`, `cib-core` and `agents`.
+//!
+//! | Module | Feature | What it is |
 //! | --- | --- | --- |
 //! | `fleet` | `drive` | for a group of processes: running something exactly once, replicated state, locks, queues and events; services that the policy engine places |
 //! | `sim` | `sim` | the deterministic simulator: a cluster, faults from a seed, rules that must hold |
@@ -35,6 +38,10 @@
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs, unreachable_pub)]
+
+#[cfg(all(doc, not(doctest)))]
+#[path = "../behaviour/rustdoc.rs"]
+pub mod behaviour;
 
 #[cfg(feature = "console")]
 pub use harness_console as console;
@@ -48,6 +55,13 @@ pub use harness_node::journal;
 pub use harness_shell::conformance;
 #[cfg(feature = "sim")]
 pub use harness_sim as sim;
+
+#[cfg(feature = "drive")]
+#[doc(no_inline)]
+pub use harness_fleet::Fleet;
+#[cfg(feature = "sim")]
+#[doc(no_inline)]
+pub use harness_sim::Simulation;
 
 #[cfg(feature = "shell")]
 #[doc(hidden)]

@@ -1,39 +1,38 @@
-//! Decides which resources run where, and carries that out: the scheduler as a pure function, transitions, and the coordinator.
-//!
-//! The scheduler reads a CIB document and computes the actions that are necessary: `cib × time → Schedule`. It has no state
-//! between two runs, no clock and no I/O; the same document at the same time gives the same [`Schedule`], bit for bit.
-//!
-//! ```toml
-//! [dependencies]
-//! cib-core = "0.3"
-//! policy-core = "0.3"
-//! ```
+//! Decides which services run on which nodes, and the steps that lead there, as Pacemaker's scheduler does.
 //!
 //! ```
-//! use cib_core::xml::Document;
-//! use policy_core::{Options, schedule};
+//! use policy_core::Cluster;
 //!
-//! let cib = Document::parse(
-//!     r#"<cib have-quorum="1" validate-with="pacemaker-4.0">
-//!          <configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/>
-//!        </cib>"#,
-//! )
-//! .unwrap();
-//! let schedule = schedule(&cib, &Options::at(1_700_000_000)).unwrap();
-//! assert!(schedule.graph.synapses.is_empty());
+//! let cluster = Cluster::new().online("m1").online("m2").lost("m5")
+//!     .service("db", "ocf:heartbeat:pgsql").service("web", "ocf:heartbeat:nginx")
+//!     .order("db", "web").prefers("db", "m2", 100);
+//! let now = std::time::SystemTime::now();
+//! let plan = cluster.plan(now)?;
+//! assert_eq!(plan.place("db"), Some("m2"));
+//! assert_eq!(plan.to_string(), "start db on m2\nstart web on m1");
+//!
+//! let without_m2 = plan.apply().lost("m2").plan(now)?;
+//! assert_eq!(without_m2.difference(&plan).to_string(), "db: m2 -> m1");
+//! # Ok::<(), policy_core::ClusterError>(())
 //! ```
 //!
-//! The stored document of a cluster may follow an older schema: [`prepare`] converts it into one that can be scheduled.
+//! - A [`Cluster`] has nodes, services, groups and clones, their constraints, and what runs at the moment. It is built with calls, from the text of
+//!   `crm configure` or from a CIB, and can be written as either.
+//! - Its [`Plan`] says where everything will run and why, with each [`Change`], the [`Step`]s in order, and any [`Problem`].
 //!
-//! The crate has three parts: [`scheduler`] decides, [`coordinator`] carries out the decisions, and [`display`] shows them to people.
+//! Planning does no I/O and keeps no state: the same cluster at the same time gives the same plan.
 //!
-//! # What differs from Pacemaker
+//! Below these, [`prepare`] and [`schedule`] turn a CIB into scores and Pacemaker's transition graph, which the feature `petgraph` opens to that library.
+//! [`coordinator`] carries out such graphs in a running cluster, and [`display`] prints what `crm_mon` and `crm_simulate` do.
 //!
-//! The scheduler gives the same answers. For differences of a running cluster, and their reasons, see
-//! [`controller`](coordinator::controller).
+//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of the repository.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs, unreachable_pub)]
+
+#[cfg(all(doc, not(doctest)))]
+#[path = "../behaviour/rustdoc.rs"]
+pub mod behaviour;
 
 mod cluster;
 pub mod coordinator;

@@ -149,7 +149,7 @@ impl Fault {
     }
 
     /// The reported result of work that was done.
-    pub(super) fn told(&self, exit: Exit) -> Exit {
+    pub(super) fn reported(&self, exit: Exit) -> Exit {
         match self {
             Self::Lie { code } => Exit::code(*code),
             Self::Flood { bytes } => match exit {

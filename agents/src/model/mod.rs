@@ -147,7 +147,7 @@ impl World {
         let effects = scene.effects;
         self.state.observe(node, call, role);
         if let Some(fault) = &running.fault {
-            exit = fault.told(exit);
+            exit = fault.reported(exit);
         }
         Ended { exit, effects }
     }

@@ -113,7 +113,8 @@ impl Assignment<'_, '_, '_> {
             return uname.to_owned();
         }
         let attr = |name: &str| self.doc.attr(node, name).unwrap_or_default();
-        let number = tag != "node" && !prefix.is_empty() && prefix.bytes().all(|byte| byte.is_ascii_digit());
+        // No id may begin with a digit, but the name of a node may.
+        let number = tag != "node" && prefix.starts_with(|c: char| c.is_ascii_digit());
         let prefix = if number { format!("num-{prefix}") } else { prefix.to_owned() };
         let wanted = match tag {
             "nvpair" => format!("{prefix}-{}", attr("name")),

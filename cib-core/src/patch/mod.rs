@@ -171,6 +171,13 @@ pub fn diff(old: &Document, new: &Document, ordered: Ordered) -> Option<Patch> {
     Some(Patch { exact, ..patch })
 }
 
+/// As [`diff`], for a patch set that only tells clients what has changed.
+pub(crate) fn patch_set(old: &Document, new: &Document, ordered: Ordered) -> Option<Patch> {
+    let mut changes = Changes::new();
+    compare(old, old.root(), new, new.root(), ordered, &mut changes);
+    changes.patch(&versions(old), new)
+}
+
 /// Compares two documents as if the new one had the version of the old one; the result has no versions [CB-8.5].
 pub fn diff_without_version(old: &Document, new: &Document, ordered: Ordered) -> Option<Patch> {
     let mut new = new.clone();

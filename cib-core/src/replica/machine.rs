@@ -15,7 +15,7 @@ use super::progress::Progress;
 use super::store::{self, Finding, Stored};
 use super::{Cause, Changed, Config, MemberId, Output, Phase, RequestId, Status, View};
 use crate::cib::{Cib, Code, Holder, Operation, Request, Version};
-use crate::patch::{Ordered, diff, digest};
+use crate::patch::{Ordered, digest, patch_set};
 use crate::schema;
 use crate::xml::Document;
 
@@ -459,7 +459,7 @@ impl Replica {
             held.retain(|h| self.is_awaited(h));
             self.held = held;
         }
-        let patch = diff(&self.cib, &fresh, Ordered::Yes);
+        let patch = patch_set(&self.cib, &fresh, Ordered::Yes);
         if patch.is_some() {
             self.cib = fresh;
             self.unsaved = true;

@@ -218,7 +218,7 @@ fn read_progress(doc: &Document, message: &'static str) -> Result<Progress, Mess
         for run in doc.attr(n, "missing").unwrap_or_default().split_whitespace() {
             let (first, last) = run.split_once('-').unwrap_or((run, run));
             let both = first.parse().ok().zip(last.parse().ok());
-            if !both.is_some_and(|(first, last)| numbers.told(first, last)) {
+            if !both.is_some_and(|(first, last)| numbers.add_missing(first, last)) {
                 return Err(MessageError::Malformed { message, part: "missing" });
             }
         }

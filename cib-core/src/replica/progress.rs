@@ -36,7 +36,7 @@ impl Numbers {
     }
 
     /// Records a range of missing numbers from another member, both ends included; false if there are too many.
-    pub(super) fn told(&mut self, first: u64, last: u64) -> bool {
+    pub(super) fn add_missing(&mut self, first: u64, last: u64) -> bool {
         let room = (MAX_MISSING - self.missing.len()) as u64;
         let fits = last.checked_sub(first).is_some_and(|more| more < room);
         if fits {
@@ -141,9 +141,9 @@ mod tests {
         assert_eq!(numbers.lacking(), [(1, 1), (3, 3)]);
         numbers.reach(1_000_000);
         assert_eq!(numbers.lacking(), [(1_000_001 - MAX_MISSING as u64, 1_000_000)]);
-        assert!(!numbers.told(7, 7), "there is no room");
+        assert!(!numbers.add_missing(7, 7), "there is no room");
         let mut numbers = Numbers::default();
-        assert!(numbers.told(7, 9) && numbers.told(2, 2) && !numbers.told(0, u64::MAX) && !numbers.told(9, 7));
+        assert!(numbers.add_missing(7, 9) && numbers.told(2, 2) && !numbers.told(0, u64::MAX) && !numbers.told(9, 7));
         assert_eq!(numbers.lacking(), [(2, 2), (7, 9)]);
     }
 

@@ -17,7 +17,7 @@ pub fn utc_offset(epoch: i64) -> i32 {
 /// What a node was told last.
 #[derive(Debug, Default)]
 pub(crate) struct Calendar {
-    told: Option<(Duration, i32)>,
+    announced: Option<(Duration, i32)>,
     next: Duration,
 }
 
@@ -31,15 +31,15 @@ impl Calendar {
         }
         self.next = now + EVERY;
         let epoch = clock.epoch();
-        self.told_otherwise(epoch, utc_offset(i64::try_from((epoch + now).as_secs()).unwrap_or(i64::MAX)))
+        self.announce_if_changed(epoch, utc_offset(i64::try_from((epoch + now).as_secs()).unwrap_or(i64::MAX)))
     }
 
-    fn told_otherwise(&mut self, epoch: Duration, offset: i32) -> Option<(Duration, i32)> {
-        if self.told.is_some_and(|(told, at)| at == offset && told.abs_diff(epoch) < STEP) {
+    fn announce_if_changed(&mut self, epoch: Duration, offset: i32) -> Option<(Duration, i32)> {
+        if self.announced.is_some_and(|(told, at)| at == offset && told.abs_diff(epoch) < STEP) {
             return None;
         }
-        self.told = Some((epoch, offset));
-        self.told
+        self.announced = Some((epoch, offset));
+        self.announced
     }
 }
 
@@ -51,10 +51,10 @@ mod tests {
     fn steps_of_the_clock_and_summer_time_are_news() {
         let mut calendar = Calendar::default();
         let at = Duration::from_millis;
-        assert_eq!(calendar.told_otherwise(at(5000), 3600), Some((at(5000), 3600)));
-        assert_eq!(calendar.told_otherwise(at(5900), 3600), None, "the clock is being adjusted");
-        assert_eq!(calendar.told_otherwise(at(6000), 3600), Some((at(6000), 3600)));
-        assert_eq!(calendar.told_otherwise(at(2000), 3600), Some((at(2000), 3600)), "set back");
-        assert_eq!(calendar.told_otherwise(at(2000), 7200), Some((at(2000), 7200)), "summer time");
+        assert_eq!(calendar.announce_if_changed(at(5000), 3600), Some((at(5000), 3600)));
+        assert_eq!(calendar.announce_if_changed(at(5900), 3600), None, "the clock is being adjusted");
+        assert_eq!(calendar.announce_if_changed(at(6000), 3600), Some((at(6000), 3600)));
+        assert_eq!(calendar.announce_if_changed(at(2000), 3600), Some((at(2000), 3600)), "set back");
+        assert_eq!(calendar.announce_if_changed(at(2000), 7200), Some((at(2000), 7200)), "summer time");
     }
 }

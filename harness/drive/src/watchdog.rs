@@ -172,7 +172,7 @@ fn open(sys: &Path, path: &Path, timeout: Duration) -> io::Result<Watchdog> {
             // Some devices cannot change their time. What they report afterwards counts.
             let _ = device.set_timeout(i32::try_from(timeout.as_secs().max(1)).unwrap_or(i32::MAX));
             let reported = device.get_timeout().ok().and_then(|seconds| u64::try_from(seconds).ok());
-            let seconds = reported.or_else(|| about.told("timeout")?.parse().ok()).unwrap_or(0);
+            let seconds = reported.or_else(|| about.attribute("timeout")?.parse().ok()).unwrap_or(0);
             (about, Device::Kernel(device), Duration::from_secs(seconds))
         }
         false => {
@@ -219,7 +219,7 @@ impl About {
         About { entry: sys.join("class/watchdog").join(path.file_name().unwrap_or_default()), modules: None }
     }
 
-    fn told(&self, name: &str) -> Option<String> {
+    fn attribute(&self, name: &str) -> Option<String> {
         Some(std::fs::read_to_string(self.entry.join(name)).ok()?.trim().to_owned())
     }
 
@@ -230,7 +230,7 @@ impl About {
 
     /// Whether it cannot be stopped.
     fn has_no_way_out(&self) -> bool {
-        if let Some(text) = self.told("nowayout") {
+        if let Some(text) = self.attribute("nowayout") {
             return text == "1";
         }
         // Older drivers, such as the one for IPMI, have no entry, only this parameter of their module.
@@ -241,7 +241,7 @@ impl About {
     }
 
     fn has_magic_close(&self) -> Option<bool> {
-        let options = u32::from_str_radix(self.told("options")?.trim_start_matches("0x"), 16).ok()?;
+        let options = u32::from_str_radix(self.attribute("options")?.trim_start_matches("0x"), 16).ok()?;
         Some(options & MAGIC_CLOSE != 0)
     }
 }

@@ -12,13 +12,13 @@ const REPEAT: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(super) struct Differing {
     text: Option<String>,
-    told: Option<Duration>,
+    announced_at: Option<Duration>,
 }
 
 impl Services {
     /// The ring says what differs now; nothing if the text is empty.
     pub(super) fn note_differences(&mut self, now: Duration, text: &str) {
-        self.differing = Differing { text: Some(text.to_owned()).filter(|text| !text.is_empty()), told: None };
+        self.differing = Differing { text: Some(text.to_owned()).filter(|text| !text.is_empty()), announced_at: None };
         self.tell_differences(now);
     }
 
@@ -27,11 +27,11 @@ impl Services {
         let name = self.config.name.clone();
         let values = self.attributes.status().get(CONFIGURATION_DIFFERS).map(|attribute| &attribute.values);
         let said = values.and_then(|values| values.get(&name.to_lowercase())?.value.as_deref());
-        let told = self.differing.told.is_some_and(|at| now < at + REPEAT);
-        if told || !self.in_group.contains(&self.config.id) || said == self.differing.text.as_deref() {
+        let recently = self.differing.announced_at.is_some_and(|at| now < at + REPEAT);
+        if recently || !self.in_group.contains(&self.config.id) || said == self.differing.text.as_deref() {
             return;
         }
-        self.differing.told = Some(now);
+        self.differing.announced_at = Some(now);
         let request = Request::update(CONFIGURATION_DIFFERS, self.differing.text.as_deref(), &name);
         // An error would mean that the text is not valid in the CIB.
         let _ = self.attributes.request(request);

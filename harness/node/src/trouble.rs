@@ -18,7 +18,7 @@ pub(super) struct Trouble {
     /// Since when.
     since: Duration,
     /// When the others were told last.
-    told: Option<Duration>,
+    announced_at: Option<Duration>,
 }
 
 impl Trouble {
@@ -37,7 +37,7 @@ impl Services {
     pub(super) fn cannot_store(&mut self, now: Duration, why: &str) {
         if self.durable.trouble.why.as_deref() != Some(why) {
             let before = self.durable.trouble.why.replace(why.to_owned());
-            self.durable.trouble.told = None;
+            self.durable.trouble.announced_at = None;
             if before.is_none() {
                 self.durable.trouble.since = now;
                 self.tell(Event::Warning(format!(
@@ -54,7 +54,7 @@ impl Services {
     /// This node stores again.
     pub(super) fn can_store(&mut self, now: Duration) {
         if self.durable.trouble.why.take().is_some() {
-            self.durable.trouble.told = None;
+            self.durable.trouble.announced_at = None;
             self.tell(Event::Warning(format!("{ATTENTION}this node can store changes again, and has all of them")));
             self.tell_of_disk(now);
             self.controller.handle_disk(now, false, true);
@@ -85,11 +85,11 @@ impl Services {
     fn tell_of_disk(&mut self, now: Duration) {
         let id = self.config.id;
         let why = self.durable.trouble.why.clone();
-        let told = self.durable.trouble.told.is_some_and(|at| now < at + REPEAT);
-        if told || !self.in_group.contains(&id) || self.said_of_disk(id) == why.as_deref() {
+        let recently = self.durable.trouble.announced_at.is_some_and(|at| now < at + REPEAT);
+        if recently || !self.in_group.contains(&id) || self.said_of_disk(id) == why.as_deref() {
             return;
         }
-        self.durable.trouble.told = Some(now);
+        self.durable.trouble.announced_at = Some(now);
         // An error would mean that the text is not valid in the CIB.
         let _ = self.attributes.request(Request::update(DISK_FAILURE, why.as_deref(), &self.config.name));
         while let Some(output) = self.attributes.poll_output() {

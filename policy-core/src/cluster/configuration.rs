@@ -115,14 +115,14 @@ impl Shell {
                 self.run(["location", &id, &resource].into_iter().chain(role).chain([points(score).as_str(), node]))
             }
             Object::Colocation { resource, with, score, promoted } => {
-                let resource = self.subject(resource, false)?;
-                let with = qualified(self.subject(with, *promoted)?, promoted, "Promoted");
+                let (resource, with) = self.subjects(resource, with, *promoted)?;
+                let with = qualified(with, promoted, "Promoted");
                 let id = self.id(&resource, "with", &with);
                 self.run(["colocation", &id, &points(score), &resource, &with])
             }
             Object::Order { first, then, promoted } => {
-                let first = qualified(self.subject(first, *promoted)?, promoted, "promote");
-                let then = self.subject(then, false)?;
+                let (then, first) = self.subjects(then, first, *promoted)?;
+                let first = qualified(first, promoted, "promote");
                 let id = self.id(&then, "after", &first);
                 self.run(["order", &id, "Mandatory:", &first, &qualified(then, promoted, "start")])
             }
@@ -146,9 +146,16 @@ impl Shell {
         Ok(name.to_owned())
     }
 
+    /// The same for a resource and the one that it depends on.
+    fn subjects(&self, dependent: &str, primary: &str, promoted: bool) -> Result<(String, String), ClusterError> {
+        let subjects = (self.subject(dependent, false)?, self.subject(primary, promoted)?);
+        let needed = format!("separate from '{dependent}': a constraint needs two resources that are not in one clone");
+        require(subjects.0 != subjects.1, primary, &needed).map(|()| subjects)
+    }
+
     /// The id of a constraint, such as `web-after-db`. An earlier constraint of this resource with that id makes way.
     fn id(&mut self, resource: &str, relation: &str, other: &str) -> String {
-        let id = valid_id(&format!("{resource}-{relation}-{other}").replace(':', "-")).to_string();
+        let id = valid_id(&format!("{resource}-{relation}-{other}").replace(':', "-"));
         let cib = self.copy.document();
         let subject = self.copy.find(&id).and_then(|old| cib.attr(old.node, "rsc").or(cib.attr(old.node, "then")));
         if subject == resource.split(':').next() {

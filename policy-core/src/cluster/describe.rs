@@ -69,7 +69,7 @@ impl Cluster {
     }
 
     /// A clone called `name`: the service or group `of` runs once on every node, or in as many [`copies`](Self::copies) as are asked for. Constraints that
-    /// name `of` apply to the clone.
+    /// name `of` apply to the clone. A clone that is ordered after another waits for all its copies, unless it has the [`meta`](Self::meta) attribute `interleave`.
     pub fn cloned(self, name: impl Into<String>, of: impl Into<String>) -> Self {
         self.object(Object::Clone { name: name.into(), of: of.into(), promotable: false })
     }
@@ -254,7 +254,10 @@ impl Cluster {
 
     /// Removes a resource with its constraints, or one constraint by its id. A service that runs is stopped; the members of a group or clone stay.
     pub fn remove(self, name: impl Into<String>) -> Self {
-        self.declare(Declaration::Edit(Edit::Remove(name.into())))
+        // That it runs can be written only while it is configured.
+        let has_conditions = self.facts.iter().any(|fact| matches!(fact, Fact::Resource { .. }));
+        let cluster = if has_conditions { self.written() } else { self };
+        cluster.declare(Declaration::Edit(Edit::Remove(name.into())))
     }
 
     /// Takes back the bans and preferences of a resource for a node.

@@ -56,7 +56,7 @@ pub struct Cluster {
 
 /// What a cluster began with, which decides what is assumed where it is silent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
+enum Origin {
     Calls,
     Text,
     Cib,
@@ -95,7 +95,7 @@ impl Cluster {
         Ok(Cluster::of(prepare(cib)?, Origin::Cib))
     }
 
-    pub(crate) fn of(cib: Document, origin: Origin) -> Cluster {
+    fn of(cib: Document, origin: Origin) -> Cluster {
         Cluster { base: Arc::new(cib), origin, declarations: Vec::new(), facts: Vec::new() }
     }
 
@@ -107,7 +107,8 @@ impl Cluster {
     /// stumble over, such as orders in a circle, is among [`Plan::problems`].
     pub fn plan(&self, now: impl Into<Time>) -> Result<Plan, ClusterError> {
         let Time(now) = now.into();
-        Ok(Plan::new(self.build(now)?, now, self.origin)?)
+        let (cib, resume) = self.build(now)?;
+        Ok(Plan::new(cib, now, resume)?)
     }
 
     /// The configuration as a text for `crm configure load`, passwords included.
@@ -123,18 +124,29 @@ impl Cluster {
     /// # Errors
     /// As [`plan`](Self::plan).
     pub fn to_cib(&self) -> Result<Document, ClusterError> {
-        self.build(0)
+        Ok(self.build(0)?.0)
     }
 
-    fn build(&self, now: i64) -> Result<Document, ClusterError> {
+    /// The same cluster with all calls so far in its document, unless they have a mistake.
+    fn written(self) -> Cluster {
+        self.build(0).map_or(self, |(cib, resume)| resume(cib))
+    }
+
+    /// The CIB, and the function that makes a cluster of it again, or of a later state of it.
+    fn build(&self, now: i64) -> Result<(Document, impl FnOnce(Document) -> Cluster + use<>), ClusterError> {
         let mut cib = Document::clone(&self.base);
         status::add_nodes(&mut cib, &self.facts)?;
         configuration::write(&mut cib, &self.declarations)?;
-        if self.origin == Origin::Calls {
-            settings::fence_only_with_device(&mut cib);
-        }
+        let origin = self.origin;
+        let fencing_assumed_off = origin == Origin::Calls && settings::fence_only_with_device(&mut cib);
         let mut cib = prepare(cib)?;
-        status::write(&mut cib, &self.facts, self.origin, now)?;
-        Ok(cib)
+        status::write(&mut cib, &self.facts, origin, now)?;
+        Ok((cib, move |mut later| {
+            // The cluster may still get a device.
+            if fencing_assumed_off {
+                settings::leave_fencing_open(&mut later);
+            }
+            Cluster::of(later, origin)
+        }))
     }
 }

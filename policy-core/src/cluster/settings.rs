@@ -15,10 +15,17 @@ pub(super) fn write(cib: &mut Document, settings: &[&Setting]) -> Result<(), Clu
     settings.iter().try_for_each(|setting| sets.write(setting))
 }
 
-/// Turns fencing off where nothing could fence, unless the configuration says whether it wants it.
-pub(super) fn fence_only_with_device(cib: &mut Document) {
-    if !within(cib, "resources").any(|n| cib.attr(n, "class") == Some("stonith")) {
-        Sets::new(cib).option_unless_set("fencing-enabled", "false");
+/// Turns fencing off where nothing could fence, unless the configuration says whether it wants it. Returns whether it did.
+pub(super) fn fence_only_with_device(cib: &mut Document) -> bool {
+    let has_device = within(cib, "resources").any(|n| cib.attr(n, "class") == Some("stonith"));
+    !has_device && Sets::new(cib).option_unless_set("fencing-enabled", "false")
+}
+
+/// Undoes [`fence_only_with_device`].
+pub(super) fn leave_fencing_open(cib: &mut Document) {
+    let pair = within(cib, "crm_config").find(|&n| cib.attr(n, "name") == Some("fencing-enabled"));
+    if let Some(pair) = pair {
+        cib.remove(cib.parent(pair).filter(|&set| cib.nodes(set).count() == 1).unwrap_or(pair));
     }
 }
 
@@ -88,10 +95,12 @@ impl<'a> Sets<'a> {
         Ok(())
     }
 
-    fn option_unless_set(&mut self, name: &str, value: &str) {
-        if self.spelling(name).is_none() {
+    fn option_unless_set(&mut self, name: &str, value: &str) -> bool {
+        let was_unset = self.spelling(name).is_none();
+        if was_unset {
             self.option(name, value);
         }
+        was_unset
     }
 
     fn option(&mut self, name: &str, value: &str) {
@@ -144,7 +153,8 @@ impl<'a> Sets<'a> {
     }
 
     fn identify(&mut self, element: XmlNode, wanted: &str) {
-        let wanted = valid_id(&wanted.replace(':', ".")).to_string();
+        let number = if wanted.starts_with(|c: char| c.is_ascii_digit()) { "num-" } else { "" };
+        let wanted = valid_id(&format!("{number}{wanted}").replace(':', "."));
         let mut candidates = [wanted.clone()].into_iter().chain((0u32..).map(|number| format!("{wanted}-{number}")));
         let id = candidates.find(|id| self.ids.insert(id.clone())).unwrap_or_default();
         self.cib.set_attr(element, "id", &id);

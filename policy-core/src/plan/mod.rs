@@ -10,7 +10,6 @@ pub use places::{Difference, Place, Shift};
 pub use problem::{Circle, Problem};
 pub use step::Step;
 
-use crate::cluster::Origin;
 use crate::display::report::{self, Report};
 use crate::display::simulate::{Copy, execute_compact};
 use crate::scheduler::graph::sequence::Sequence;
@@ -63,7 +62,7 @@ struct Input {
 }
 
 impl Plan {
-    pub(crate) fn new(cib: Document, now: i64, origin: Origin) -> Result<Plan, Error> {
+    pub(crate) fn new(cib: Document, now: i64, resume: impl FnOnce(Document) -> Cluster) -> Result<Plan, Error> {
         let options = Options::at(now);
         let mut model = Model::read(&cib, &options)?;
         let graph = model.decide_compact();
@@ -74,6 +73,7 @@ impl Plan {
         let circles = if circles.is_empty() { problem::circles_of_orders(&cib) } else { circles };
         let mut problems: Vec<Problem> = circles.into_iter().map(Problem::Circle).collect();
         problems.extend(problem::unknown_nodes(&cib, &model).into_iter().chain(problem::complaints(&model)));
+        problems.extend(problem::blocked_services(&model));
         let mut changes = Vec::new();
         for row in planned::changes(&mut model) {
             for change in Change::of(&model, &row) {
@@ -95,7 +95,7 @@ impl Plan {
             steps: stages.into_iter().flatten().chain(never).collect(),
             problems,
             input: Arc::new(Input { cib, options, with_reasons: OnceLock::new() }),
-            applied: Cluster::of(after, origin),
+            applied: resume(after),
         })
     }
 

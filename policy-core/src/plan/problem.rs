@@ -1,8 +1,9 @@
 //! What keeps a plan from doing all that the configuration asks for.
 
 use super::Change;
+use crate::display::simulate::recorded_name;
 use crate::scheduler::graph::sequence::Sequence;
-use crate::scheduler::model::{Level, Model};
+use crate::scheduler::model::{Level, Model, ResourceFlags};
 use cib_core::{Document, XmlNode};
 use core::fmt;
 use std::collections::BTreeMap;
@@ -64,6 +65,16 @@ pub(super) fn complaints(m: &Model) -> impl Iterator<Item = Problem> {
     let messages =
         m.messages.iter().filter(|message| matches!(message.level, Level::ConfigError | Level::ConfigWarning));
     messages.map(|message| Problem::Configuration(message.text.clone()))
+}
+
+/// Services that the cluster leaves alone after a failure. The transition summary has no rows for them.
+pub(super) fn blocked_services(m: &Model) -> impl Iterator<Item = Problem> {
+    let services = m.top.iter().flat_map(|&top| m.leaves(top));
+    services.filter(|&r| m[r].is(ResourceFlags::BLOCKED) && m[r].is(ResourceFlags::FAILED)).filter_map(|r| {
+        let change =
+            Change::Recover { service: recorded_name(m, r).into(), on: m.node_name(m.current_node(r)?).into() };
+        Some(Problem::Blocked { change, reason: Some("it is blocked until its failure is cleaned up".into()) })
+    })
 }
 
 /// Circles among the orders of two resources each. They hold nothing up while their services run, but will at the next start.

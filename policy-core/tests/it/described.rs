@@ -58,6 +58,13 @@ fn a_lost_node_is_fenced_first() {
     assert_eq!(stages(&plan), ["fence m2", "start db on m1"]);
     plans(cluster.clone().failed_to_stop("db", "m2"), "fence m2; move db from m2 to m1");
     plans(cluster.offline("m2"), "start db on m1");
+    let unfenced = plans(with(&["db"]), "start db on m1").apply();
+    plans(
+        unfenced.clone().failed_to_stop("db", "m1"),
+        "problem: cannot recover db on m1 (it is blocked until its failure is cleaned up)",
+    );
+    let with_device = unfenced.configure("primitive ipmi stonith:fence_ipmilan");
+    assert_eq!(with_device.lost("m1").plan(NOW).unwrap().fenced(), ["m1"]);
 }
 
 #[test]
@@ -78,6 +85,7 @@ fn failures_count_until_they_are_cleaned_up_or_expire() {
 fn changes_of_the_configuration_reach_what_runs() {
     let steady = plans(with(&["db"]).param("db", "port", 1).running("db", "m1"), "nothing changes").apply();
     plans(steady.clone().param("db", "port", 2), "restart db on m1");
+    plans(with(&["db"]).running("db", "m2").remove("db"), "stop db on m2");
     plans(steady.clone().remove("db"), "stop db on m1");
     plans(steady.clone().prefers("db", "m2", 9).prefers("db", "m1", 5).prefers("db", "m2", 1), "nothing changes");
     plans(steady.clone().ban("db", "m1").clear("db", "m1"), "nothing changes");
@@ -154,6 +162,7 @@ fn mistakes_are_named() {
         (db().service("my db", "systemd:x"), "my db"),
         (db().service("x", "ofc:x"), "ofc"),
         (db().promoted("db", "m1"), "'db' is not a promotable clone"),
+        (db().order("db", "db"), "two resources"),
         (db().copies("db", 2), "'db' is not a clone"),
         (db().option("no-quorum-polcy", "stop"), "is not a cluster option"),
         (db().option("no-quorum-policy", "halt"), "stop, freeze"),

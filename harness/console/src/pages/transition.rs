@@ -42,7 +42,7 @@ pub(super) fn page(site: &Site, asked: &Asked) -> Option<Page> {
             html! { h1 { "No decision is known of that moment" } p { a href=(around) { "What happened around it" } } },
         );
     };
-    page(all[found].name(), told(&history, period, &all, found))
+    page(all[found].name(), content(&history, period, &all, found))
 }
 
 /// The state that a decision was made on.
@@ -52,7 +52,7 @@ fn state(history: &History, one: &Transition) -> Result<Snapshot, String> {
     Snapshot::of(cib, None, None)
 }
 
-fn told(history: &History, period: Period, all: &[Transition], at: usize) -> Markup {
+fn content(history: &History, period: Period, all: &[Transition], at: usize) -> Markup {
     let one = &all[at];
     let before = all[..at].iter().rev().find(|other| other.input.is_some());
     let next = all[at + 1..].iter().find(|other| !other.is_empty());

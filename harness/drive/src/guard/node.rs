@@ -140,7 +140,7 @@ async fn talk(mut words: UnboundedReceiver<Word>, started_by: Option<StdStream>,
         });
         match stream {
             Ok(stream) => {
-                if told(&mut words, &mut services, stream).await {
+                if keep_informed(&mut words, &mut services, stream).await {
                     return;
                 }
             }
@@ -153,7 +153,7 @@ async fn talk(mut words: UnboundedReceiver<Word>, started_by: Option<StdStream>,
 }
 
 /// Sends everything to one guardian. Returns true when there is nothing more to send, false if the guardian has gone.
-async fn told(
+async fn keep_informed(
     words: &mut UnboundedReceiver<Word>,
     services: &mut BTreeMap<String, Service>,
     mut stream: UnixStream,

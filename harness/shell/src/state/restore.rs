@@ -48,7 +48,7 @@ pub fn restore(args: &[String]) -> ExitCode {
     };
     match put_back(&arguments.state_dir, file) {
         Ok(restored) => {
-            eprint!("{}", told(&restored, &arguments));
+            eprint!("{}", summary(&restored, &arguments));
             ExitCode::SUCCESS
         }
         Err(RestoreError::Disk(DiskError::InUse(directory))) => {
@@ -63,7 +63,7 @@ pub fn restore(args: &[String]) -> ExitCode {
 }
 
 /// A description of the result.
-fn told(restored: &Restored, arguments: &Arguments) -> String {
+fn summary(restored: &Restored, arguments: &Arguments) -> String {
     let about = &restored.about;
     let saved = i64::try_from(about.saved).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
     let saved = saved.map_or_else(String::new, |at| {

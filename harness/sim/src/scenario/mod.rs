@@ -5,7 +5,7 @@
 //! nodes  n1 n2 n3
 //! configure {
 //!   primitive ip ocf:heartbeat:IPaddr2 params ip=10.0.0.9
-//!   property stonith-enabled=false
+//!   property fencing-enabled=false
 //! }
 //! at 30s crash n1
 //! by 60s ip started

@@ -79,8 +79,8 @@ impl AgentMeta {
 
     /// Names of the secret parameters.
     pub(super) fn secret(&self) -> Vec<&str> {
-        let told = self.parameters.iter().any(|p| p.private);
-        let secret = |p: &&AgentParameter| if told { p.private } else { SECRET.contains(&p.name.as_str()) };
+        let marks_private = self.parameters.iter().any(|p| p.private);
+        let secret = |p: &&AgentParameter| if marks_private { p.private } else { SECRET.contains(&p.name.as_str()) };
         self.parameters.iter().filter(secret).map(|p| p.name.as_str()).collect()
     }
 }

@@ -74,7 +74,7 @@ pub(super) struct Monitor {
     /// When to ask next; or, if a question is open, how long to wait for the answer.
     at: Duration,
     asked: bool,
-    told: bool,
+    reported: bool,
 }
 
 /// A running operation: start, migrate_from, stop, or a probe.
@@ -149,7 +149,7 @@ impl Controller {
             "monitor" if !connection.up => self.end_connection(now, &name, call, 7, op_status::DONE, ""),
             "monitor" => {
                 let interval = Duration::from_millis(operation.interval_ms);
-                let monitor = Monitor { interval, timeout, at: now + timeout, asked: true, told: false };
+                let monitor = Monitor { interval, timeout, at: now + timeout, asked: true, reported: false };
                 connection.monitors.insert(call, monitor);
                 self.command(&name, RemoteCommand::Ping);
             }
@@ -267,17 +267,17 @@ impl Controller {
 
     fn pong(&mut self, now: Duration, name: &str) {
         let Some(connection) = self.connections.get_mut(name) else { return };
-        let mut told = Vec::new();
+        let mut first_results = Vec::new();
         connection.monitors.retain(|&call, monitor| {
             if std::mem::take(&mut monitor.asked) {
                 monitor.at = now + monitor.interval;
-                if !std::mem::replace(&mut monitor.told, true) {
-                    told.push(call);
+                if !std::mem::replace(&mut monitor.reported, true) {
+                    first_results.push(call);
                 }
             }
             !monitor.interval.is_zero()
         });
-        for call in told {
+        for call in first_results {
             self.end_connection(now, name, call, 0, op_status::DONE, "");
         }
     }

@@ -129,7 +129,7 @@ impl Controller {
         }
         if operation.interval_ms > 0 && operation.start_delay_ms > LONG_DELAY_MS {
             let expected = Report { rc: operation.target_rc, ..Report::default() };
-            self.told_first(remote.as_deref(), operation.call, &expected);
+            self.note_last_result(remote.as_deref(), operation.call, &expected);
             self.reply(&operation, expected);
         }
         if operation.is_connection() {
@@ -204,7 +204,7 @@ impl Controller {
     /// A direct answer to the coordinator, for results that are not recorded.
     pub(super) fn reply(&mut self, operation: &Operation, report: Report) {
         let Some(key) = operation.key.clone() else { return };
-        let (op_status, rc) = operation.told(&report);
+        let (op_status, rc) = operation.recorded_codes(&report);
         let report = Report { op_status, rc, ..report };
         let message = Message::Result {
             place: self.place_of(operation.remote.as_deref()),
@@ -303,7 +303,7 @@ impl Controller {
             lrm.operations.remove(&call);
         }
         if !removal_asked {
-            self.told_first(remote, call, &record.report);
+            self.note_last_result(remote, call, &record.report);
         }
         self.announce(&record);
         self.settle(&record, cancelled, removal_asked);
@@ -313,7 +313,7 @@ impl Controller {
     }
 
     /// Records the last result of a recurring operation: nobody waits for its first result any more.
-    fn told_first(&mut self, remote: Option<&str>, call: u32, report: &Report) {
+    fn note_last_result(&mut self, remote: Option<&str>, call: u32, report: &Report) {
         if let Some(record) = self.lrm(remote).and_then(|lrm| lrm.operations.get_mut(&call)) {
             record.report = report.clone();
         }

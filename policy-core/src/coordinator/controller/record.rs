@@ -85,10 +85,10 @@ impl Operation {
 
     /// Status and exit code with which a result of it is told to the coordinator and recorded. Whatever an agent answers to `notify`, it counts as
     /// heard ([CT-6.3]): many agents do not have this action.
-    pub(super) fn told(&self, report: &Report) -> (i32, i32) {
+    pub(super) fn recorded_codes(&self, report: &Report) -> (i32, i32) {
         match self.task.as_str() {
             "notify" if report.op_status != op_status::PENDING => (op_status::DONE, 0),
-            _ => report.told_to(&self.feature_set),
+            _ => report.codes_for(&self.feature_set),
         }
     }
 }
@@ -131,7 +131,7 @@ pub struct Report {
 impl Report {
     /// Status and exit code for a coordinator of this feature set. Older ones have no status for a broken connection, nor for an operation
     /// that cannot be executed ([CT-7.10]).
-    fn told_to(&self, feature_set: &str) -> (i32, i32) {
+    fn codes_for(&self, feature_set: &str) -> (i32, i32) {
         let old = match self.op_status {
             op_status::NOT_CONNECTED => (op_status::ERROR, 189),
             op_status::INVALID => (op_status::ERROR, 99),
@@ -252,7 +252,7 @@ impl Record {
 
     fn attributes(&self, task: &str, key: &str, node: &str, origin: &str) -> Vec<(&'static str, String)> {
         let (operation, report) = (&self.operation, &self.report);
-        let (op_status, rc) = operation.told(report);
+        let (op_status, rc) = operation.recorded_codes(report);
         let transition_key = operation
             .key
             .clone()

@@ -63,7 +63,7 @@ pub(super) struct Repetitions {
     /// Failures were counted.
     counted: bool,
     /// That plans wait is told once.
-    told: bool,
+    wait_logged: bool,
     news: Option<Repetition>,
 }
 
@@ -122,7 +122,7 @@ impl Repetitions {
         let Some(pauses) = times.checked_sub(at_once + 1) else { return false };
         let pause = Duration::from_secs(1 << pauses.min(6)).min(LONGEST);
         self.waiting = Some((plan, now + pause));
-        if !std::mem::replace(&mut self.told, true) {
+        if !std::mem::replace(&mut self.wait_logged, true) {
             let fails = failed.is_some();
             let action = failed.or_else(|| first_action(graph)).unwrap_or_default();
             self.news = Some(Repetition { action, fails, times: at_once });

@@ -49,7 +49,7 @@ fn apply_colocations(m: &mut Model, r: ResourceIx) {
     for mandatory in [true, false] {
         for &c in &this_with {
             if m[c].score.is_mandatory() == mandatory {
-                why::explained_by(m, r, |m| (told(m, c), in_words(m, c)), |m| follow(m, r, c));
+                why::explained_by(m, r, |m| (described(m, c), in_words(m, c)), |m| follow(m, r, c));
             }
         }
         for &c in &with_this {
@@ -65,7 +65,7 @@ fn apply_colocations(m: &mut Model, r: ResourceIx) {
 }
 
 /// A description of a colocation from the view of its dependent.
-fn told(m: &Model, c: ColocationIx) -> String {
+fn described(m: &Model, c: ColocationIx) -> String {
     let colocation = &m[c];
     let place = m.assigned_location(colocation.primary).map_or("nowhere", |node| m.node_name(node));
     format!("{}, with {} (on {place})", m.text(colocation.id), m.id(colocation.primary))
