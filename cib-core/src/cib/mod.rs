@@ -19,12 +19,15 @@
 
 pub(crate) mod code;
 mod editor;
+pub mod moves;
 mod operations;
+pub mod pairs;
 mod perform;
 mod query;
 mod request;
 pub(crate) mod score;
 mod section;
+pub mod settings;
 pub(crate) mod version;
 
 pub use code::{Code, exit_text};

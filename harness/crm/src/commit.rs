@@ -1,5 +1,6 @@
 //! Verification and commit [SH-9, SH-10].
 
+pub(super) use cib_core::cib::settings::cluster_value as property;
 use cib_core::crmsh::{Checked, Keyword, Object, Strictness};
 use cib_core::xml::Document;
 
@@ -121,9 +122,9 @@ impl Session {
             }
         }
         lines.extend(verdict.text().map(|verdict| format!("crm_verify: {verdict}")));
-        // Only the first line can be a warning. The others belong to it.
+        // If the check has failed, only the first line can be a warning. The others belong to it.
         for (i, line) in lines.iter().enumerate() {
-            if i == 0 && line.contains("warning:") {
+            if (i == 0 || verdict == Verdict::Fine) && line.contains("warning:") {
                 self.warn(line);
             } else {
                 self.error(line);
@@ -131,12 +132,4 @@ impl Session {
         }
         verdict == Verdict::Fine
     }
-}
-
-/// Value of a cluster option in any property set, the last one first.
-pub(super) fn property<'d>(doc: &'d Document, name: &str) -> Option<&'d str> {
-    let options = doc.path(doc.root(), &["configuration", "crm_config"])?;
-    let sets = doc.children_named(options, "cluster_property_set");
-    let pairs = sets.flat_map(|set| doc.children_named(set, "nvpair"));
-    pairs.filter(|pair| doc.attr(*pair, "name") == Some(name)).filter_map(|pair| doc.attr(pair, "value")).last()
 }

@@ -193,7 +193,7 @@ pub(super) fn upgrade(session: &mut Session, arguments: &[String]) -> bool {
 }
 
 pub(super) fn get_property(session: &mut Session, arguments: &[String]) -> bool {
-    let truth = arguments.first().is_some_and(|word| word == "-t");
+    let truth = arguments.first().is_some_and(|word| word == "-t" || word == "--true");
     let names = &arguments[usize::from(truth)..];
     if names.is_empty() {
         CLUSTER_OPTION_NAMES.iter().for_each(|name| println!("{name}"));
@@ -222,10 +222,25 @@ pub(super) fn graph(session: &mut Session, arguments: &[String]) -> bool {
     match arguments.get(1) {
         None => print!("{picture}"),
         Some(path) => {
-            if let Err(error) = harness_tool::file::write(path, picture) {
+            let content = match arguments.get(2) {
+                Some(format) => drawn(&picture, format),
+                None => Ok(picture.into_bytes()),
+            };
+            if let Err(error) = content.and_then(|content| harness_tool::file::write(path, content)) {
                 return session.fail(&format!("could not write {path}: {error}"));
             }
         }
     }
     true
+}
+
+/// A graph as an image in a format of Graphviz, such as `png`.
+fn drawn(graph: &str, format: &str) -> std::io::Result<Vec<u8>> {
+    let file = tempfile::NamedTempFile::new()?;
+    std::fs::write(&file, graph)?;
+    match std::process::Command::new("dot").arg(format!("-T{format}")).arg(file.path()).output() {
+        Ok(output) if output.status.success() => Ok(output.stdout),
+        Ok(output) => Err(std::io::Error::other(String::from_utf8_lossy(&output.stderr).trim())),
+        Err(error) => Err(std::io::Error::other(format!("images need dot, of Graphviz: {error}"))),
+    }
 }

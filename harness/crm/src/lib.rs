@@ -52,7 +52,7 @@ use store::Store;
 /// The words that may come next in a command, for completion in other shells. Commands have a description.
 #[doc(hidden)]
 pub fn next(words: &[String], begun: &str) -> Vec<(String, String)> {
-    let mut session = Session::new(Store::new(reading::variable("CIB_file"), None), false, false);
+    let mut session = Session::new(Store::new(None, None), false, false);
     session.store.use_shadow(reading::variable("CIB_shadow"), None);
     session.completion().next(words, begun)
 }
@@ -73,7 +73,7 @@ pub fn crm(args: &[String]) -> ExitCode {
     // `-c` names a shadow or, if there is none with this name, a file.
     let named = invocation.cib.clone();
     let shadow = named.clone().filter(|name| !name.contains('/') && shadow::file(name).is_file());
-    let path = named.filter(|_| shadow.is_none()).or_else(|| reading::variable("CIB_file"));
+    let path = named.filter(|_| shadow.is_none());
     let store = Store::new(path, invocation.socket.as_deref());
     let mut session = Session::new(store, invocation.force, invocation.no);
     let shadow = shadow.or_else(|| reading::variable("CIB_shadow"));

@@ -27,7 +27,7 @@ pub(super) fn local_name(session: &Session) -> String {
 fn order(session: &mut Session, arguments: &[String], request: Request) -> bool {
     let Some(live) = node(session) else { return no_cluster(session, arguments) };
     match live.order(request) {
-        Ok(()) => true,
+        Ok(()) => !session.options.is_true("core.wait") || wait(session),
         Err(error) => session.fail(&error.to_string()),
     }
 }
@@ -88,8 +88,19 @@ pub(super) fn transient(
     name: &str,
     value: Option<String>,
 ) -> bool {
-    let (node, name) = (Some(of.to_owned()), name.to_owned());
-    order(session, arguments, Request::SetAttribute { node, name, value, delay_ms: None, permanent: false })
+    let request = Request::SetAttribute {
+        node: Some(of.to_owned()),
+        name: name.to_owned(),
+        value: value.clone(),
+        delay_ms: None,
+        permanent: false,
+    };
+    let done = order(session, arguments, request);
+    if let Some(live) = node(session).filter(|_| done) {
+        // The change is accepted, even if the node that was asked is gone by then.
+        let _ = live.await_transient(of, name, value.as_deref());
+    }
+    done
 }
 
 /// `failcount R set|delete|show N [V] [OP] [INTERVAL]`, after its words were checked.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use cib_core::rules::parse_milliseconds;
 use cib_core::xml::Document;
 use policy_core::Options;
-use policy_core::display::report::{Monitor, Report, Scope, monitor_of};
+use policy_core::display::report::{Monitor, Report, Scope, monitor_of, one_line};
 use policy_core::scheduler::model::Model;
 
 use super::session::Session;
@@ -98,6 +98,9 @@ pub const TOOL: Tool = Tool {
             title: "Older Options",
             options: &[
                 Opt('X', "as-xml", Takes::Nothing, "", "XML in its older frame"),
+                Opt('s', "simple-status", Takes::Nothing, "", "one line, for monitoring systems"),
+                Opt('w', "web-cgi", Takes::Nothing, "", "the same as --output-as=html --html-cgi"),
+                Opt('N', "disable-ncurses", Takes::Nothing, "", "the same as --output-as=text"),
                 Opt(
                     ' ',
                     "as-html",
@@ -108,7 +111,7 @@ pub const TOOL: Tool = Tool {
             ],
         },
     ],
-    synonyms: &[],
+    synonyms: &[(' ', "xml-legacy", "as-xml")],
     joined: "",
     examples: "\nExamples:\n\n  crm_mon -1r                   everything that is configured, once\n  \
                crm_mon -1 --resource=web     one resource\n  crm_mon --output-as=xml       everything there is to know, for programs\n",
@@ -203,6 +206,10 @@ fn show(args: &Arguments, cib: Document, live: Option<&Live>, output: &mut Outpu
     let clock = now.epoch_seconds();
     let options = Options { clock, utc_offset: now.offset(), ..Options::default() };
     let mut model = Model::read(&doc, &options).map_err(|error| (65, error.to_string()))?;
+    if args.has("simple-status") {
+        output.line(&one_line(&model));
+        return Ok(());
+    }
     let mut scope = Scope::of(&model, args.value("node"), args.value("resource"));
     scope.descriptions = args.has("show-description");
     scope.origin = live.and_then(|live| live.status().ok()).map(|report| report.name);
@@ -271,7 +278,7 @@ fn rhythm(args: &Arguments, source: &Source) -> Result<Rhythm, Refused> {
     // A shorter interval would be of no use, and only keep the node busy.
     let interval = Duration::from_millis(interval.max(100));
     let file = args.value("output-to").or(args.value("as-html")).filter(|file| *file != "-");
-    if !source.is_live() || args.has("one-shot") {
+    if !source.is_live() || ["one-shot", "simple-status", "web-cgi"].iter().any(|name| args.has(name)) {
         return Ok(Rhythm::Once);
     }
     if args.has("external-agent") {
@@ -286,6 +293,7 @@ fn rhythm(args: &Arguments, source: &Source) -> Result<Rhythm, Refused> {
     }
     let on_terminal = args.value("output-as").is_none_or(|form| form == "console")
         && !args.has("as-xml")
+        && !args.has("disable-ncurses")
         && std::io::stdout().is_terminal();
     let repeats = if file.is_some() { args.has("interval") } else { on_terminal };
     Ok(if repeats { Rhythm::Again(interval) } else { Rhythm::Once })
@@ -352,8 +360,9 @@ fn run(words: &[String], around: &Surroundings) -> Finished {
         Ok(begun) => begun,
         Err(finished) => return finished,
     };
-    if args.has("as-xml") || args.has("as-html") {
+    if args.has("as-xml") || args.has("as-html") || args.has("web-cgi") {
         output = Output::new("crm_mon", words, if args.has("as-xml") { Form::Xml } else { Form::Html });
+        output.head_page(&args);
     }
     let finished = match look(&args, around, &mut output) {
         Ok(()) => output.finish(0),
@@ -401,7 +410,7 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
             "full" => "-ncrft",
             "xml" => "--as-xml",
             "html" => "--output-as=html",
-            "simple" => return session.fail("there is no form 'simple' here"),
+            "simple" => "-s",
             other => other,
         });
     }

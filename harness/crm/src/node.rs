@@ -1,5 +1,6 @@
 //! Level `node` [SH-13].
 
+use cib_core::cib::pairs;
 use cib_core::xml::{Document, Style, XmlNode};
 
 use super::session::Session;
@@ -79,7 +80,7 @@ pub(super) fn status_attribute(session: &mut Session, arguments: &[String]) -> b
         [_, word, _] => word == "delete",
         _ => false,
     };
-    if !changes || super::live::node(session).is_none() {
+    if !changes || session.store.source().node().is_none() {
         return on_cib(session, arguments);
     }
     let Some(cib) = session.read_cib() else { return false };
@@ -119,42 +120,17 @@ pub(super) fn standby(session: &mut Session, arguments: &[String]) -> bool {
     on_cib(session, arguments)
 }
 
-/// Sets standby as a transient attribute, and removes a permanent one, which would take precedence.
+/// Sets standby as a transient attribute, and removes a permanent one, which would outlast it.
 fn standby_until_reboot(session: &mut Session, words: &[String]) -> bool {
-    if super::live::node(session).is_none() {
+    if session.store.source().node().is_none() {
         return session.fail("an attribute until reboot needs a running cluster");
     }
     let Some(mut cib) = session.read_cib() else { return false };
     let Some(found) = named(session, &cib, words) else { return false };
     let names: Vec<String> = found.iter().filter_map(|&node| cib.attr(node, "uname")).map(str::to_owned).collect();
     for node in found {
-        let sets: Vec<XmlNode> = cib.children_named(node, "instance_attributes").collect();
-        let pairs: Vec<XmlNode> = sets.iter().flat_map(|&set| cib.children_named(set, "nvpair")).collect();
-        let standby: Vec<XmlNode> =
-            pairs.into_iter().filter(|&pair| cib.attr(pair, "name") == Some("standby")).collect();
-        standby.into_iter().for_each(|pair| cib.remove(pair));
+        pairs::named(&cib, node, "instance_attributes", "standby").into_iter().for_each(|pair| cib.remove(pair));
     }
     names.iter().all(|name| super::live::transient(session, words, name, "standby", Some("on".to_owned())))
         && write(session, &mut cib)
-}
-
-pub(super) fn online(session: &mut Session, arguments: &[String]) -> bool {
-    on_cib(session, arguments) && end_standby_until_reboot(session, arguments)
-}
-
-/// Removes standby from the transient attributes, too, if the node runs.
-fn end_standby_until_reboot(session: &mut Session, words: &[String]) -> bool {
-    if super::live::node(session).is_none() {
-        return true;
-    }
-    let Some(cib) = session.read_cib() else { return false };
-    let Some(found) = named(session, &cib, words) else { return false };
-    let in_standby = |node: XmlNode| {
-        let status = state(&cib, node)?;
-        let mut pairs = cib.descendants(status).filter(|&pair| cib.name(pair) == "nvpair");
-        pairs.find(|&pair| cib.attr(pair, "name") == Some("standby"))?;
-        cib.attr(node, "uname").map(str::to_owned)
-    };
-    let names: Vec<String> = found.into_iter().filter_map(in_standby).collect();
-    names.iter().all(|name| super::live::transient(session, words, name, "standby", Some("off".to_owned())))
 }

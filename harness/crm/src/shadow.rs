@@ -6,9 +6,9 @@ use cib_core::patch::{Ordered, Patch, diff};
 use cib_core::xml::Document;
 
 use super::session::Session;
-use super::store::{empty, read_file, write_file};
+use super::store::{empty, read_file};
 use harness_shell::cib_tools::tool::Surroundings;
-use harness_shell::source;
+use harness_shell::shadow::{self, Part, Shadow};
 
 /// The name of an unnamed shadow in the prompt.
 const TEMPORARY: &str = "@tmp@";
@@ -17,11 +17,15 @@ const FORBIDDEN: &str = "'/#*?$[];";
 
 /// The file of a shadow, in the place where all tools look for it.
 pub(super) fn file(name: &str) -> PathBuf {
-    source::shadow_file(&Surroundings::of_process(), name)
+    named(name).file().to_owned()
+}
+
+pub(super) fn named(name: &str) -> Shadow {
+    Shadow::named(&Surroundings::of_process(), name)
 }
 
 fn exists(name: &str) -> bool {
-    file(name).is_file()
+    named(name).find().is_ok()
 }
 
 /// Prints a message with the path of the command.
@@ -45,16 +49,14 @@ fn must_exist(session: &mut Session, name: &str) -> bool {
 }
 
 fn store(session: &mut Session, name: &str, cib: &Document) -> bool {
-    let file = file(name);
-    let made = file.parent().map_or(Ok(()), source::make_shadow_folder).map_err(|error| error.to_string());
-    match made.and_then(|()| write_file(&file, cib)) {
+    match named(name).store(cib) {
         Ok(()) => true,
         Err(text) => session.fail(&format!("failed to write shadow CIB {name}: {text}")),
     }
 }
 
 fn read(session: &mut Session, name: &str) -> Option<Document> {
-    match read_file(&file(name)) {
+    match named(name).read() {
         Ok(cib) => Some(cib),
         Err(text) => {
             session.fail(&format!("failed to read shadow CIB {name}: {text}"));
@@ -119,7 +121,7 @@ pub(super) fn delete(session: &mut Session, arguments: &[String]) -> bool {
     if !must_exist(session, name) {
         return false;
     }
-    match std::fs::remove_file(file(name)) {
+    match named(name).delete() {
         Ok(()) => tell(session, &format!("{name} shadow CIB deleted")),
         Err(error) => session.fail(&format!("failed to delete {name} shadow CIB: {error}")),
     }
@@ -155,25 +157,15 @@ pub(super) fn commit(session: &mut Session, arguments: &[String]) -> bool {
     if !is_sound(session, &name) || !must_exist(session, &name) {
         return false;
     }
-    let (Some(shadow), Some(mut cib)) = (read(session, &name), live(session)) else { return false };
-    let (root, from) = (cib.root(), shadow.child(shadow.root(), "configuration"));
-    if let (Some(old), Some(from)) = (cib.child(root, "configuration"), from) {
-        let next = cib.next_node(old);
-        cib.remove(old);
-        let new = cib.copy(root, &shadow, from);
-        cib.relocate(new, root, next);
-    }
-    if let Some(schema) = shadow.attr(shadow.root(), "validate-with") {
-        cib.set_attr(root, "validate-with", schema);
-    }
-    if let Err(text) = session.store.write_live(&mut cib) {
+    let Some(content) = read(session, &name) else { return false };
+    if let Err(text) = shadow::commit(content, Part::WithSchema, &session.store.behind, "crm") {
         return session.fail(&format!("failed to commit the {name} shadow CIB: {text}"));
     }
     let temporary = session.store.shadow() == Some(&name) && session.store.name() == TEMPORARY;
     tell(session, &format!("committed '{name}' shadow CIB to the cluster"));
     if temporary {
         // An unnamed shadow is only for one change.
-        let _ = std::fs::remove_file(file(&name));
+        let _ = named(&name).delete();
         change_to(session, None, None);
     }
     session.forget_copy();
@@ -190,13 +182,7 @@ pub(super) fn show_diff(session: &mut Session, _arguments: &[String]) -> bool {
 
 /// `list`.
 pub(super) fn list(_session: &mut Session, _arguments: &[String]) -> bool {
-    let folders = source::shadow_folders(&Surroundings::of_process()).into_iter();
-    let entries = folders.flat_map(std::fs::read_dir).flatten().flatten();
-    let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-    let mut names: Vec<String> = names.filter_map(|name| name.strip_prefix("shadow.").map(str::to_owned)).collect();
-    names.sort_unstable();
-    names.dedup();
-    names.iter().for_each(|name| println!("{name}"));
+    Shadow::names(&Surroundings::of_process()).iter().for_each(|name| println!("{name}"));
     true
 }
 

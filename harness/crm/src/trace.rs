@@ -1,5 +1,6 @@
 //! Tracing of resource agents [SH-12.5].
 
+use cib_core::cib::pairs;
 use cib_core::crmsh::{Keyword, Object};
 use cib_core::xml::{Document, XmlNode};
 
@@ -121,26 +122,10 @@ pub(super) fn trace(session: &mut Session, arguments: &[String]) -> bool {
 }
 
 fn put_trace(doc: &mut Document, op: XmlNode, folder: Option<&str>) {
-    let set = match doc.child(op, "instance_attributes") {
-        Some(set) => set,
-        None => {
-            let id = format!("{}-instance_attributes", doc.id(op).unwrap_or_default());
-            let set = doc.append(op, "instance_attributes");
-            doc.set_attr(set, "id", &id);
-            set
-        }
-    };
-    for (name, value) in [("trace_ra", Some("1")), ("trace_dir", folder)] {
-        let Some(value) = value else { continue };
-        let known = doc.children_named(set, "nvpair").find(|pair| doc.attr(*pair, "name") == Some(name));
-        let pair = known.unwrap_or_else(|| {
-            let id = format!("{}-{name}", doc.id(set).unwrap_or_default());
-            let pair = doc.append(set, "nvpair");
-            doc.set_attr(pair, "name", name);
-            doc.set_attr(pair, "id", &id);
-            pair
-        });
-        doc.set_attr(pair, "value", value);
+    let first = doc.child(op, "instance_attributes").and_then(|set| doc.id(set));
+    let set = first.map_or_else(|| format!("{}-instance_attributes", doc.id(op).unwrap_or_default()), str::to_owned);
+    for (name, value) in [("trace_ra", "1")].into_iter().chain(folder.map(|folder| ("trace_dir", folder))) {
+        pairs::put(doc, op, "instance_attributes", &set, name, value);
     }
 }
 

@@ -4,7 +4,7 @@ use super::services::{OWN_CLIENT, Writer};
 use super::work::Task;
 use super::{Asker, Services};
 use agents::fencer;
-use cib_core::cib::{Code, Operation, Request as CibRequest};
+use cib_core::cib::{Code, Operation, Request as CibRequest, pairs, settings};
 use cib_core::crmsh::{Circumstances, Line, command};
 use cib_core::patch::Ordered;
 use cib_core::replica::RequestId;
@@ -178,6 +178,56 @@ impl Services {
         result
     }
 
+    /// Records that `resource` has failed on `node`, so that the cluster recovers it ([CT-6.8]).
+    ///
+    /// # Errors
+    /// `asker` is not privileged, or there is no such resource or node.
+    pub fn fail_by(&mut self, now: Duration, asker: Asker, resource: &str, node: &str) -> Result<(), RequestError> {
+        self.on_behalf(now, asker, |services| services.fail_resource(resource, node))
+    }
+
+    /// Makes the cluster forget the state of `node`, as `crm node clearstate` does.
+    ///
+    /// # Errors
+    /// `asker` has no right to, there is no such node, or only its controller has ended.
+    pub fn clear_state_by(&mut self, now: Duration, asker: Asker, node: &str) -> Result<(), RequestError> {
+        self.on_behalf(now, asker, |services| services.clear_state(now, node))
+    }
+
+    /// Passes a request to the attribute manager. With `wait`, [`super::Event::Acknowledged`] with that number says when it has come that far.
+    ///
+    /// # Errors
+    /// It was refused, and nothing is changed.
+    pub fn change_attributes_by(
+        &mut self,
+        now: Duration,
+        asker: Asker,
+        mut request: attributes::Request,
+        wait: Option<(attributes::SyncPoint, u64)>,
+    ) -> Result<(), RequestError> {
+        let updates = match &mut request {
+            attributes::Request::Update(updates) => &mut updates[..],
+            attributes::Request::UpdateMatching { update, .. } => std::slice::from_mut(update),
+            _ => &mut [],
+        };
+        for update in updates {
+            update.remote = update.node.as_ref().is_some_and(|node| self.node_id(node).is_err());
+        }
+        self.on_behalf(now, asker, |services| {
+            let Some((until, number)) = wait else { return services.change_attributes(request) };
+            services.permit_attributes(&request)?;
+            Ok(services.attributes.request_and_wait(now, request, until, number)?)
+        })
+    }
+
+    fn on_behalf<T>(&mut self, now: Duration, asker: Asker, act: impl FnOnce(&mut Services) -> T) -> T {
+        self.asker = asker;
+        let result = act(self);
+        self.asker = Asker::default();
+        self.pump(now);
+        result
+    }
+
     fn accept(&mut self, now: Duration, request: Request) -> Result<(), RequestError> {
         match request {
             Request::Configure(text) => self.configure(now, &text),
@@ -202,7 +252,8 @@ impl Services {
             }
             Request::Property { name, value } => {
                 check_pair("property", &name, value.as_deref())?;
-                self.write_for_client(now, 0, vec![property(&name, value.as_deref())])
+                let other = settings::other_name("cluster_property_set", &name).map(|other| property(other, None));
+                self.write_for_client(now, 0, [property(&name, value.as_deref())].into_iter().chain(other).collect())
             }
             Request::Fence { number, target, action } => self.fence(now, number, &target, &action, false),
             Request::ConfirmDown { number, target } => self.fence(now, number, &target, "off", true),
@@ -269,6 +320,9 @@ impl Services {
         let Some(patch) = cib_core::patch::diff_without_version(self.cib(), doc, Ordered::Yes) else { return Ok(()) };
         let request = CibRequest::new(Operation::Patch).input(patch.document().clone());
         self.permit(&request)?;
+        for (node, name) in settings::lapsed(self.cib(), doc) {
+            self.end_transient(&node, name)?;
+        }
         self.next_request += 1;
         let id = RequestId(self.next_request);
         self.writing.insert(id.0, Writer::Client(0));
@@ -309,7 +363,30 @@ impl Services {
             Err(_) if remote => node.to_owned(),
             Err(error) => return Err(error),
         };
-        self.write_for_client(now, 0, vec![node_attribute(&id, node, remote, name, value)])
+        self.write_for_client(now, 0, vec![node_attribute(&id, node, remote, name, value)])?;
+        if value.is_some() && settings::OF_NODES.contains(&name) { self.end_transient(node, name) } else { Ok(()) }
+    }
+
+    /// Unsets an attribute that lasts until the node's reboot, if there is one, because it would overrule the lasting one.
+    fn end_transient(&mut self, node: &str, name: &str) -> Result<(), RequestError> {
+        match self.attributes().get(name).and_then(|attribute| attribute.values.get(&node.to_lowercase())) {
+            Some(_) => self.change_attributes(attributes::Request::update(name, None, node)),
+            None => Ok(()),
+        }
+    }
+
+    /// Makes the cluster forget the state of a node: one that is present is probed again, one that is gone counts as down.
+    fn clear_state(&mut self, now: Duration, node: &str) -> Result<(), RequestError> {
+        let target = node.to_owned();
+        match self.node_id(node) {
+            Ok(id) if self.in_group.contains(&id) => self.clean_up(None, Some(target)),
+            Ok(id) if self.members.contains(&id) => Err(RequestError::StillMember(target)),
+            Err(error) if !self.remote_node(node) => Err(error),
+            Err(_) if self.controller.remotes().any(|r| r.member && r.name == node) => {
+                self.clean_up(None, Some(target))
+            }
+            _ => self.fence(now, 0, node, "off", true),
+        }
     }
 
     /// Commands of the crm shell that act on a running cluster.
@@ -321,18 +398,7 @@ impl Services {
                 let (target, action) = ((*node).to_owned(), "reboot".to_owned());
                 self.accept(now, Request::Fence { number: 0, target, action })
             }
-            ["node", "clearstate", node] => {
-                let target = (*node).to_owned();
-                match self.node_id(node) {
-                    Ok(id) if self.in_group.contains(&id) => self.clean_up(None, Some(target)),
-                    Ok(id) if self.members.contains(&id) => Err(RequestError::StillMember(target)),
-                    Err(error) if !self.remote_node(node) => Err(error),
-                    Err(_) if self.controller.remotes().any(|r| r.member && r.name == *node) => {
-                        self.clean_up(None, Some(target))
-                    }
-                    _ => self.fence(now, 0, node, "off", true),
-                }
-            }
+            ["node", "clearstate", node] => self.clear_state(now, node),
             ["resource", "cleanup", resource] => self.clean_up(Some((*resource).to_owned()), None),
             ["resource", "fail", resource, node] => self.fail_resource(resource, node),
             words => self.on_document(now, line, words),
@@ -393,12 +459,7 @@ pub(super) fn node_attribute(id: &str, node: &str, remote: bool, name: &str, val
         if remote {
             doc.set_attr(element, "type", "remote");
         }
-        let attributes = doc.append(element, "instance_attributes");
-        doc.set_attr(attributes, "id", &set);
-        let nvpair = doc.append(attributes, "nvpair");
-        for (n, v) in [("id", pair.as_str()), ("name", name), ("value", value)] {
-            doc.set_attr(nvpair, n, v);
-        }
+        pairs::put(doc, element, "instance_attributes", &set, name, value);
     })
 }
 
@@ -409,16 +470,10 @@ fn check_pair(what: &str, name: &str, value: Option<&str>) -> Result<(), TextErr
 }
 
 fn property(name: &str, value: Option<&str>) -> CibWrite {
-    let id = format!("cib-bootstrap-options-{name}");
     let Some(value) = value else {
         return CibWrite::Delete { xpath: format!("//crm_config//nvpair[@name='{name}']") };
     };
     CibWrite::merge("crm_config", |doc, root| {
-        let set = doc.append(root, "cluster_property_set");
-        doc.set_attr(set, "id", "cib-bootstrap-options");
-        let pair = doc.append(set, "nvpair");
-        for (n, v) in [("id", id.as_str()), ("name", name), ("value", value)] {
-            doc.set_attr(pair, n, v);
-        }
+        pairs::put(doc, root, "cluster_property_set", "cib-bootstrap-options", name, value);
     })
 }

@@ -81,8 +81,21 @@ const OUTPUT: Group = Group {
     options: &[
         Opt(' ', "output-as", Takes::Value, "FORMAT", "text, xml or none"),
         Opt(' ', "output-to", Takes::Value, "DEST", "a file; - is standard output"),
+        // Pacemaker 2.1 chooses finer points of the layout with these.
+        Opt(' ', "text-fancy", Takes::Nothing, "", ""),
+        Opt(' ', "xml-simple-list", Takes::Nothing, "", ""),
+        Opt(' ', "xml-substitute", Takes::Nothing, "", ""),
     ],
 };
+/// More output options, of the tools in [`WITH_PAGES`].
+const PAGE: &[Opt] = &[
+    Opt(' ', "html-cgi", Takes::Nothing, "", "with --output-as=html: begin with the header of a CGI program"),
+    Opt(' ', "html-stylesheet", Takes::Value, "URI", "the style sheet of the page"),
+    Opt(' ', "html-title", Takes::Value, "TITLE", "its title"),
+];
+const WITH_PAGES: [&str; 2] = ["crm_mon", "stonith_admin"];
+/// What `--help-KEY` may ask for in Pacemaker's tools. A tool without such a group shows all options.
+const TOPICS: &str = "additional artifact command commands definition fence operation operations output queries required source synthetic xml";
 
 /// Whether a word is no option. `-` as a file name, scores and numbers are none, either.
 fn is_plain(word: &str) -> bool {
@@ -176,7 +189,7 @@ impl Known for Tool {
     }
 
     fn has_help_on(&self, key: &str) -> bool {
-        !key.is_empty() && self.groups.iter().any(|group| group.key == key)
+        self.has_group(key) || TOPICS.split(' ').any(|topic| topic == key)
     }
 
     fn is_joined(&self, letter: char) -> bool {
@@ -264,7 +277,15 @@ impl Tool {
     /// All options. The tool's own come first, because their letters take precedence over those of common options.
     fn options(&self) -> impl Iterator<Item = &'static Opt> {
         let own = self.groups.iter().flat_map(|group| group.options);
-        own.chain(HELP).chain(APPLICATION).chain(OUTPUT.options)
+        own.chain(HELP).chain(APPLICATION).chain(OUTPUT.options).chain(self.page_options())
+    }
+
+    fn page_options(&self) -> &'static [Opt] {
+        if WITH_PAGES.contains(&self.name) { PAGE } else { &[] }
+    }
+
+    fn has_group(&self, key: &str) -> bool {
+        key == OUTPUT.key || (!key.is_empty() && self.groups.iter().any(|group| group.key == key))
     }
 
     /// Completes abbreviated names of long options, which the released tools accept if they are scripts.
@@ -292,7 +313,12 @@ impl Tool {
     #[doc(hidden)]
     pub fn described(&self) -> clap::Command {
         let groups = self.groups.iter().map(|group| (group.title, group.options));
-        let common = [("Output Options", OUTPUT.options), ("Other Options", HELP), ("Other Options", APPLICATION)];
+        let common = [
+            ("Output Options", OUTPUT.options),
+            ("Output Options", self.page_options()),
+            ("Other Options", HELP),
+            ("Other Options", APPLICATION),
+        ];
         let options =
             groups.chain(common).flat_map(|(title, options)| options.iter().map(move |option| (title, option)));
         let argument =
@@ -315,6 +341,7 @@ impl Tool {
         let mut groups = vec![(of("", "Help Options"), HELP), (of("", "Application Options"), APPLICATION)];
         if all || key.is_some() {
             groups.push((of(OUTPUT.key, OUTPUT.title), OUTPUT.options));
+            groups.extend(WITH_PAGES.contains(&self.name).then(|| (of(OUTPUT.key, "Web Pages"), PAGE)));
         }
         let own = self.groups.iter().filter(|group| all || key.is_some() || group.key.is_empty());
         groups.extend(own.map(|group| (of(group.key, group.title), group.options)));
@@ -343,14 +370,18 @@ impl Tool {
             Finished { stderr: format!("{notes}{}: {text}\n", self.name), code: USAGE, ..Finished::default() }
         })?;
         if let Some((name, key)) = args.options.iter().find(|(name, _)| matches!(*name, "help" | "help-all")) {
-            return Err(Finished { stdout: self.help(key.as_deref(), *name == "help-all"), ..Finished::default() });
+            let group = key.as_deref().filter(|key| self.has_group(key));
+            return Err(Finished {
+                stdout: self.help(group, *name == "help-all" || key.is_some()),
+                ..Finished::default()
+            });
         }
         let wanted = args.value("output-as").unwrap_or("text");
         let form = match wanted {
             "text" => Form::Text,
             "xml" => Form::Xml,
             "none" => Form::None,
-            "html" if self.name == "crm_mon" => Form::Html,
+            "html" if WITH_PAGES.contains(&self.name) => Form::Html,
             "console" if self.name == "crm_mon" => Form::Text,
             _ => {
                 let text = format!("Error creating output format {wanted}: Unknown output format");
@@ -360,6 +391,7 @@ impl Tool {
         };
         let mut output = Output::new(self.name, words, form);
         output.note(&notes);
+        output.head_page(&args);
         if args.has("version") {
             let release = env!("CARGO_PKG_VERSION");
             output.line(&format!("Metronome {release}\nWritten by the contributors of the Metronome project"));

@@ -23,6 +23,8 @@ pub mod ring;
 pub mod scheduler;
 pub mod setup;
 #[doc(hidden)]
+pub mod shadow;
+#[doc(hidden)]
 pub mod signals;
 #[doc(hidden)]
 pub mod source;

@@ -1,7 +1,7 @@
 //! The output of a tool, as text or as XML, or none at all [TR-2].
 
-use super::cib_tools::tool::Finished;
-use super::page::page;
+use super::cib_tools::tool::{Arguments, Finished};
+use super::page::{Head, page};
 use cib_core::cib::exit_text;
 use cib_core::xml::{Document, Kind, Style, XmlNode};
 use policy_core::display::report::{Chunk, Report, printable};
@@ -40,6 +40,7 @@ pub struct Output {
     document: Document,
     /// Whether the document has the common root element of all tools, and a status.
     framed: bool,
+    head: Head,
 }
 
 impl Output {
@@ -53,7 +54,14 @@ impl Output {
         document.set_attr(root, "api-version", "2.42");
         document.set_attr(root, "request", &request.join(" "));
         let (text, notes, errors) = (String::new(), String::new(), Vec::new());
-        Output { tool, form, quiet: false, text, notes, errors, document, framed: true }
+        Output { tool, form, quiet: false, text, notes, errors, document, framed: true, head: Head::default() }
+    }
+
+    /// Takes the head of a web page from the options.
+    #[doc(hidden)]
+    pub fn head_page(&mut self, args: &Arguments) {
+        let [title, stylesheet] = ["html-title", "html-stylesheet"].map(|name| args.value(name).map(str::to_owned));
+        self.head = Head { cgi: args.has("html-cgi") || args.has("web-cgi"), title, stylesheet };
     }
 
     /// Leaves out information lines from now on.
@@ -110,7 +118,8 @@ impl Output {
     }
 
     /// Adds a line of text.
-    pub(super) fn line(&mut self, text: &str) {
+    #[doc(hidden)]
+    pub fn line(&mut self, text: &str) {
         self.text.push_str(text);
         self.text.push('\n');
     }
@@ -203,7 +212,7 @@ impl Output {
             Form::None => Finished { code, ..Finished::default() },
             Form::Text | Form::Html => {
                 let errors: String = self.errors.iter().map(|error| format!("{error}\n")).collect();
-                let stdout = if self.form == Form::Html { page(&self.text) } else { self.text };
+                let stdout = if self.form == Form::Html { page(&self.head, &self.text) } else { self.text };
                 Finished { stdout, stderr: self.notes + &errors, code }
             }
             Form::Xml if !self.framed && code == 0 => {

@@ -6,15 +6,30 @@ use std::iter::Peekable;
 /// A line of the display: its indentation, and its text.
 type Line<'t> = (usize, &'t str);
 
+/// What comes before the text.
+#[derive(Debug, Default)]
+pub(super) struct Head {
+    /// Whether the page is the answer of a CGI program (RFC 3875, section 6).
+    pub(super) cgi: bool,
+    pub(super) title: Option<String>,
+    pub(super) stylesheet: Option<String>,
+}
+
 /// The page. Lists in the text become lists of the page.
-pub(super) fn page(text: &str) -> String {
+pub(super) fn page(head: &Head, text: &str) -> String {
     let lines = text.lines().filter(|line| !line.trim().is_empty()).map(|line| {
         let inner = line.trim_start();
         inner.strip_prefix("* ").map_or((0, inner), |item| ((line.len() - inner.len()) / 2, item))
     });
     let mut lines = lines.peekable();
-    let mut page = String::from(
-        "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<title>Cluster Status</title>\n</head>\n<body>\n",
+    let header = if head.cgi { "Content-Type: text/html\n\n" } else { "" };
+    let title = escape(head.title.as_deref().unwrap_or("Cluster Status"));
+    let style = head
+        .stylesheet
+        .as_ref()
+        .map_or_else(String::new, |uri| format!("<link rel=\"stylesheet\" href=\"{}\">\n", escape(uri)));
+    let mut page = format!(
+        "{header}<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<title>{title}</title>\n{style}</head>\n<body>\n",
     );
     while let Some((_, line)) = lines.next() {
         let element = if lines.peek().is_some_and(|next| next.0 > 0) { "h2" } else { "p" };
@@ -44,7 +59,7 @@ mod tests {
     #[test]
     fn lists_in_lists() {
         let text = "Node List:\n  * Node a:\n    * x < y\n  * Online: [ b ]\n\n  Nothing is done\n";
-        let page = super::page(text);
+        let page = super::page(&super::Head::default(), text);
         let body = page.split_once("<body>\n").expect("a body").1;
         let lists = "<ul>\n<li>Node a:\n<ul>\n<li>x &lt; y\n</li>\n</ul>\n</li>\n<li>Online: [ b ]\n</li>\n</ul>\n";
         assert_eq!(body, format!("<h2>Node List</h2>\n{lists}<p>Nothing is done</p>\n</body>\n</html>\n"));

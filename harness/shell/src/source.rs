@@ -3,23 +3,19 @@
 
 use std::cell::RefCell;
 use std::io;
-use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use cib_core::cib::{Cib, Code, Holder, Operation, Request as CibRequest};
+use cib_core::cib::{Cib, Code, Holder, Operation, Request as CibRequest, settings};
+use cib_core::patch::{Ordered, diff_without_version};
 use cib_core::schema;
 use cib_core::xml::{Document, Limits};
-use nix::unistd::{Uid, User};
 
 use super::cib_tools::tool::{Surroundings, Unreadable};
 use super::cluster::{Ended, Live, Silent};
+use super::shadow::Shadow;
 use harness_drive::users::groups_of;
 use harness_tool::file;
 use harness_tool::packing::Packing;
-
-/// The folder for shadows of root, and of the user that Pacemaker's programs run as.
-const CONFIGURATION: &str = "/var/lib/pacemaker/cib";
-const CLUSTER_USER: &str = "hacluster";
 
 /// The CIB that a tool uses.
 #[derive(Debug)]
@@ -42,6 +38,8 @@ pub struct Stored {
     around: Surroundings,
     /// The document from standard input, with later changes, because that can be read only once.
     kept: RefCell<Option<Document>>,
+    /// The document that a missing file stands for. With one, a file that breaks its schema is read, too, so that it can be mended.
+    first: Option<Document>,
 }
 
 /// Why there is no CIB, or why it could not be changed.
@@ -109,13 +107,14 @@ impl Source {
     #[doc(hidden)]
     pub fn of(around: &Surroundings, socket: Option<&str>) -> Source {
         match around.variable("CIB_shadow") {
-            Some(name) => Source::file(around, shadow_file(around, name).to_string_lossy()),
+            Some(name) => Shadow::named(around, name).source(),
             None => Source::behind_shadow(around, socket),
         }
     }
 
     /// The same, but ignores a shadow that is in use.
-    pub(crate) fn behind_shadow(around: &Surroundings, socket: Option<&str>) -> Source {
+    #[doc(hidden)]
+    pub fn behind_shadow(around: &Surroundings, socket: Option<&str>) -> Source {
         match around.variable("CIB_file") {
             Some(file) => Source::file(around, file),
             None if socket.is_none() && around.variable("CIB_port").is_some() => Source::Elsewhere,
@@ -129,7 +128,28 @@ impl Source {
     /// Uses a file from an option of the tool; `-` is standard input.
     #[doc(hidden)]
     pub fn file(around: &Surroundings, name: impl Into<String>) -> Source {
-        Source::File(Box::new(Stored { name: name.into(), around: around.clone(), kept: RefCell::default() }))
+        Source::File(Box::new(Stored {
+            name: name.into(),
+            around: around.clone(),
+            kept: RefCell::default(),
+            first: None,
+        }))
+    }
+
+    /// The same for an editor: a file may break its schema until it is changed, and a missing one holds `first`.
+    #[doc(hidden)]
+    pub fn beginning_with(mut self, first: Document) -> Source {
+        if let Source::File(stored) = &mut self {
+            stored.first = Some(first);
+        }
+        self
+    }
+
+    /// The name of the file, if it is one.
+    #[doc(hidden)]
+    pub fn file_name(&self) -> Option<&str> {
+        let Source::File(stored) = self else { return None };
+        Some(&stored.name)
     }
 
     /// Whether it is the running cluster.
@@ -153,6 +173,33 @@ impl Source {
         let ended = self.perform(&CibRequest::new(Operation::Query))?;
         ended.result.map_err(Unavailable::Refused)?;
         ended.output.ok_or(Unavailable::Refused(Code::NoOutput))
+    }
+
+    /// Changes it from `before` to `after` in the name of the tool `client`. Changes of others in the meantime stay, if they are in other places.
+    #[doc(hidden)]
+    pub fn change(&self, before: &Document, after: &Document, client: &str) -> Result<(), Unavailable> {
+        if let Source::Node(live) = self {
+            return live.write(before, after, client)?.map_err(Unavailable::Refused);
+        }
+        let Some(patch) = diff_without_version(before, after, Ordered::Yes) else { return Ok(()) };
+        let request = CibRequest { client: Some(client.to_owned()), ..CibRequest::new(Operation::Patch) };
+        self.perform(&request.input(patch.document().clone()))?.result.map_err(Unavailable::Refused)
+    }
+
+    /// Reads it, and makes the changes that `edit` makes to the document.
+    pub(crate) fn edit<T>(&self, client: &str, edit: impl FnOnce(&mut Document) -> T) -> Result<T, Unavailable> {
+        let before = self.read()?;
+        let mut after = before.clone();
+        let result = edit(&mut after);
+        self.change(&before, &after, client).map(|()| result)
+    }
+
+    /// Reads back the pair `id` that was just written, and removes the same setting under its other name or lifetime. Returns what to tell the user.
+    pub(crate) fn enforce(&self, client: &str, id: &str, name: &str) -> Result<Vec<String>, Unavailable> {
+        if !settings::is_twofold(name) {
+            return Ok(Vec::new());
+        }
+        self.edit(client, |cib| cib.find_id(cib.root(), id).map_or_else(Vec::new, |pair| settings::enforce(cib, pair)))
     }
 
     /// Replaces the content of a file by a document as text. Refused for a running cluster, which is only changed by requests.
@@ -179,15 +226,19 @@ impl Stored {
         if let Some(kept) = &*self.kept.borrow() {
             return Ok(kept.clone());
         }
-        let mut cib = self.around.document(&self.name).map_err(|error| match error {
-            Unreadable::Io(error) if error.kind() == io::ErrorKind::NotFound => Unavailable::Missing { file: file() },
-            error => Unavailable::Unreadable { file: file(), error },
+        let mut cib = self.around.document(&self.name).or_else(|error| match error {
+            Unreadable::Io(error) if error.kind() == io::ErrorKind::NotFound => {
+                self.first.clone().ok_or_else(|| Unavailable::Missing { file: file() })
+            }
+            error => Err(Unavailable::Unreadable { file: file(), error }),
         })?;
         let root = cib.root();
         if cib.child(root, "status").is_none() {
             cib.append(root, "status");
         }
-        schema::validate(&cib).map_err(|_| Unavailable::Invalid { file: file() })?;
+        if self.first.is_none() {
+            schema::validate(&cib).map_err(|_| Unavailable::Invalid { file: file() })?;
+        }
         if self.name == "-" {
             self.kept.replace(Some(cib.clone()));
         }
@@ -222,7 +273,8 @@ impl Stored {
 ///
 /// # Errors
 /// The system refused; the file is as it was.
-pub(crate) fn write_cib(path: &Path, cib: &Document) -> io::Result<()> {
+#[doc(hidden)]
+pub fn write_cib(path: &Path, cib: &Document) -> io::Result<()> {
     let text = cib.write();
     match Packing::of_file(path) {
         Some(packing) => file::write_configuration(path, packing.pack(text.as_bytes())?),
@@ -230,46 +282,10 @@ pub(crate) fn write_cib(path: &Path, cib: &Document) -> io::Result<()> {
     }
 }
 
-/// The file of a shadow copy. Released programs and earlier releases of this shell keep them in different folders, so an existing file counts.
-#[doc(hidden)]
-pub fn shadow_file(around: &Surroundings, name: &str) -> PathBuf {
-    let folders = shadow_folders(around);
-    let mut files = folders.iter().map(|folder| folder.join(format!("shadow.{name}")));
-    let first = files.next().unwrap_or_default();
-    if around.directory.join(&first).exists() {
-        return first;
-    }
-    files.find(|file| around.directory.join(file).exists()).unwrap_or(first)
-}
-
-/// The folders for this user's shadow copies. New ones go to the first.
-#[doc(hidden)]
-pub fn shadow_folders(around: &Surroundings) -> Vec<PathBuf> {
-    if let Some(folder) = around.variable("CIB_shadow_dir") {
-        return vec![PathBuf::from(folder)];
-    }
-    let user = User::from_uid(Uid::effective()).ok().flatten();
-    let privileged = Uid::effective().is_root() || user.as_ref().is_some_and(|user| user.name == CLUSTER_USER);
-    let home = around.variable("HOME").map(PathBuf::from).or_else(|| user.map(|user| user.dir));
-    let home = home.filter(|home| home.is_absolute());
-    let absolute = |name: &str| around.variable(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let first = match &home {
-        _ if privileged => PathBuf::from(CONFIGURATION),
-        Some(home) => home.join(".cib"),
-        None => absolute("TMPDIR").unwrap_or_else(|| PathBuf::from("/tmp")),
-    };
-    // Earlier releases of this shell kept them here.
-    let state = around.variable("XDG_STATE_HOME").map(PathBuf::from).or_else(|| Some(home?.join(".local/state")));
-    [Some(first), state.map(|state| state.join("metronome"))].into_iter().flatten().collect()
-}
-
-/// Makes the folder for a new shadow copy. Only its owner can use it.
-///
-/// # Errors
-/// The system refused.
-#[doc(hidden)]
-pub fn make_shadow_folder(folder: &Path) -> io::Result<()> {
-    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)
+/// A text in an XPath, which has no escapes.
+pub(crate) fn literal(text: &str) -> String {
+    let quote = if text.contains('\'') { '"' } else { '\'' };
+    format!("{quote}{}{quote}", text.replace(quote, ""))
 }
 
 #[cfg(test)]
@@ -339,18 +355,5 @@ mod tests {
         let source = Source::of(&around, None);
         source.perform(&bump()).unwrap().result.unwrap();
         assert_eq!(epoch(&source.read().unwrap()), Some("2"));
-    }
-
-    #[test]
-    fn shadows_of_the_shell_are_found() {
-        let folder = tempfile::tempdir().unwrap();
-        let state = folder.path().display().to_string();
-        let around = around(folder.path(), &[("XDG_STATE_HOME", &state), ("HOME", &state)]);
-        let folders = shadow_folders(&around);
-        let old = folder.path().join("metronome/shadow.only-here");
-        assert_eq!(shadow_file(&around, "only-here"), folders[0].join("shadow.only-here"));
-        std::fs::create_dir(folder.path().join("metronome")).unwrap();
-        std::fs::write(&old, "").unwrap();
-        assert_eq!(shadow_file(&around, "only-here"), old);
     }
 }

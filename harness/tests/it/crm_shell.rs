@@ -1,5 +1,6 @@
 //! Tests of the shell as a program that are not in its corpus: status, shadows, a simulated status, completion, help, and the checker.
 
+use harness_tool::packing::Packing;
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -162,4 +163,86 @@ fn what_is_not_here_is_called_by_its_name() {
         let text = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(!output.status.success() && text.contains("not part of this program: "), "{text}");
     }
+}
+
+#[test]
+fn every_command_answers_to_help() {
+    let shell = Shell::new();
+    let list = shell.out(&["--help"]);
+    let names: Vec<&str> = list.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
+    assert!(names.contains(&"corosync-cmapctl"));
+    for name in names {
+        let output = shell.metronome(&[name, "--help"]);
+        assert!(output.status.success() && output.stderr.is_empty() && !output.stdout.is_empty(), "{name}: {output:?}");
+    }
+}
+
+#[test]
+fn the_shell_uses_the_cib_that_all_tools_use() {
+    let shell = Shell::new();
+    assert!(shell.batch("configure\nrole look read xpath:/cib\nacl_target bob look\nproperty enable-acl=true\n").1);
+    let refusal = |variables: &[(&str, &str)]| {
+        let mut crm = Command::new(env!("CARGO_BIN_EXE_metronome"));
+        crm.env_clear().current_dir(shell.folder()).env("METRONOME_SOCKET", "nobody").envs(variables.iter().copied());
+        let output = crm.args(["crm", "resource", "move", "A", "n2"]).output().unwrap();
+        assert!(!output.status.success());
+        String::from_utf8(output.stderr).unwrap()
+    };
+    assert!(refusal(&[("CIB_file", "cib.xml"), ("CIB_user", "bob")]).contains("Permission denied"));
+    assert!(refusal(&[("CIB_port", "1")]).contains("CIB_port"));
+    assert!(!shell.out(&["cibadmin", "-Q"]).contains("cli-prefer"));
+
+    let file = shell.folder().join("cib.xml");
+    for packing in [Packing::Gzip, Packing::Bzip2, Packing::Xz] {
+        std::fs::write(&file, packing.pack(CIB.as_bytes()).unwrap()).unwrap();
+        assert!(shell.batch("resource move A n2").1 && shell.out(&["cibadmin", "-Q"]).contains("cli-prefer"));
+        assert_eq!(Packing::of_file(&file), Some(packing));
+    }
+}
+
+#[test]
+fn every_tool_leaves_an_option_one_value() {
+    let set = "<cluster_property_set id='cib-bootstrap-options'><nvpair id='new' name='stonith-timeout' value='9s'/></cluster_property_set>";
+    for words in [
+        &["crm", "configure", "property", "stonith-timeout=9s"][..],
+        &["crm_attribute", "-n", "stonith-timeout", "-v", "9s"],
+        &["cibadmin", "--modify", "-X", set],
+    ] {
+        let shell = Shell::new();
+        assert!(shell.batch("configure property fencing-timeout=5s").1 && shell.metronome(words).status.success());
+        assert!(!shell.out(&["cibadmin", "-Q"]).contains("fencing-timeout"), "{words:?}");
+        assert_eq!(shell.out(&["crm_attribute", "-qn", "fencing-timeout"]), "9s\n");
+    }
+}
+
+#[test]
+fn what_is_created_says_its_section() {
+    let shell = Shell::new();
+    for xml in [
+        "<configuration><alerts><alert id='new-1' path='/a'/></alerts></configuration>",
+        "<resources><primitive id='new-2' class='lsb' type='a'/></resources>",
+        "<rsc_location id='new-3' rsc='A' node='n1' score='1'/>",
+        "<tag id='new-4'><obj_ref id='A'/></tag>",
+    ] {
+        assert!(shell.metronome(&["cibadmin", "--create", "-X", xml]).status.success(), "{xml}");
+    }
+    assert_eq!(shell.out(&["cibadmin", "-Q"]).matches("\"new-").count(), 4);
+}
+
+#[test]
+fn calls_for_pacemaker_2_are_answered() {
+    let shell = Shell::new();
+    assert_eq!(
+        shell.out(&["crm", "status", "simple"]),
+        "CLUSTER OK: 2 nodes online, 1 resource instance configured\n\n"
+    );
+    assert_eq!(shell.out(&["crm_resource", "-r", "A", "--get-property", "type", "--text-fancy"]), "Dummy\n");
+    assert!(shell.batch("resource meta A show maintenance").1);
+    let page = shell.out(&["crm_mon", "--web-cgi", "--html-title=a<b"]);
+    assert!(page.starts_with("Content-Type: text/html\n\n") && page.contains("<title>a&lt;b</title>"), "{page}");
+
+    let file = shell.folder().join("status.html");
+    shell.metronome(&["crm_mon", "--output-as=html", "--output-to", file.to_str().unwrap()]);
+    let usual = shell.folder().join("lines").metadata().unwrap().permissions();
+    assert_eq!(file.metadata().unwrap().permissions(), usual);
 }

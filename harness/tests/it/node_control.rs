@@ -314,3 +314,38 @@ fn a_node_that_cannot_write_goes_on_and_acknowledges_a_change_when_it_is_stored(
     assert!(std::fs::read_to_string(folder.path().join("state/cib.xml")).unwrap().contains("s-v"));
     running.leave().unwrap();
 }
+
+#[test]
+#[cfg(feature = "shell")]
+fn what_tools_accept_for_attributes_takes_effect() {
+    let folder = tempfile::tempdir().unwrap();
+    let running = Running::start(folder.path());
+    wait("a cluster at rest", || running.status().idle);
+    let tool = |line: &str| {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_metronome"));
+        let output =
+            command.args(line.split(' ')).env_clear().env("METRONOME_SOCKET", running.socket()).output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let has = |text: &str| tool("cibadmin -Q -o status").contains(text);
+
+    for (name, change) in [("a", "-Y -d 0"), ("b", "-B 2 -d 0"), ("c", "-R")] {
+        tool(&format!("attrd_updater -n {name} -U 1 -d 1h --set own --wait=cluster"));
+        tool(&format!("attrd_updater -n {name} {change}"));
+        wait(change, || has(&format!("\"own-{name}\"")));
+    }
+    for line in ["crm node standby only", "crm_standby -v true"] {
+        tool("crm_standby -l reboot -v off");
+        wait("standby until reboot", || has("standby"));
+        tool(line);
+        // The attribute manager has forgotten it, too, and does not write it again.
+        let ask = Ask::Attributes { name: Some("standby".into()), node: None };
+        wait(
+            line,
+            || matches!(running.ask(ask.clone()), Said::Attributes(rows) if rows.iter().all(|row| row.value.is_none())),
+        );
+        assert!(tool("crm_mon -1").contains("only: standby"));
+    }
+    running.leave().unwrap();
+}

@@ -1,6 +1,7 @@
 //! Attributes of exactly one resource [SH-12.3].
 
 use super::{Circumstances, Outcome};
+use crate::cib::pairs;
 use crate::crmsh::working::Configuration;
 use crate::xml::{Document, XmlNode};
 
@@ -43,14 +44,16 @@ fn change(cib: &mut Document, tag: &str, request: &Request<'_>) -> Outcome {
     let mut outcome = Outcome::default();
     let (id, name) = (request.of, request.name);
     let Some(resource) = find(cib, id) else { return outcome.no_resource(id) };
-    let pair = {
-        let sets = cib.children_named(resource, tag);
-        let mut pairs = sets.flat_map(|set| cib.children_named(set, "nvpair"));
-        pairs.find(|pair| cib.attr(*pair, "name") == Some(name))
-    };
+    let pair = pairs::named(cib, resource, tag, name).first().copied();
     match (&request.change, pair) {
         (Change::Set(value), _) => {
-            outcome.answer(put(cib, resource, id, tag, name, value, pair));
+            let first = cib.child(resource, tag).and_then(|set| cib.id(set));
+            let set = first.map_or_else(|| format!("{id}-{tag}"), str::to_owned);
+            let written = pairs::put(cib, resource, tag, &set, name, value);
+            let set = if pair.is_none() { format!(" set={set}") } else { String::new() };
+            let pair = cib.id(written).unwrap_or_default();
+            outcome.answer(format!("Set '{id}' option: id={pair}{set} name={name} value={value}"));
+            outcome.enforce(cib, written);
             outcome.done()
         }
         (Change::Delete, None) => outcome.done_already(),
@@ -64,7 +67,7 @@ fn change(cib: &mut Document, tag: &str, request: &Request<'_>) -> Outcome {
                 outcome.answer(value.to_owned());
                 outcome.done_already()
             }
-            None => outcome.complain(format!("Attribute '{name}' not found for '{id}'")),
+            None => outcome.complain(format!("Attribute '{name}' not found for '{id}'")).done_already(),
         },
     }
 }
@@ -74,37 +77,6 @@ pub(super) fn find(cib: &Document, id: &str) -> Option<XmlNode> {
     let resources = cib.path(cib.root(), &["configuration", "resources"])?;
     let kinds = ["primitive", "group", "clone", "master", "bundle", "template"];
     cib.descendants(resources).find(|node| kinds.contains(&cib.name(*node)) && cib.id(*node) == Some(id))
-}
-
-/// Changes the pair or adds one. Gives the message about it.
-fn put(
-    cib: &mut Document,
-    resource: XmlNode,
-    id: &str,
-    tag: &str,
-    name: &str,
-    value: &str,
-    pair: Option<XmlNode>,
-) -> String {
-    if let Some(pair) = pair {
-        cib.set_attr(pair, "value", value);
-        return format!("Set '{id}' option: id={} name={name} value={value}", cib.id(pair).unwrap_or_default());
-    }
-    let set = match cib.child(resource, tag) {
-        Some(set) => set,
-        None => {
-            let set = cib.append(resource, tag);
-            cib.set_attr(set, "id", &format!("{id}-{tag}"));
-            set
-        }
-    };
-    let set_id = cib.id(set).unwrap_or_default().to_owned();
-    let pair_id = format!("{set_id}-{name}");
-    let pair = cib.append(set, "nvpair");
-    for (attribute, text) in [("id", pair_id.as_str()), ("name", name), ("value", value)] {
-        cib.set_attr(pair, attribute, text);
-    }
-    format!("Set '{id}' option: id={pair_id} set={set_id} name={name} value={value}")
 }
 
 /// `promote` and `demote`: the target role of a promotable clone, by its old and its new name.

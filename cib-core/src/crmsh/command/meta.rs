@@ -1,6 +1,7 @@
 //! Commands that set meta attributes where they take effect: `start`, `stop`, `manage`, `unmanage`, `maintenance` [SH-12.1].
 
 use super::{Children, Circumstances, Outcome, Said};
+use crate::cib::pairs;
 use crate::crmsh::keyword::Keyword;
 use crate::crmsh::working::{Configuration, Object};
 use crate::xml::{Document, XmlNode};
@@ -151,9 +152,7 @@ fn conflicting(attribute: &str) -> Option<&'static str> {
 }
 
 fn meta_pairs(doc: &Document, node: XmlNode, name: &str) -> Vec<XmlNode> {
-    let sets = doc.children_named(node, "meta_attributes");
-    let pairs = sets.flat_map(|set| doc.children_named(set, "nvpair"));
-    pairs.filter(|pair| doc.attr(*pair, "name") == Some(name)).collect()
+    pairs::named(doc, node, "meta_attributes", name)
 }
 
 fn has_meta(doc: &Document, node: XmlNode, name: &str) -> bool {
@@ -184,17 +183,13 @@ fn put_meta(doc: &mut Document, node: XmlNode, set_id: &str, name: &str, value: 
         }
         return;
     }
-    let mut sets: Vec<XmlNode> = doc.children_named(node, "meta_attributes").collect();
+    // A set that refers to another one cannot hold pairs.
+    let mut sets: Vec<XmlNode> =
+        doc.children_named(node, "meta_attributes").filter(|&set| doc.id(set).is_some()).collect();
     if sets.is_empty() {
-        let set = doc.append(node, "meta_attributes");
-        doc.set_attr(set, "id", set_id);
-        sets.push(set);
+        sets.push(pairs::set(doc, node, "meta_attributes", set_id));
     }
     for set in sets {
-        let pair_id = format!("{}-{name}", doc.id(set).unwrap_or(set_id));
-        let pair = doc.append(set, "nvpair");
-        doc.set_attr(pair, "name", name);
-        doc.set_attr(pair, "value", value);
-        doc.set_attr(pair, "id", &pair_id);
+        pairs::add(doc, set, name, value);
     }
 }

@@ -9,8 +9,9 @@ mod nodes;
 use super::dialect::{Agents, NoAgents};
 use super::message::{Level, Message};
 use super::working::{Configuration, Preferences};
+use crate::cib::settings;
 use crate::rules::DateTime;
-use crate::xml::{Document, check_text};
+use crate::xml::{Document, XmlNode, check_text};
 
 /// An output of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,6 +57,11 @@ impl Outcome {
 
     fn answer(&mut self, text: String) {
         self.said.push(Said::Answer(text));
+    }
+
+    /// Removes what would overrule a pair that was just written, and says so.
+    fn enforce(&mut self, cib: &mut Document, pair: XmlNode) {
+        settings::enforce(cib, pair).into_iter().for_each(|text| self.inform(text));
     }
 
     fn done(mut self) -> Outcome {

@@ -1,7 +1,8 @@
 //! Commands on nodes [SH-13].
 
 use super::attributes::{Change, Request, request};
-use super::{Circumstances, Outcome};
+use super::{Circumstances, Level, Outcome};
+use crate::cib::{pairs, settings};
 use crate::xml::{Document, XmlNode};
 
 pub(super) fn command(
@@ -83,7 +84,19 @@ fn permanent(cib: &mut Document, verb: &str, arguments: &[&str], tag: &str, suff
     };
     let Some(node) = entry(cib, request.of) else { return unknown(request.of) };
     let set_id = format!("nodes-{}{suffix}", cib.id(node).unwrap_or_default());
-    change(cib, node, tag, &set_id, "nodes", &request)
+    let mut outcome = change(cib, node, tag, &set_id, "nodes", &request);
+    if let (Change::Set(value), "instance_attributes") = (&request.change, tag) {
+        let transient = settings::transient(cib, cib.id(node).unwrap_or_default(), request.name);
+        if let Some(other) = transient.iter().find_map(|&pair| cib.attr(pair, "value")).filter(|other| other != value) {
+            let Request { of, name, .. } = request;
+            let remedy = format!("`crm node status-attr {of} delete {name}` ends that");
+            outcome.message(
+                Level::Warning,
+                format!("{of} has {name}={other} until its reboot, which counts first: {remedy}"),
+            );
+        }
+    }
+    outcome
 }
 
 fn unknown(name: &str) -> Outcome {
@@ -123,14 +136,11 @@ fn until_reboot(cib: &mut Document, verb: &str, arguments: &[&str]) -> Outcome {
 fn change(cib: &mut Document, owner: XmlNode, tag: &str, set_id: &str, scope: &str, request: &Request<'_>) -> Outcome {
     let mut outcome = Outcome::default();
     let name = request.name;
-    let pair = {
-        let sets = cib.children_named(owner, tag);
-        let mut pairs = sets.flat_map(|set| cib.children_named(set, "nvpair"));
-        pairs.find(|pair| cib.attr(*pair, "name") == Some(name))
-    };
+    let pair = pairs::named(cib, owner, tag, name).first().copied();
     match (&request.change, pair) {
         (Change::Set(value), _) => {
-            put(cib, owner, tag, set_id, name, value);
+            let pair = pairs::put(cib, owner, tag, set_id, name, value);
+            outcome.enforce(cib, pair);
             outcome.done()
         }
         (Change::Delete, None) => outcome.done_already(),
@@ -148,28 +158,6 @@ fn change(cib: &mut Document, owner: XmlNode, tag: &str, set_id: &str, scope: &s
             None => outcome.complain("crm_attribute: Error performing operation: No such device or address".to_owned()),
         },
     }
-}
-
-/// Sets an attribute in the first set below `owner` that has it, or in the set `set_id`, which is created if necessary.
-fn put(cib: &mut Document, owner: XmlNode, tag: &str, set_id: &str, name: &str, value: &str) {
-    let sets: Vec<XmlNode> = cib.children_named(owner, tag).collect();
-    let pair = sets
-        .iter()
-        .flat_map(|set| cib.children_named(*set, "nvpair"))
-        .find(|pair| cib.attr(*pair, "name") == Some(name));
-    if let Some(pair) = pair {
-        cib.set_attr(pair, "value", value);
-        return;
-    }
-    let set = sets.into_iter().find(|set| cib.id(*set) == Some(set_id)).unwrap_or_else(|| {
-        let set = cib.append(owner, tag);
-        cib.set_attr(set, "id", set_id);
-        set
-    });
-    let pair = cib.append(set, "nvpair");
-    cib.set_attr(pair, "id", &format!("{set_id}-{name}"));
-    cib.set_attr(pair, "name", name);
-    cib.set_attr(pair, "value", value);
 }
 
 /// Reads `NODE… | --all`; the default is the node on which the command runs.
@@ -197,7 +185,8 @@ fn standby(
     }
     for node in found {
         let set_id = format!("nodes-{}", cib.id(node).unwrap_or_default());
-        put(cib, node, "instance_attributes", &set_id, "standby", value);
+        let pair = pairs::put(cib, node, "instance_attributes", &set_id, "standby", value);
+        outcome.enforce(cib, pair);
         outcome.inform(format!("{verb} node {}", cib.attr(node, "uname").unwrap_or_default()));
     }
     outcome.done()
@@ -212,8 +201,10 @@ fn maintenance(cib: &mut Document, arguments: &[&str], circumstances: &Circumsta
         return outcome.error(format!("Failed to update node attributes for {name}")).done_already();
     };
     let set_id = format!("nodes-{}", cib.id(node).unwrap_or_default());
-    put(cib, node, "instance_attributes", &set_id, "maintenance", value);
-    Outcome::default().done()
+    let pair = pairs::put(cib, node, "instance_attributes", &set_id, "maintenance", value);
+    let mut outcome = Outcome::default();
+    outcome.enforce(cib, pair);
+    outcome.done()
 }
 
 /// Removes a node that is not active, with all of its data.

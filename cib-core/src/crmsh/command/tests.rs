@@ -113,3 +113,46 @@ fn objects_are_made_changed_and_deleted() {
     assert_eq!((ids(&cib, "rsc_location"), ids(&cib, "group")), (vec![], vec![]));
     assert!(command(&mut cib, &["resource", "cleanup", "db"], &mut Circumstances::default()).is_none());
 }
+
+#[test]
+fn a_forced_move_leaves_the_node_of_the_promoted_instance() {
+    let mut cib = cib();
+    run(&mut cib, "resource move dbs force").unwrap();
+    run(&mut cib, "resource move web n2 force").unwrap();
+    assert_eq!(ids(&cib, "rsc_location"), ["cli-ban-dbs-on-n1", "cli-prefer-web", "cli-ban-web-on-n1"]);
+}
+
+#[test]
+fn a_lasting_state_of_a_node_ends_the_one_until_reboot() {
+    for name in settings::OF_NODES {
+        let mut cib = cib();
+        run(&mut cib, &format!("node status-attr n1 set {name} off")).unwrap();
+        let before = cib.clone();
+        run(&mut cib, &format!("node {name} n1")).unwrap();
+        assert_eq!(settings::lapsed(&before, &cib), [("n1".to_owned(), name)]);
+    }
+}
+
+#[test]
+fn an_option_has_the_value_that_was_written_last_under_any_name() {
+    for option in crate::options::CLUSTER_OPTIONS {
+        let Some(older) = option.older_name else { continue };
+        let mut cib = cib();
+        for (name, value) in [(option.name, "1"), (older, "0"), (option.name, "1")] {
+            run(&mut cib, &format!("configure property {name}={value}")).unwrap();
+            assert_eq!(settings::cluster_value(&cib, older), Some(value), "{name}");
+            assert_eq!(ids(&cib, "nvpair").iter().filter(|id| id.starts_with("cib-bootstrap")).count(), 1);
+        }
+    }
+}
+
+#[test]
+fn a_default_is_not_overruled_by_another_set_unless_that_has_a_rule() {
+    let mut cib = cib();
+    let text = "rsc_defaults priority=1\nrsc_defaults later: priority=2\nrsc_defaults night: rule date spec hours=0-5 priority=3";
+    configure(&mut cib, text).unwrap();
+    assert_eq!(
+        run(&mut cib, "configure rsc_defaults priority=4").unwrap(),
+        "INFO: priority=4 replaces priority=2 in later"
+    );
+}

@@ -151,6 +151,7 @@ impl Configuration<'_> {
         let ids = self.complete(&mut statement, Some(object));
         self.taken.extend(ids);
         self.merge_pairs(object.node, &statement.element, statement.element.root());
+        self.make_count(object, &statement.element);
         self.add_comments(object.node, &statement.comments);
         self.finish(object);
         Ok(object)

@@ -11,6 +11,7 @@ mod filter;
 mod hidden;
 mod index;
 mod older;
+mod overruled;
 mod protect;
 mod read;
 mod reference;

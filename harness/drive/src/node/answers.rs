@@ -8,9 +8,10 @@ use crate::control::{self, About, Question};
 use cib_core::cib::Request as CibRequest;
 use cib_core::xml::{Document, Limits};
 use harness_node::{
-    Asker, FencingQuestion, REMOTE_FORMAT, RecordPart, RecordQuestion, Reply, Request as Ask, Services,
+    Asker, Event, FencingQuestion, REMOTE_FORMAT, RecordPart, RecordQuestion, Reply, Request as Ask, RequestError,
+    Services,
 };
-use policy_core::coordinator::attributes::Update;
+use policy_core::coordinator::attributes::{Request as Change, Update};
 use policy_core::coordinator::controller::State;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,6 +19,8 @@ use tokio::sync::oneshot;
 
 /// The most answers that may be outstanding. Further tools are told to try again.
 const OUTSTANDING: usize = 1024;
+/// Marks the numbers of changes of attributes, because a program that embeds the node gets acknowledgements with numbers of its own.
+const OF_ATTRIBUTES: u64 = 1 << 63;
 /// Corosync's `CS_ERR_TRY_AGAIN`.
 const TRY_AGAIN: control::Answer = control::Answer::Error(6);
 
@@ -63,6 +66,18 @@ impl Answers {
                     Err(error) => control::Reply::Refused { reason: error.to_string() },
                 };
                 return drop(asked.reply.send(said));
+            }
+            Question::ChangeAttributes { request: Change::PeerRemove { .. }, .. } if !asked.asker.is_privileged() => {
+                return drop(asked.reply.send(control::Reply::Refused { reason: "Permission denied".to_owned() }));
+            }
+            Question::ChangeAttributes { request, until } => {
+                self.last += 1;
+                let number = self.last | OF_ATTRIBUTES;
+                return match node.change_attributes_by(now, asked.asker, request, until.map(|until| (until, number))) {
+                    Ok(()) if until.is_some() => drop(self.waiting.insert(number, asked.reply)),
+                    Ok(()) => drop(asked.reply.send(control::Reply::Accepted)),
+                    Err(error) => drop(asked.reply.send(control::Reply::Refused { reason: error.to_string() })),
+                };
             }
             Question::Fencing(question) => return self.ask_fencing(node, now, question, asked.asker, asked.reply),
             Question::Record { .. } if !node.sight(&asked.asker).shows_all() => {
@@ -152,6 +167,17 @@ impl Answers {
         }
     }
 
+    /// Answers a tool that waits for a change of attributes, if this event is about it.
+    pub(super) fn end_attributes(&mut self, event: &Event) {
+        if let Event::Acknowledged { number: number @ OF_ATTRIBUTES.., ok } = event
+            && let Some(tool) = self.waiting.remove(number)
+        {
+            let reason = "not every node has confirmed the change in time".to_owned();
+            // The tool may have gone.
+            let _ = tool.send(if *ok { control::Reply::Accepted } else { control::Reply::Refused { reason } });
+        }
+    }
+
     /// The request with this number has a result.
     pub(super) fn end(&mut self, number: u64, reply: Reply) {
         if let Some(tool) = self.waiting.remove(&number) {
@@ -176,6 +202,10 @@ enum When {
     Computed(Box<dyn FnOnce() -> Answer + Send>),
     /// When the node replies with the number.
     Later,
+}
+
+fn accepted(result: Result<(), RequestError>) -> When {
+    result.map_or_else(refused, |()| When::Now(Answer::Accepted))
 }
 
 fn refused(reason: impl ToString) -> When {
@@ -210,11 +240,8 @@ fn answer(node: &mut Services, now: Duration, number: u64, asker: Asker, request
         Request::ConfirmDown { target } => Ask::ConfirmDown { number, target },
         Request::CleanUp { resource, node } => Ask::CleanUp { resource, node },
         Request::ClearFailures { resource, operation, node } => Ask::ClearFailures { resource, operation, node },
-        Request::Fail { resource, node } if is_word(&resource) && is_word(&node) => {
-            Ask::Crm(format!("resource fail {resource} {node}"))
-        }
-        Request::ClearState { node } if is_word(&node) => Ask::Crm(format!("node clearstate {node}")),
-        Request::Fail { .. } | Request::ClearState { .. } => return refused("a name with a blank"),
+        Request::Fail { resource, node: on } => return accepted(node.fail_by(now, asker, &resource, &on)),
+        Request::ClearState { node: of } => return accepted(node.clear_state_by(now, asker, &of)),
         Request::Standby { node, on } => Ask::Standby { node, standby: on },
         Request::Maintenance { node, on } => {
             let value = Some(if on { "true" } else { "false" }.to_owned());
@@ -243,10 +270,6 @@ fn about(node: &Services) -> About {
         about.hosts.insert(name.to_owned(), release.to_owned());
     }
     about
-}
-
-fn is_word(name: &str) -> bool {
-    !name.contains(char::is_whitespace)
 }
 
 /// The answer made of a later output of the node.

@@ -2,28 +2,25 @@
 //! [TD-7]. Administrators use it by hand, and agents to report their state [RA-2.10].
 
 use std::process::ExitCode;
-use std::time::Duration;
 
-use cib_core::cib::{Code, Request as CibRequest, expand_score};
+use cib_core::cib::{Code, Request as CibRequest, expand_score, settings};
+use cib_core::options::cluster_option;
 use cib_core::xml::check_text;
 use regex::bytes::{Regex, RegexBuilder};
 
 use super::option_list;
 use super::places::{Node, Pair, Place, Trouble, node};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
-use crate::cluster::Live;
+use crate::cluster::{Live, Silent};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use crate::output::Output;
 use crate::source::Source;
-use harness_drive::cluster::Request;
+use policy_core::coordinator::attributes::{SyncPoint, Update};
 
 /// A name or value that the configuration cannot hold.
 const BAD_DATA: u8 = 65;
 const NO_SUCH: u8 = 105;
 const MULTIPLE: u8 = 109;
-
-/// How long to wait until a change of the status shows in the CIB.
-const SETTLING: Duration = Duration::from_secs(1);
 
 #[doc(hidden)]
 pub const TOOL: Tool = Tool {
@@ -80,7 +77,7 @@ pub const TOOL: Tool = Tool {
                 ),
                 Opt('N', "node", Takes::Value, "NODE", "of this node; by default of the one that runs here"),
                 Opt('z', "utilization", Takes::Nothing, "", "the capacity of a node"),
-                Opt('W', "wait", Takes::Value, "HOW", "no: do not wait until a change of the status is visible"),
+                Opt('W', "wait", Takes::Value, "HOW", "who must have a change of the status: no, local or cluster"),
                 Opt('q', "quiet", Takes::Nothing, "", "the value alone"),
                 Opt(' ', "score", Takes::Nothing, "", ""),
                 Opt('!', "inhibit-policy-engine", Takes::Nothing, "", ""),
@@ -268,6 +265,7 @@ impl<'a> Call<'a> {
             "tickets" => Place::Tickets,
             "rsc_defaults" => Place::Defaults("rsc_defaults"),
             "op_defaults" => Place::Defaults("op_defaults"),
+            "status" | "reboot" if self.args.has("utilization") => Place::Capacity(self.node()?),
             "status" | "reboot" => Place::Transient(self.node()?),
             _ => Place::Permanent { node: self.node()?, utilization: self.args.has("utilization") },
         })
@@ -300,6 +298,11 @@ impl<'a> Call<'a> {
 
     fn query(&mut self, place: &Place, wanted: &Wanted) -> Result<(), Failure> {
         let (mut found, any) = self.found(place, wanted)?;
+        let namesakes = self.namesakes(place, wanted)?;
+        let counts_first = |pair: &Pair| cluster_option(&pair.name).is_some_and(|option| option.name == pair.name);
+        if found.is_empty() || namesakes.iter().any(counts_first) {
+            found = namesakes;
+        }
         if found.is_empty() {
             if any && matches!(wanted, Wanted::Matching(_)) {
                 return Ok(());
@@ -387,7 +390,30 @@ impl<'a> Call<'a> {
             let text = code.text();
             self.output.complain(&format!("Error setting {name}={value} (section={section}, set={set}): {text}"));
             Failure::from(code)
-        })
+        })?;
+        let said = self.source.enforce(TOOL.name, &pair.id, &pair.name).map_err(|error| {
+            Failure(format!("{} is set, but another value may overrule it: {error}", pair.name), error.code().exit())
+        })?;
+        said.iter().for_each(|text| self.output.info(text));
+        // Other attributes may have both lifetimes on purpose: an agent reports what it finds, and the lasting value is for the time before.
+        if let (Place::Permanent { node, utilization: false }, true) = (place, self.source.is_live()) {
+            let mut transient =
+                Place::Transient(node.clone()).pairs(&self.source, None).unwrap_or_default().into_iter();
+            if let Some(Pair { name, value, .. }) =
+                transient.find(|other| other.name == pair.name && other.value != pair.value)
+            {
+                self.output
+                    .note(&format!("warning: {} has {name}={value} until its reboot, which counts first\n", node.name));
+            }
+        }
+        Ok(())
+    }
+
+    /// The same setting under its other name, unless one pair is asked for by its id.
+    fn namesakes(&self, place: &Place, wanted: &Wanted) -> Result<Vec<Pair>, Failure> {
+        let Wanted::Named { name: Some(name), id: None } = wanted else { return Ok(Vec::new()) };
+        let Some(other) = settings::other_name(place.block(), name) else { return Ok(Vec::new()) };
+        Ok(self.found(place, &Wanted::Named { name: Some(other.to_owned()), id: None })?.0)
     }
 
     fn change(&self, request: CibRequest) -> Result<(), Code> {
@@ -398,7 +424,7 @@ impl<'a> Call<'a> {
     /// The running node that takes changes of the status, and the node that the attribute belongs to.
     fn manager(&self, place: &Place) -> Option<(Live, Node)> {
         match (self.source.node(), place) {
-            (Some(live), Place::Transient(node)) => Some((live.clone(), node.clone())),
+            (Some(live), Place::Transient(node) | Place::Capacity(node)) => Some((live.clone(), node.clone())),
             _ => None,
         }
     }
@@ -411,23 +437,15 @@ impl<'a> Call<'a> {
         pair: &Pair,
         value: Option<&str>,
     ) -> Result<(), Failure> {
-        let (of, name, value) = (Some(node.name.clone()), pair.name.clone(), value.map(str::to_owned));
-        let request = Request::SetAttribute { node: of, name, value: value.clone(), delay_ms: None, permanent: false };
-        live.order(request)
-            .map_err(|error| Failure(format!("Error performing operation: {error}"), error.code().exit()))?;
-        if self.args.value("wait") == Some("no") {
-            return Ok(());
-        }
-        // Waits, so that a query right after this shows the new value. An attribute with its own delay may take longer.
-        let begin = std::time::Instant::now();
-        while begin.elapsed() < SETTLING {
-            let pairs = place.pairs(&self.source, None)?;
-            if pairs.into_iter().find(|other| other.name == pair.name).map(|pair| pair.value) == value {
-                break;
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        Ok(())
+        let failed = |error: Silent| Failure(format!("Error performing operation: {error}"), error.code().exit());
+        let (set, wait) = (self.args.value("set-name").map(str::to_owned), self.args.value("wait"));
+        let update = Update {
+            set,
+            utilization: matches!(place, Place::Capacity(_)),
+            ..Update::new(&pair.name, value, &node.name)
+        };
+        live.update(update, (wait == Some("cluster")).then_some(SyncPoint::Cluster)).map_err(failed)?;
+        if wait == Some("no") { Ok(()) } else { live.await_transient(&node.name, &pair.name, value).map_err(failed) }
     }
 
     fn delete(&mut self, place: &Place, wanted: &Wanted) -> Result<(), Failure> {
@@ -435,7 +453,9 @@ impl<'a> Call<'a> {
         let doomed = match wanted {
             Wanted::Matching(_) if !any => return Err(Code::Enxio.into()),
             Wanted::Matching(_) => found,
-            Wanted::Named { .. } => self.one(wanted, found)?.into_iter().collect(),
+            Wanted::Named { .. } => {
+                self.one(wanted, found)?.into_iter().chain(self.namesakes(place, wanted)?).collect()
+            }
         };
         for pair in doomed {
             if let Some((live, node)) = self.manager(place) {
@@ -443,8 +463,11 @@ impl<'a> Call<'a> {
             } else {
                 self.change(place.delete(&pair.id))?;
             }
-            let kind =
-                if matches!(place, Place::Permanent { .. } | Place::Transient(_)) { "attribute" } else { "option" };
+            let kind = if matches!(place, Place::Permanent { .. } | Place::Transient(_) | Place::Capacity(_)) {
+                "attribute"
+            } else {
+                "option"
+            };
             // An id from the command line is not looked up, and not printed.
             let id = if self.args.has("id") { "(null)" } else { &pair.id };
             let set = self.args.value("set-name").map(|set| format!("set={set} ")).unwrap_or_default();

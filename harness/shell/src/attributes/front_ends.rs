@@ -167,10 +167,12 @@ fn standby(args: &Arguments, around: &Surroundings) -> Result<Finished, String> 
             let failed = if forever.code != 0 { forever.code } else { reboot.code };
             Finished { stdout: forever.stdout + &reboot.stdout, stderr: forever.stderr + &reboot.stderr, code: failed }
         }
-        _ => match attribute("forever", &[]) {
-            found if found.code != Code::Enxio.exit() => found,
-            _ => attribute("reboot", &["--default=off"]),
-        },
+        // The value until the reboot counts first.
+        _ => ["reboot", "forever"]
+            .into_iter()
+            .map(|lifetime| attribute(lifetime, &[]))
+            .find(|found| found.code != Code::Enxio.exit())
+            .unwrap_or_else(|| attribute("reboot", &["--default=off"])),
     })
 }
 

@@ -1,7 +1,7 @@
 //! The places of attributes in the CIB, and the attributes there [TD-7.2].
 
-use crate::source::{Source, Unavailable};
-use cib_core::cib::{CallOptions, Code, Operation, Request};
+use crate::source::{Source, Unavailable, literal};
+use cib_core::cib::{CallOptions, Code, Operation, Request, pairs};
 use cib_core::xml::{Document, XmlNode};
 use policy_core::scheduler::config::valid_id;
 
@@ -34,6 +34,8 @@ pub(super) enum Place {
     Permanent { node: Node, utilization: bool },
     /// Transient attributes of a node.
     Transient(Node),
+    /// The capacity of a node until it leaves.
+    Capacity(Node),
     /// Attributes of tickets.
     Tickets,
 }
@@ -53,7 +55,7 @@ impl Place {
             Place::Cluster => "crm_config",
             Place::Defaults(name) => name,
             Place::Permanent { .. } => "nodes",
-            Place::Transient(_) => "status",
+            Place::Transient(_) | Place::Capacity(_) => "status",
             Place::Tickets => "tickets",
         }
     }
@@ -64,11 +66,11 @@ impl Place {
     }
 
     /// The name of the blocks.
-    fn block(&self) -> &'static str {
+    pub(super) fn block(&self) -> &'static str {
         match self {
             Place::Cluster => "cluster_property_set",
             Place::Defaults(_) => "meta_attributes",
-            Place::Permanent { utilization: true, .. } => "utilization",
+            Place::Permanent { utilization: true, .. } | Place::Capacity(_) => "utilization",
             _ => "instance_attributes",
         }
     }
@@ -81,7 +83,7 @@ impl Place {
             Place::Permanent { node, utilization } => {
                 valid_id(&format!("nodes-{}{}", node.id, if *utilization { "-utilization" } else { "" }))
             }
-            Place::Transient(node) => valid_id(&format!("status-{}", node.id)),
+            Place::Transient(node) | Place::Capacity(node) => valid_id(&format!("status-{}", node.id)),
             Place::Tickets => "status-tickets".to_owned(),
         }
     }
@@ -96,7 +98,7 @@ impl Place {
                 path.push(("node", vec![("type", "remote"), ("id", &node.id), ("uname", &node.name)]));
             }
             Place::Permanent { node, .. } => path.push(("node", id(&node.id))),
-            Place::Transient(node) => {
+            Place::Transient(node) | Place::Capacity(node) => {
                 path.push(("node_state", id(&node.id)));
                 path.push(("transient_attributes", id(&node.id)));
             }
@@ -112,7 +114,7 @@ impl Place {
             Place::Cluster => "/cib/configuration/crm_config".to_owned(),
             Place::Defaults(name) => format!("/cib/configuration/{name}"),
             Place::Permanent { node, .. } => format!("/cib/configuration/nodes/node[@id={}]", literal(&node.id)),
-            Place::Transient(node) => {
+            Place::Transient(node) | Place::Capacity(node) => {
                 format!("/cib/status/node_state[@id={}]/transient_attributes", literal(&node.id))
             }
             Place::Tickets => "/cib/status/tickets".to_owned(),
@@ -141,17 +143,13 @@ impl Place {
             at = doc.append(at, name);
             attributes.iter().for_each(|(name, value)| doc.set_attr(at, name, value));
         }
-        let nvpair = doc.append(at, "nvpair");
-        write(&mut doc, nvpair, pair);
+        pairs::append(&mut doc, at, &pair.id, &pair.name, &pair.value);
         self.modify(doc)
     }
 
     /// The change that gives an attribute another value.
     pub(super) fn change(&self, pair: &Pair) -> Request {
-        let mut doc = Document::new("nvpair");
-        let root = doc.root();
-        write(&mut doc, root, pair);
-        self.modify(doc)
+        self.modify(pairs::alone(&pair.id, &pair.name, &pair.value))
     }
 
     fn modify(&self, input: Document) -> Request {
@@ -164,18 +162,6 @@ impl Place {
     pub(super) fn delete(&self, id: &str) -> Request {
         Request::new(Operation::Delete).xpath(format!("{}//nvpair[@id={}]", self.xpath(), literal(id)))
     }
-}
-
-fn write(doc: &mut Document, nvpair: XmlNode, pair: &Pair) {
-    for (name, value) in [("id", &pair.id), ("name", &pair.name), ("value", &pair.value)] {
-        doc.set_attr(nvpair, name, value);
-    }
-}
-
-/// A text in an XPath, which has no escapes.
-fn literal(text: &str) -> String {
-    let quote = if text.contains('\'') { '"' } else { '\'' };
-    format!("{quote}{}{quote}", text.replace(quote, ""))
 }
 
 /// The first element that a path leads to.

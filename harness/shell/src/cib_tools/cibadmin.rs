@@ -1,13 +1,14 @@
 //! `cibadmin`: query and change a CIB.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use super::tool::{Arguments, Finished, Report, Surroundings, Unreadable};
 use crate::cluster::Silent;
 use crate::command_line::{Group, Opt, Takes, Tool};
 use crate::source::{Source, Unavailable};
 use cib_core::acl::{self, Marking};
-use cib_core::cib::{self, CallOptions, Cib, Code, Operation, Request};
+use cib_core::cib::{self, CallOptions, Cib, Code, Operation, Request, settings};
 use cib_core::patch::digest;
 use cib_core::xml::{Document, XPath, XPathError};
 use harness_drive::users::groups_of;
@@ -78,14 +79,15 @@ pub const TOOL: Tool = Tool {
                     "FORM",
                     "print the CIB and what --user may do with it: text, color, namespace or auto",
                 ),
-                Opt('t', "timeout", Takes::Value, "SECONDS", ""),
+                Opt('t', "timeout", Takes::Value, "SECONDS", "how long to wait for the node's answer"),
+                Opt('!', "extended-version", Takes::Nothing, "", ""),
                 Opt('l', "local", Takes::Nothing, "", ""),
                 Opt('s', "sync-call", Takes::Nothing, "", ""),
                 Opt('N', "node", Takes::Value, "NODE", ""),
             ],
         },
     ],
-    synonyms: &[],
+    synonyms: &[(' ', "host", "node")],
     joined: "",
     examples: "\nExamples:\n\n  cibadmin --query --scope resources       the resources\n  \
                cibadmin --query > cib.xml               everything, to keep or to look at\n  \
@@ -117,7 +119,7 @@ pub fn cibadmin(args: &[String]) -> ExitCode {
 
 /// Runs the tool in these surroundings.
 pub(super) fn run(args: &[String], around: &Surroundings) -> Finished {
-    TOOL.run(args, around, |args, output| Call { args, around }.run(Report::on(TOOL.name, output)))
+    TOOL.run(&TOOL.unabbreviated(args), around, |args, output| Call { args, around }.run(Report::on(TOOL.name, output)))
 }
 
 struct Call<'a> {
@@ -127,6 +129,14 @@ struct Call<'a> {
 
 impl Call<'_> {
     fn run(&self, mut report: Report) -> Finished {
+        if self.args.has("extended-version") {
+            report.line(
+                concat!("Metronome ", env!("CARGO_PKG_VERSION"), ": acls cibsecrets remote systemd"),
+                "version",
+                "features",
+            );
+            return report.finish(0);
+        }
         let command = self.args.options.iter().rev().map(|(n, _)| *n).find(|n| COMMANDS.contains(n)).unwrap_or("query");
         let (schema, stray) = match (command, &self.args.rest[..]) {
             ("empty", [schema]) => (Some(schema.as_str()), &[][..]),
@@ -242,6 +252,8 @@ impl Call<'_> {
         request.input = input;
         if let Some((kind, name)) = scope {
             request = if kind == "xpath" { request.xpath(name) } else { request.section(name) };
+        } else if operation == Operation::Create {
+            request = placed(request);
         }
         let flags = [
             ("delete-all", CallOptions::MULTIPLE),
@@ -279,7 +291,16 @@ impl Call<'_> {
         input: Option<Document>,
         show: Option<Marking>,
     ) -> Finished {
-        let source = Source::of(self.around, self.args.value("socket"));
+        let seconds =
+            self.args.value("timeout").and_then(cib_core::rules::parse_integer).and_then(|n| u64::try_from(n).ok());
+        let mut around = self.around.clone();
+        if let Some(user) = self.args.value("user").filter(|_| show.is_none()) {
+            around.environment.insert("CIB_user".to_owned(), user.to_owned());
+        }
+        let source = match (Source::of(&around, self.args.value("socket")), seconds) {
+            (Source::Node(live), Some(seconds @ 1..)) => Source::Node(live.with_patience(Duration::from_secs(seconds))),
+            (source, _) => source,
+        };
         if let Some(marking) = show {
             return match source.read() {
                 Ok(doc) => self.render(report, &Cib::from_document(doc), marking),
@@ -287,6 +308,7 @@ impl Call<'_> {
             };
         }
         let request = self.request(command, scope, input);
+        let before = request.input.as_ref().filter(|input| may_be_overruled(input)).and_then(|_| source.read().ok());
         let ended = match source.perform(&request) {
             Ok(ended) => ended,
             Err(error) => return unavailable(report, &error),
@@ -295,7 +317,7 @@ impl Call<'_> {
             self.print(&mut report, output, &request);
         }
         match ended.result {
-            Ok(()) => report.finish(0),
+            Ok(()) => settled(report, &source, before),
             Err(code) => failed(report, code, &request, || source.read().ok()),
         }
     }
@@ -325,6 +347,49 @@ impl Call<'_> {
         let ids = shown.into_iter().filter_map(|n| output.id(n));
         report.document("output", &ids.map(|id| format!("{id}\n")).collect::<String>());
     }
+}
+
+/// Lets the element of a request to create say which section is meant. Sections are merged, and made if need be.
+fn placed(request: Request) -> Request {
+    let Some(input) = &request.input else { return request };
+    let around: &[&str] = match input.name(input.root()) {
+        "primitive" | "group" | "clone" | "master" | "bundle" | "template" => return request.section("resources"),
+        "rsc_location" | "rsc_colocation" | "rsc_order" | "rsc_ticket" => return request.section("constraints"),
+        "cluster_property_set" => return request.section("crm_config"),
+        "node" => return request.section("nodes"),
+        "alert" => &["configuration", "alerts"],
+        "tag" => &["configuration", "tags"],
+        "fencing-level" => &["configuration", "fencing-topology"],
+        "acl_role" | "acl_target" | "acl_group" => &["configuration", "acls"],
+        "configuration" | "status" => &[],
+        name if name != "cib" && cib::is_section(name) => &["configuration"],
+        _ => return request,
+    };
+    let mut whole = Document::new("cib");
+    let parent = around.iter().fold(whole.root(), |at, name| whole.append(at, name));
+    whole.copy(parent, input, input.root());
+    request.input(whole)
+}
+
+/// Whether an input may write a setting that has two names or lifetimes.
+fn may_be_overruled(input: &Document) -> bool {
+    let mut all = std::iter::once(input.root()).chain(input.descendants(input.root()));
+    all.any(|it| input.name(it) == "nvpair" && input.attr(it, "name").is_none_or(settings::is_twofold))
+}
+
+/// Ends after a change. Removes the values from `before` that would overrule its settings.
+fn settled(mut report: Report, source: &Source, before: Option<Document>) -> Finished {
+    let Some((before, after)) = before.and_then(|before| Some((before, source.read().ok()?))) else {
+        return report.finish(0);
+    };
+    let mut settled = after.clone();
+    let said = settings::settle(&before, &mut settled);
+    if let Err(error) = source.change(&after, &settled, TOOL.name) {
+        return report
+            .refuse(&format!("The change is made, but an older value overrules it: {error}"), error.code().exit());
+    }
+    said.iter().for_each(|text| report.note(text));
+    report.finish(0)
 }
 
 /// Ends because there is no CIB, or it could not be stored.

@@ -36,7 +36,6 @@ pub const TOOL: Tool = Tool {
             options: &[
                 Opt('d', "date", Takes::Value, "DATE", "on this date instead of today"),
                 Opt('r', "rule", Takes::Value, "ID", "the rule; can be given several times"),
-                Opt(' ', "text-fancy", Takes::Nothing, "", ""),
             ],
         },
     ],

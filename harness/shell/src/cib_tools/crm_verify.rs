@@ -140,9 +140,9 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
     let shown = findings.messages.clone();
     findings.messages.retain(|message| !checker::is_about_age(message));
     let verdict = findings.verdict();
-    // Outdated names still work, so they are only shown with more `--verbose`.
+    // Outdated names still work, so they are only shown with `-VVV`: crmsh asks with `-VV`, and takes every line after the first for an error.
     let is_shown = |message: &&policy_core::scheduler::model::Message| match message.level {
-        Level::ConfigError | Level::ConfigWarning => verbosity > usize::from(verdict == Verdict::Fine),
+        Level::ConfigError | Level::ConfigWarning => verbosity > if verdict == Verdict::Fine { 2 } else { 0 },
         level => verbosity > 1 && checker::verbosity(level) <= verbosity,
     };
     for message in shown.iter().filter(is_shown).filter(|_| !unfit) {
@@ -191,6 +191,8 @@ mod tests {
     fn an_old_name_is_no_fault() {
         let text = SOUND.replace("fencing-enabled", "stonith-enabled").replace("4.0", "3.9");
         assert_eq!(verify(&text, &["-V"]), (0, String::new()));
+        assert_eq!(verify(&text, &["-VV"]), verify(SOUND, &["-VV"]));
+        assert!(verify(&text, &["-VVV"]).1.contains("legacy name 'stonith-enabled'"));
     }
 
     #[test]

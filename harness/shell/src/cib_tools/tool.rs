@@ -9,7 +9,7 @@ use crate::command_line::{self, Known};
 use crate::output::{Form, Output};
 use cib_core::cib::Code;
 use cib_core::xml::{Document, Limits, XmlError};
-use harness_tool::file::write_configuration;
+use harness_tool::file::{write, write_configuration};
 use harness_tool::reading;
 
 /// Everything outside of a tool that it may depend on, so that tests can set it.
@@ -86,7 +86,9 @@ impl Finished {
     /// Writes standard output to the file of `--output-to`, if there is one; `-` means standard output.
     pub fn sent_to(self, file: Option<&str>, tool: &str, around: &Surroundings) -> Finished {
         let Some(file) = file.filter(|file| *file != "-") else { return self };
-        match write_configuration(around.path(file), &self.stdout) {
+        // The status holds no passwords, and is there for others, such as a web server.
+        let write = if tool == "crm_mon" { write } else { write_configuration };
+        match write(around.path(file), &self.stdout) {
             Ok(()) => Finished { stdout: String::new(), ..self },
             Err(e) => Finished { stdout: String::new(), stderr: format!("{tool}: {file}: {e}\n"), code: 73 },
         }

@@ -7,6 +7,7 @@ use crate::output::Output;
 use cib_core::xml::check_text;
 use harness_drive::cluster::{Answer, AttributeRow, Request};
 use harness_drive::control::Question;
+use policy_core::coordinator::attributes::{Request as Change, SyncPoint, Update};
 use std::process::ExitCode;
 
 /// There is no such attribute.
@@ -31,7 +32,13 @@ pub const TOOL: Tool = Tool {
                 Opt('Y', "update-delay", Takes::Nothing, "", "set only its delay"),
                 Opt('Q', "query", Takes::Nothing, "", "show it"),
                 Opt('D', "delete", Takes::Nothing, "", "unset it"),
-                Opt('R', "refresh", Takes::Nothing, "", ""),
+                Opt(
+                    'R',
+                    "refresh",
+                    Takes::Nothing,
+                    "",
+                    "write all attributes to the CIB at once, whatever their delay",
+                ),
             ],
         },
         Group {
@@ -44,13 +51,21 @@ pub const TOOL: Tool = Tool {
                 Opt('A', "all", Takes::Nothing, "", "of all nodes, with --query"),
                 Opt('p', "private", Takes::Nothing, "", "keep it out of the CIB, with --update"),
                 Opt('q', "quiet", Takes::Nothing, "", ""),
-                Opt('s', "set", Takes::Value, "ID", ""),
+                Opt('s', "set", Takes::Value, "ID", "the set in the CIB, for a new attribute"),
+                Opt('P', "pattern", Takes::Value, "REGEX", "set or unset all attributes whose names match"),
+                Opt('z', "utilization", Takes::Nothing, "", "a new attribute is a capacity of its node"),
                 Opt('l', "lifetime", Takes::Value, "LIFETIME", ""),
-                Opt('W', "wait", Takes::Value, "HOW", ""),
+                Opt(
+                    'W',
+                    "wait",
+                    Takes::Value,
+                    "HOW",
+                    "who must have the change before this ends: no, local or cluster",
+                ),
             ],
         },
     ],
-    synonyms: &[('v', "attr-value", "update")],
+    synonyms: &[('v', "attr-value", "update"), ('S', "section", "lifetime")],
     joined: "",
     examples: "",
 };
@@ -85,43 +100,58 @@ fn serve(args: &Arguments, around: &Surroundings, live: &Live, output: &mut Outp
     }
     let commands = ["update", "update-both", "update-delay", "query", "delete", "refresh"];
     let command = args.options.iter().rev().find(|(name, _)| commands.contains(name));
-    if matches!(command, Some(("refresh", _))) {
-        // This node writes attributes to the CIB by itself, so there is nothing to do.
-        return Ok(());
+    let (command, value) = command.map_or(("query", None), |(name, value)| (*name, value.as_deref()));
+    let usage = |text: &str| Failed(text.to_owned(), USAGE);
+    let until = match args.value("wait") {
+        None | Some("no") => None,
+        Some("local") => Some(SyncPoint::Local),
+        Some("cluster") => Some(SyncPoint::Cluster),
+        Some(_) => return Err(usage("--wait= must be one of 'no', 'local', 'cluster'")),
+    };
+    let order = |request| Ok(live.inquire(Question::ChangeAttributes { request, until }).map(drop)?);
+    if command == "refresh" {
+        return order(Change::Refresh);
     }
-    let name = args.value("name").ok_or_else(|| Failed("Missing argument for --name".to_owned(), USAGE))?;
-    let delay_ms = match args.value("delay").map(delay) {
-        Some(None) => return Err(Failed("the delay is not a time".to_owned(), USAGE)),
-        given => given.flatten(),
-    };
-    let order = |value: Option<String>| {
-        let (node, name) = (Some(node(args, around, live)?), name.to_owned());
-        if args.has("private") {
-            return Ok(live.inquire(Question::SetPrivateAttribute { node, name, value }).map(drop)?);
-        }
-        Ok(live.order(Request::SetAttribute { node, name, value, delay_ms, permanent: false })?)
-    };
-    match command {
-        Some(("update" | "update-both", value)) => order(value.clone()),
-        Some(("delete", _)) => order(None),
-        Some(("update-delay", _)) => {
-            let present = values(live, name, Some(node(args, around, live)?))?;
-            order(present.into_iter().find_map(|row| row.value))
-        }
+    let pattern = args.value("pattern");
+    if pattern.is_some() && (args.has("name") || matches!(command, "query" | "update-delay")) {
+        return Err(usage("--pattern takes the place of --name, and only for a change of values"));
+    }
+    let name = pattern.or(args.value("name")).ok_or_else(|| usage("Missing argument for --name"))?;
+    let delay_ms =
+        args.value("delay").map(|text| delay(text).ok_or_else(|| usage("the delay is not a time"))).transpose()?;
+    match (command, delay_ms) {
+        ("query", _) if args.has("all") => show(live, name, None, output),
+        ("query", _) => show(live, name, Some(node(args, around, live)?), output),
+        ("update-delay" | "update-both", None) => Err(usage(&format!("--{command} needs --delay"))),
+        ("update-delay", Some(delay_ms)) => order(Change::UpdateDelay { name: name.to_owned(), delay_ms }),
         _ => {
-            let of = if args.has("all") { None } else { Some(node(args, around, live)?) };
-            let rows = values(live, name, of)?;
-            let rows: Vec<_> = rows.into_iter().filter_map(|row| Some((row.node, row.value?))).collect();
-            if rows.is_empty() {
-                return Err(Failed(format!("Could not query value of {name}: attribute does not exist"), NO_SUCH));
+            let update = Update {
+                delay_ms,
+                set_delay: command == "update-both",
+                private: args.has("private"),
+                utilization: args.has("utilization"),
+                set: args.value("set").map(str::to_owned),
+                ..Update::new(name, value, &node(args, around, live)?)
+            };
+            match pattern {
+                Some(pattern) => order(Change::UpdateMatching { pattern: pattern.to_owned(), update }),
+                None => Ok(live.update(update, until)?),
             }
-            for (node, value) in rows {
-                output.element("attribute", &[("name", name), ("value", &value), ("host", &node)]);
-                output.line(&format!("name=\"{name}\" host=\"{node}\" value=\"{value}\""));
-            }
-            Ok(())
         }
     }
+}
+
+/// Shows the value of one node, or those of all.
+fn show(live: &Live, name: &str, of: Option<String>, output: &mut Output) -> Result<(), Failed> {
+    let rows: Vec<_> = values(live, name, of)?.into_iter().filter_map(|row| Some((row.node, row.value?))).collect();
+    if rows.is_empty() {
+        return Err(Failed(format!("Could not query value of {name}: attribute does not exist"), NO_SUCH));
+    }
+    for (node, value) in rows {
+        output.element("attribute", &[("name", name), ("value", &value), ("host", &node)]);
+        output.line(&format!("name=\"{name}\" host=\"{node}\" value=\"{value}\""));
+    }
+    Ok(())
 }
 
 /// The node that is meant: from the command line, else from the agent's environment, else the one that is asked.

@@ -1,18 +1,22 @@
 //! A tool's access to a running node, over its control socket.
 
-use cib_core::cib::{Code, Operation, Request as CibRequest};
+use crate::source::literal;
+use cib_core::cib::{Code, Operation, Request as CibRequest, settings};
 use cib_core::patch::{Ordered, diff_without_version};
 use cib_core::xml::{Document, Limits};
 use harness_drive::cluster::{Answer, NodeReport, Request};
 use harness_drive::control::{self, About, Client, Question, Reply, Unanswered, socket_path};
 use harness_drive::users::groups_of;
+use policy_core::coordinator::attributes::{Request as Change, SyncPoint, Update};
 use policy_core::display::report::DISK_FAILURE;
 use std::io;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// How long a tool waits for an answer. This is longer than any election and fencing that a change may have to wait for.
 const PATIENCE: Duration = Duration::from_secs(120);
+/// How long a tool waits until a transient attribute shows in the CIB.
+const SETTLING: Duration = Duration::from_secs(1);
 
 const UNCERTAIN: &str = "The change may have been made all the same: look before you repeat it.";
 const NOWHERE: &str = "The change is made, but no node can store it, and it is lost if all of them stop before one can: `crm status` says what is wrong with their disks.";
@@ -24,6 +28,7 @@ pub struct Live {
     socket: PathBuf,
     /// The user whose rights count for the CIB. Only root can name another user.
     user: Option<String>,
+    patience: Duration,
 }
 
 /// Why a node gave no answer.
@@ -46,7 +51,7 @@ pub enum Silent {
 
 fn in_words(error: &io::Error) -> String {
     match error.kind() {
-        io::ErrorKind::WouldBlock => format!(" within {} s", PATIENCE.as_secs()),
+        io::ErrorKind::WouldBlock => " in time".to_owned(),
         _ => format!(": {error}"),
     }
 }
@@ -86,12 +91,17 @@ impl Live {
     /// The node at this socket, else at the one in `$METRONOME_SOCKET`, else at the usual one.
     #[doc(hidden)]
     pub fn at(socket: Option<&str>) -> Live {
-        Live { socket: socket.map_or_else(socket_path, PathBuf::from), user: None }
+        Live { socket: socket.map_or_else(socket_path, PathBuf::from), user: None, patience: PATIENCE }
     }
 
     /// The same node, with the rights of this user for its CIB.
     pub(crate) fn with_rights_of(self, user: Option<&str>) -> Live {
         Live { user: user.map(str::to_owned), ..self }
+    }
+
+    /// The same node, whose answers may take this long.
+    pub(crate) fn with_patience(self, patience: Duration) -> Live {
+        Live { patience, ..self }
     }
 
     /// Sends a request that every release knows.
@@ -126,7 +136,7 @@ impl Live {
     fn client(&self) -> Result<Client, Silent> {
         let nobody = |error| Silent::Nobody { socket: self.socket.clone(), error };
         let mut client = Client::reach(&self.socket).map_err(nobody)?;
-        client.set_patience(PATIENCE).map_err(Silent::Broken)?;
+        client.set_patience(self.patience).map_err(Silent::Broken)?;
         Ok(client)
     }
 
@@ -212,7 +222,44 @@ impl Live {
         let Some(patch) = diff_without_version(before, after, Ordered::No) else { return Ok(Ok(())) };
         let mut request = CibRequest::new(Operation::Patch).input(patch.document().clone());
         request.client = Some(client.to_owned());
-        Ok(self.perform(&request)?.result)
+        let result = self.perform(&request)?.result;
+        for (node, name) in settings::lapsed(before, after).into_iter().filter(|_| result.is_ok()) {
+            self.update(Update::new(name, None, &node), None)?;
+        }
+        Ok(result)
+    }
+
+    /// Sets a transient attribute, with the oldest request that can say it, so that agents also work with a node that is not upgraded yet.
+    pub(crate) fn update(&self, update: Update, until: Option<SyncPoint>) -> Result<(), Silent> {
+        if until.is_some() || update.set_delay || update.utilization || update.set.is_some() {
+            match self.inquire(Question::ChangeAttributes { request: Change::Update(vec![update.clone()]), until }) {
+                Err(Silent::Older(about)) if !update.utilization => {
+                    eprintln!("Only the value is set: {}", older(&about))
+                }
+                answer => return answer.map(drop),
+            }
+        }
+        let Update { node, name, value, delay_ms, private, .. } = update;
+        if private {
+            return self.inquire(Question::SetPrivateAttribute { node, name, value }).map(drop);
+        }
+        self.order(Request::SetAttribute { node, name, value, delay_ms, permanent: false })
+    }
+
+    /// Waits a moment until the CIB shows this value of a transient attribute, so that the next command finds it. One with a delay takes longer.
+    #[doc(hidden)]
+    pub fn await_transient(&self, node: &str, name: &str, value: Option<&str>) -> Result<(), Silent> {
+        let (node, name) = (literal(node), literal(name));
+        let xpath = format!("/cib/status/node_state[@uname={node}]/transient_attributes/*/nvpair[@name={name}]");
+        let begin = Instant::now();
+        while begin.elapsed() < SETTLING {
+            let pair = self.perform(&CibRequest::new(Operation::Query).xpath(&xpath))?.output;
+            if pair.as_ref().and_then(|pair| pair.attr(pair.root(), "value")) == value {
+                break;
+            }
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        Ok(())
     }
 }
 

@@ -51,6 +51,7 @@ pub const TOOL: Tool = Tool {
             options: &[
                 Opt('f', "force", Takes::Nothing, "", "really remove it"),
                 Opt('Q', "quiet", Takes::Nothing, "", ""),
+                Opt('C', "corosync", Takes::Nothing, "", ""),
             ],
         },
     ],

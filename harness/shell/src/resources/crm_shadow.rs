@@ -3,8 +3,9 @@
 use super::command_line::{Group, Opt, Takes, Tool, USAGE};
 use super::output::Output;
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
-use crate::source::{Source, Unavailable, make_shadow_folder, shadow_file, write_cib};
-use cib_core::cib::{Operation, Request as CibRequest, empty};
+use crate::shadow::{self, Part, Shadow};
+use crate::source::{Source, Unavailable};
+use cib_core::cib::empty;
 use cib_core::patch::{Ordered, diff};
 use cib_core::xml::Document;
 use std::io;
@@ -78,7 +79,7 @@ const COMMANDS: &[&str] =
 pub fn crm_shadow(args: &[String]) -> ExitCode {
     let around = Surroundings::of_process();
     let mut next = None;
-    let finished = TOOL.run(args, &around, |args, output| {
+    let finished = TOOL.run(&TOOL.unabbreviated(args), &around, |args, output| {
         let (finished, program) = Shadows { args, around: &around, output }.carry_out();
         next = program;
         finished
@@ -192,12 +193,15 @@ impl Shadows<'_> {
     }
 
     fn file(&self, name: &str) -> PathBuf {
-        shadow_file(self.around, name)
+        self.shadow(name).file().to_owned()
+    }
+
+    fn shadow(&self, name: &str) -> Shadow {
+        Shadow::named(self.around, name)
     }
 
     fn must_exist(&self, name: &str) -> Result<(), Failure> {
-        let found = std::fs::metadata(self.around.directory.join(self.file(name)));
-        found.map(|_| ()).map_err(|error| {
+        self.shadow(name).find().map_err(|error| {
             let code = if error.kind() == io::ErrorKind::PermissionDenied { 4 } else { NO_SUCH };
             (format!("Could not access shadow instance '{name}': {}", plain(&error)), code)
         })
@@ -211,8 +215,8 @@ impl Shadows<'_> {
 
     fn parsed(&self, name: &str) -> Result<Document, Failure> {
         let file = self.file(name).display().to_string();
-        self.around
-            .document(&file)
+        self.shadow(name)
+            .read()
             .map_err(|error| (format!("Could not parse XML from input file '{file}': {error}"), NO_INPUT))
     }
 
@@ -279,7 +283,7 @@ impl Shadows<'_> {
     }
 
     fn create(&mut self, name: &str, bare: bool) -> Result<Option<Next>, Failure> {
-        if !self.force() && self.around.directory.join(self.file(name)).exists() {
+        if !self.force() && self.shadow(name).find().is_ok() {
             let text = format!("A shadow instance '{name}' already exists.\n{}", accidental("shadow file"));
             return Err((text, CANNOT_CREATE));
         }
@@ -293,9 +297,7 @@ impl Shadows<'_> {
     }
 
     fn store(&self, name: &str, cib: &Document, verb: &str) -> Result<(), Failure> {
-        let path = self.around.directory.join(self.file(name));
-        let written = path.parent().map_or(Ok(()), make_shadow_folder).and_then(|()| write_cib(&path, cib));
-        written.map_err(|error| {
+        self.shadow(name).store(cib).map_err(|error| {
             (format!("Could not {verb} the shadow instance '{name}': {}", plain(&error)), CANNOT_CREATE)
         })
     }
@@ -304,19 +306,15 @@ impl Shadows<'_> {
         self.must_force("commit", name)?;
         self.must_exist(name)?;
         self.real()?;
-        let shadow = self.parsed(name)?;
-        let mut request = CibRequest::new(Operation::Replace);
-        request.client = Some("crm_shadow".to_owned());
-        let request = if self.args.has("all") { request } else { request.section("configuration") };
-        let failed = |text: &str, code| (format!("Could not commit shadow instance '{name}' to the CIB: {text}"), code);
-        let ended = self.behind().perform(&request.input(shadow));
-        let ended = ended.map_err(|error| failed(&error.to_string(), error.code().exit()))?;
-        ended.result.map_err(|code| failed(code.text(), code.exit()))
+        let part = if self.args.has("all") { Part::All } else { Part::Configuration };
+        shadow::commit(self.parsed(name)?, part, &self.behind(), TOOL.name).map_err(|error| {
+            (format!("Could not commit shadow instance '{name}' to the CIB: {error}"), error.code().exit())
+        })
     }
 
     fn delete(&mut self, name: &str) -> Result<(), Failure> {
         self.must_force("delete", name)?;
-        match std::fs::remove_file(self.around.directory.join(self.file(name))) {
+        match self.shadow(name).delete() {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err((format!("Could not remove shadow instance '{name}': {}", plain(&error)), 1));
             }

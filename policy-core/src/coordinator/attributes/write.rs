@@ -2,6 +2,7 @@
 
 use super::{Attribute, Attributes, Output, Request, Value};
 use crate::coordinator::controller::{CibWrite, ElectionState};
+use cib_core::cib::pairs;
 use std::time::Duration;
 
 /// How long to wait after a failed write of an undampened attribute.
@@ -118,6 +119,15 @@ impl Attributes {
                 };
                 failures.into_iter().filter_map(unset).collect()
             }
+            // A delay holds back the values of all nodes, so it takes the right to remove them.
+            Ok(Some(Request::UpdateDelay { name, .. })) => {
+                let attribute = &self.table[&name];
+                attribute
+                    .values
+                    .values()
+                    .filter_map(|value| write(&name, attribute, &Value { value: None, ..value.clone() }))
+                    .collect()
+            }
             Ok(Some(Request::PeerRemove { node, .. })) => vec![erasure(&node)],
             _ => Vec::new(),
         }
@@ -159,12 +169,8 @@ fn write_value(name: &str, attribute: &Attribute, id: &str, of: &Value) -> CibWr
         }
         let transient = doc.append(state, "transient_attributes");
         doc.set_attr(transient, "id", id);
-        let element = doc.append(transient, kind);
-        doc.set_attr(element, "id", &set);
-        let nvpair = doc.append(element, "nvpair");
-        doc.set_attr(nvpair, "id", &pair);
-        doc.set_attr(nvpair, "name", name);
-        doc.set_attr(nvpair, "value", value);
+        let set = pairs::set(doc, transient, kind, &set);
+        pairs::append(doc, set, &pair, name, value);
     })
 }
 

@@ -1,6 +1,7 @@
 //! The nodes' states that a controller writes to the CIB ([CT-4.7]), and its own status.
 
 use super::{Controller, Expected, JoinPhase, Membership, NodeId, Peer, State, WriteEnd};
+use cib_core::cib::pairs;
 use cib_core::cib::{CallOptions, Operation, Request};
 use cib_core::xml::{Document, Style, XmlNode};
 use std::time::Duration;
@@ -85,12 +86,7 @@ impl CibWrite {
 /// A cluster option in the bootstrap set.
 pub(super) fn option_write(name: &str, value: &str) -> CibWrite {
     CibWrite::merge("crm_config", |doc, root| {
-        let set = doc.append(root, "cluster_property_set");
-        doc.set_attr(set, "id", "cib-bootstrap-options");
-        let pair = doc.append(set, "nvpair");
-        doc.set_attr(pair, "id", &format!("cib-bootstrap-options-{name}"));
-        doc.set_attr(pair, "name", name);
-        doc.set_attr(pair, "value", value);
+        pairs::put(doc, root, "cluster_property_set", "cib-bootstrap-options", name, value);
     })
 }
 
@@ -103,12 +99,7 @@ pub(super) fn standby_write(id: &str, name: &str, remote: bool, standby: bool) -
         if remote {
             doc.set_attr(node, "type", "remote");
         }
-        let set = doc.append(node, "instance_attributes");
-        doc.set_attr(set, "id", &format!("nodes-{id}"));
-        let pair = doc.append(set, "nvpair");
-        doc.set_attr(pair, "id", &format!("nodes-{id}-standby"));
-        doc.set_attr(pair, "name", "standby");
-        doc.set_attr(pair, "value", if standby { "true" } else { "false" });
+        pairs::put(doc, node, "instance_attributes", &format!("nodes-{id}"), "standby", &standby.to_string());
     })
 }
 

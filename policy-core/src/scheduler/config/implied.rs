@@ -1,6 +1,7 @@
 //! Nodes and connections that are implied by resources [IN-10.2] [IN-10.4].
 
 use crate::scheduler::model::{Element, Model, NodeKind, Score};
+use cib_core::cib::pairs;
 
 /// The properties of a guest node's connection resource.
 #[derive(Clone, Debug, Default)]
@@ -116,10 +117,7 @@ pub(super) fn append_set(m: &mut Model, parent: Element, kind: &str, id: &str, p
     doc.set_attr(set, "id", id);
     for &(name, value) in pairs {
         let Some(value) = value else { continue };
-        let pair = doc.append(set, "nvpair");
-        doc.set_attr(pair, "id", &format!("{id}-{name}"));
-        doc.set_attr(pair, "name", name);
-        doc.set_attr(pair, "value", value);
+        pairs::add(doc, set, name, value);
     }
 }
 

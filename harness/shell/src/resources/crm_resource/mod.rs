@@ -58,6 +58,12 @@ pub(super) fn run(words: &[String], around: &Surroundings) -> Finished {
             // The form of the output is not known yet when options are read.
             return Finished { stderr: format!("crm_resource: {text}\n"), code: USAGE, ..Finished::default() };
         }
+        let mut around = around.clone();
+        if let Some(file) = args.value("xml-file") {
+            around.environment.remove("CIB_shadow");
+            around.environment.insert("CIB_file".to_owned(), file.to_owned());
+        }
+        let around = &around;
         let source = Source::of(around, args.value("socket"));
         let mut call = Call { args, around, source, output, overrides: Vec::new() };
         if args.has("quiet") {
@@ -134,8 +140,8 @@ impl Call<'_> {
             "stack" => constraints::show(self, &mut subject, true),
             "why" => places::why(self, &subject),
             "digests" => digests::show(self, &mut subject),
-            "get-parameter" => parameters::get(self, &mut subject, value),
-            "set-parameter" => parameters::set(self, &mut subject, value),
+            "get-parameter" | "get-property" => parameters::get(self, &mut subject, value),
+            "set-parameter" | "set-property" => parameters::set(self, &mut subject, value),
             "delete-parameter" => parameters::delete(self, &mut subject, value),
             "move" => moves::relocate(self, &subject),
             "ban" => moves::ban(self, &subject),

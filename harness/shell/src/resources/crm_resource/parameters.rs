@@ -2,8 +2,8 @@
 
 use super::super::state::{Failure, change};
 use super::{Call, Subject, usage};
-use cib_core::cib::{CallOptions, Operation, Request};
-use cib_core::xml::{Document, XmlNode as Element};
+use cib_core::cib::{CallOptions, Operation, Request, pairs};
+use cib_core::xml::{Document, XmlNode as Element, check_text};
 use policy_core::scheduler::config::{constraints, parameters};
 use policy_core::scheduler::model::{Kind, Model, ResourceIx, Score, base_name};
 use std::collections::BTreeSet;
@@ -17,7 +17,7 @@ fn kind(call: &Call<'_>) -> &'static str {
     let named = call.args.options.iter().rev().find_map(|(name, _)| match *name {
         "meta" => Some("meta_attributes"),
         "utilization" => Some("utilization"),
-        "element" => Some("element"),
+        "element" | "get-property" | "set-property" => Some("element"),
         _ => None,
     });
     named.unwrap_or("instance_attributes")
@@ -220,6 +220,10 @@ impl Change<'_, '_> {
         };
         change(&self.call.source, request.section("resources"), "crm_resource")
             .map_err(|code| Failure::of(&format!("Could not change '{}' of '{id}'", wanted.name), code))?;
+        let said = self.call.source.enforce("crm_resource", &pair, wanted.name);
+        let said =
+            said.map_err(|error| Failure::unavailable("Could not remove the value that overrules it", &error))?;
+        said.iter().for_each(|text| self.call.output.info(text));
         let made = pairs.is_empty().then(|| format!("{id}-{}", wanted.kind));
         let set = wanted.set.map(str::to_owned).or(made);
         self.changed.push(Changed { element: cib.name(owner).to_owned(), owner: id, pair, set });
@@ -250,12 +254,12 @@ impl Change<'_, '_> {
 }
 
 fn nvpair(id: &str, name: &str, value: Option<&str>) -> Result<Document, Failure> {
-    let mut doc = Document::new("nvpair");
-    let root = doc.root();
-    for (attribute, text) in [("id", Some(id)), ("name", Some(name)), ("value", value)] {
-        if let Some(text) = text {
-            doc.try_set_attr(root, attribute, text).map_err(|error| Failure::new(error.to_string(), BAD_DATA))?;
-        }
+    for (what, text) in [("id", id), ("name", name), ("value", value.unwrap_or_default())] {
+        check_text(what, text).map_err(|error| Failure::new(error.to_string(), BAD_DATA))?;
+    }
+    let mut doc = pairs::alone(id, name, value.unwrap_or_default());
+    if value.is_none() {
+        doc.remove_attr(doc.root(), "value");
     }
     Ok(doc)
 }

@@ -1,14 +1,15 @@
 //! Restarts a resource with everything that depends on it [TR-9].
 
 use super::super::state::{Failure, Reading};
-use super::moves::earlier_orders;
-use super::wait::{PAUSE, timeout};
+use super::wait::{PAUSE, pending, timeout};
 use super::{Call, Subject, find, parameters};
 use crate::cib_tools::local_now;
+use cib_core::cib::moves::Order;
 use policy_core::display::report::Report;
 use policy_core::display::simulate::{Copy, execute};
 use policy_core::scheduler::actions::{find_op, op_meta};
 use policy_core::scheduler::model::{Kind, Model, NodeIx, ResourceFlags, ResourceIx, Task, sym};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const TOO_LATE: u8 = 124;
@@ -26,6 +27,15 @@ fn active(m: &Model, node: Option<NodeIx>) -> Vec<String> {
     m.top.iter().flat_map(parts).filter(|&r| runs(r)).map(|r| m.id(r).to_owned()).collect()
 }
 
+/// How many primitives in the resource `id` run: their start has ended, and they have not failed.
+fn running(m: &Model, id: &str) -> usize {
+    let runs = |&r: &ResourceIx| {
+        let starts = matches!(m[r].pending, Some((Task::Start, _)));
+        !m[r].active.is_empty() && !starts && !m[r].is(ResourceFlags::FAILED)
+    };
+    m.resource(id).into_iter().flat_map(|r| m.leaves(r)).filter(runs).count()
+}
+
 fn without(list: &[String], gone: &[String]) -> Vec<String> {
     list.iter().filter(|id| !gone.contains(id)).cloned().collect()
 }
@@ -33,7 +43,7 @@ fn without(list: &[String], gone: &[String]) -> Vec<String> {
 /// How the resource is stopped.
 enum Means {
     /// Its clone or bundle is banned from this node.
-    Ban { name: String, node: String },
+    Ban { node: String },
     /// Its target role is set to stopped. `before` is the previous value.
     Role { before: Option<String> },
 }
@@ -57,17 +67,21 @@ pub(super) fn restart(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fail
     let before = active(m, subject.node);
     let collective = matches!(m[family].kind(), Kind::Clone | Kind::Bundle);
     let means = match place.filter(|_| collective) {
-        Some(node) => Means::Ban { name: m.id(family).to_owned(), node },
+        Some(node) => Means::Ban { node },
         None => {
             Means::Role { before: m.meta(r, sym::TARGET_ROLE).filter(|_| has_own_role(subject, r)).map(str::to_owned) }
         }
     };
-    let mut restart = Restart { call, means, node: subject.node.map(|node| m.node_name(node).to_owned()) };
+    let ran = before.iter().map(|id| (id.clone(), running(m, id))).collect();
+    let mut restart = Restart { call, means, ran, node: subject.node.map(|node| m.node_name(node).to_owned()) };
     restart.stop()?;
     let stays = restart.foresee().map_err(|error| restart.give_up("would be stopped", error))?;
-    restart.phase(&without(&before, &stays), true)?;
+    let stopping = without(&before, &stays);
+    restart.phase(&stopping, true)?;
     restart.undo()?;
-    restart.phase(&before, false)
+    // What was broken before, and was not restarted, is not waited for.
+    let awaited: Vec<String> = before.into_iter().filter(|id| stopping.contains(id) || running(m, id) > 0).collect();
+    restart.phase(&awaited, false)
 }
 
 /// Whether the resource itself has a target role, and not only a default.
@@ -84,6 +98,8 @@ fn has_own_role(subject: &Subject, r: ResourceIx) -> bool {
 struct Restart<'a, 'c> {
     call: &'a mut Call<'c>,
     means: Means,
+    /// How many primitives ran in each resource before.
+    ran: BTreeMap<String, usize>,
     /// The node, if only one is concerned.
     node: Option<String>,
 }
@@ -113,7 +129,7 @@ impl Restart<'_, '_> {
 
     fn stop(&mut self) -> Result<(), Failure> {
         match &self.means {
-            Means::Ban { node, .. } => {
+            Means::Ban { node } => {
                 let node = node.clone();
                 self.call.ban_from(&node)?;
                 self.call.output.hush();
@@ -125,13 +141,7 @@ impl Restart<'_, '_> {
 
     fn undo(&mut self) -> Result<(), Failure> {
         match &self.means {
-            Means::Ban { name, node } => {
-                let cib = self.read()?.stored;
-                let given = self.call.name().to_owned();
-                let mut ids = earlier_orders(&cib, &given, node, true, false);
-                ids.extend(earlier_orders(&cib, name, node, true, false));
-                self.call.forget(&ids)
-            }
+            Means::Ban { node } => self.call.forget(&[Order::ban(self.call.name(), node).id()]),
             Means::Role { before } => {
                 let before = before.clone();
                 self.set_role(before.as_deref())
@@ -165,10 +175,12 @@ impl Restart<'_, '_> {
         left.iter().for_each(|id| self.call.output.info(&format!(" * {id}")));
         while !left.is_empty() {
             let count = left.len();
-            for _ in 0..self.polls(&left)? {
+            for _ in 0..self.polls(&left, if stops { Task::Stop } else { Task::Start })? {
                 std::thread::sleep(PAUSE);
+                // A cluster that has nothing left to do will not start what is missing after that.
+                let at_rest = !stops && pending(self.read()?).is_empty();
                 left = self.left(list, stops).map_err(|error| self.give_up(what, error))?;
-                if left.is_empty() {
+                if left.is_empty() || at_rest {
                     break;
                 }
             }
@@ -189,28 +201,28 @@ impl Restart<'_, '_> {
     /// The resources that have not stopped yet, or do not run again yet.
     fn left(&self, list: &[String], stops: bool) -> Result<Vec<String>, Failure> {
         let m = self.read()?.model;
-        let node = if stops { self.place(&m) } else { None };
-        let runs = active(&m, node);
-        Ok(list.iter().filter(|id| runs.contains(id) == stops).cloned().collect())
+        let active = active(&m, self.place(&m));
+        let lacks = |id: &String| running(&m, id) < self.ran.get(id).map_or(1, |&ran| ran.max(1));
+        Ok(list.iter().filter(|id| if stops { active.contains(id) } else { lacks(id) }).cloned().collect())
     }
 
     /// How many checks a step may take without progress [TR-9.4].
-    fn polls(&self, left: &[String]) -> Result<u64, Failure> {
+    fn polls(&self, left: &[String], task: Task) -> Result<u64, Failure> {
         let step = match timeout(self.call) {
             Some(step) => step,
             None => {
                 let mut m = self.read()?.model;
                 let resources = left.iter().filter_map(|id| m.resource(id.as_str())).collect::<Vec<_>>();
                 let leaves: Vec<ResourceIx> = resources.into_iter().flat_map(|r| m.leaves(r)).collect();
-                let stops = leaves.into_iter().map(|r| {
-                    let op = find_op(&m, r, Task::Stop, 0);
-                    let ms = op_meta(&mut m, r, Task::Stop, 0, op, None).get(sym::TIMEOUT);
+                let timeouts = leaves.into_iter().map(|r| {
+                    let op = find_op(&m, r, task, 0);
+                    let ms = op_meta(&mut m, r, task, 0, op, None).get(sym::TIMEOUT);
                     ms.and_then(|ms| m.text(ms).parse().ok()).unwrap_or(20_000)
                 });
-                Duration::from_millis(stops.max().unwrap_or(20_000)) + SLACK
+                Duration::from_millis(timeouts.max().unwrap_or(20_000)) + SLACK
             }
         };
-        Ok(step.as_secs() / PAUSE.as_secs())
+        Ok((step.as_secs() / PAUSE.as_secs()).max(1))
     }
 }
 
@@ -223,5 +235,16 @@ mod tests {
         let m = Reading::from(super::super::tests::cluster()).unwrap().model;
         assert_eq!(active(&m, None), ["one", "lone", "all"]);
         assert_eq!(active(&m, m.node("n2")), ["lone", "all"]);
+    }
+
+    #[test]
+    fn a_start_counts_when_it_has_ended_well() {
+        for (code, status, count) in [("0", "0", 2), ("193", "-1", 1), ("1", "0", 1)] {
+            let mut cib = super::super::tests::cluster();
+            let start = cib.find_id(cib.root(), "each_last_0").unwrap();
+            cib.set_attr(start, "rc-code", code);
+            cib.set_attr(start, "op-status", status);
+            assert_eq!(running(&Reading::from(cib).unwrap().model, "all"), count, "{code}");
+        }
     }
 }
