@@ -179,7 +179,7 @@ pub(super) const LEVELS: &[Level] = &[
             command("delete", &[], "node", 1, 1, verbs::on_cib),
             command("fence", &[], "node", 1, 1, live::fence),
             command("maintenance", &[], "[node]", 0, 1, verbs::on_cib),
-            command("online", &[], "[args ...]", 0, ANY, node::online),
+            command("online", &[], "[args ...]", 0, ANY, verbs::on_cib),
             command("ready", &[], "[node]", 0, 1, verbs::on_cib),
             command("server", &[], "[args ...]", 0, ANY, node::server),
             command("show", &["list"], "[node]", 0, 1, node::show),

@@ -5,6 +5,7 @@ use super::errand::{Errand, Round};
 use super::{Answer, Request, line};
 use harness_node::upgrade::Status;
 use harness_node::{FencingQuestion, FencingReply, RecordPart, RecordQuestion};
+use policy_core::coordinator::attributes::{self, SyncPoint};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -50,6 +51,13 @@ pub enum Question {
         /// The value; absent to unset it.
         value: Option<String>,
     },
+    /// Change node attributes in a way that format 1 cannot say: their delay or set, or all whose names match. It needs the same rights.
+    ChangeAttributes {
+        /// The change.
+        request: attributes::Request,
+        /// Who must have the change before the reply comes; nobody if absent.
+        until: Option<SyncPoint>,
+    },
 }
 
 /// The reply to a [`Question`].
@@ -70,7 +78,7 @@ pub enum Reply {
     Errand(Round),
     /// To [`Question::Record`].
     Record(RecordPart),
-    /// To [`Question::SetPrivateAttribute`]: the change is on its way to all nodes.
+    /// To [`Question::SetPrivateAttribute`] and [`Question::ChangeAttributes`]: the change is on its way to all nodes.
     Accepted,
     /// The node's release does not know this question, or not in this form.
     Unknown {

@@ -530,7 +530,10 @@ impl<'g> Driver<'g> {
                 self.runner.kill(run, scope);
             }
             Output::Remote { remote, output } => self.remotes.carry_out(&remote, output),
-            Output::Event(event) => self.note_event(&event),
+            Output::Event(event) => {
+                self.answers.end_attributes(&event);
+                self.note_event(&event);
+            }
             Output::Member(output) => self.member_said(output),
             Output::Reply { number, reply } => self.answers.end(number, reply),
             Output::Exit { code } => {
