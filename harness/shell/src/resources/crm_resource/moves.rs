@@ -106,7 +106,10 @@ pub(super) fn relocate(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fai
     }
     let target = m.node_name(node);
     let end = call.end()?;
-    call.write(&Order::prefer(&name, target).of_promoted(promoted).until(end.as_deref()))?;
+    let order = Order::prefer(&name, target).of_promoted(promoted).until(end.as_deref());
+    // The released program removes each earlier order in a change of its own, which the epoch shows.
+    order.replaces().into_iter().try_for_each(|id| call.forget(&[id]))?;
+    call.write(&order)?;
     if !call.force() || current == Some(node) {
         return Ok(());
     }
