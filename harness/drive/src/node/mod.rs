@@ -314,6 +314,11 @@ impl<'g> Driver<'g> {
                         unwritten.push(step);
                     }
                 }
+                Output::Member(said) => {
+                    // The first keys of the votes are among these, and the ring's loop does not see them.
+                    io.desk.note(&said);
+                    first.push(Output::Member(said));
+                }
                 other => first.push(other),
             }
         }
