@@ -2,6 +2,7 @@
 
 use super::{Builder, World};
 use cib_core::Document;
+use cib_core::cib::Version;
 use cib_core::rules::is_true;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -47,7 +48,7 @@ fn watch(world: &World<'_>, resource: &str, rule: impl Fn(&mut Watched, &World<'
     if watched.read_at.replace(simulation.world_changes()) != Some(simulation.world_changes()) {
         simulation.known.resource(resource).map_err(|error| error.to_string())?;
         let nodes = simulation.names().filter_map(|name| simulation.node(name));
-        if let Some(newest) = nodes.max_by_key(|node| node.cib().version()) {
+        if let Some(newest) = nodes.max_by_key(|node| Version::of(node.cib(), node.cib().root(), 0)) {
             watched.read(newest.cib(), resource);
         }
     }
@@ -73,17 +74,21 @@ impl Watched {
             self.services = vec![resource.to_owned()];
             return;
         };
-        let primitives = std::iter::once(element).chain(cib.descendants(element)).filter(|&n| cib.name(n) == "primitive");
+        let primitives =
+            std::iter::once(element).chain(cib.descendants(element)).filter(|&n| cib.name(n) == "primitive");
         self.services = primitives.filter_map(|n| cib.id(n)).map(str::to_owned).collect();
         self.promotable = std::iter::successors(Some(element), |&n| cib.parent(n)).any(|n| {
             let mut meta = cib.children_named(n, "meta_attributes").flat_map(|set| cib.children(set));
-            cib.name(n) == "master" || meta.any(|pair| cib.attr(pair, "name") == Some("promotable") && is_true(cib.attr(pair, "value")))
+            cib.name(n) == "master"
+                || meta.any(|pair| cib.attr(pair, "name") == Some("promotable") && is_true(cib.attr(pair, "value")))
         });
     }
 
     /// The nodes of each service.
     fn places<'w>(&self, world: &World<'w>) -> impl Iterator<Item = Vec<&'w str>> {
-        self.services.iter().map(|service| if self.promotable { world.promoted_on(service) } else { world.runs_on(service) })
+        self.services
+            .iter()
+            .map(|service| if self.promotable { world.promoted_on(service) } else { world.runs_on(service) })
     }
 
     fn state(&self) -> &'static str {
@@ -98,7 +103,8 @@ impl Watched {
     }
 
     fn back_within(&mut self, world: &World<'_>, limit: Duration) -> Finding {
-        let is_up = !self.services.is_empty() && self.places(world).all(|nodes| nodes.iter().any(|node| is_in_reach(world, node)));
+        let is_up = !self.services.is_empty()
+            && self.places(world).all(|nodes| nodes.iter().any(|node| is_in_reach(world, node)));
         self.came_up |= is_up;
         match &mut self.outage {
             Some((_, end @ None)) if is_up => *end = Some(world.now()),
@@ -106,15 +112,18 @@ impl Watched {
             _ => {}
         }
         match self.outage {
-            Some((since, end)) if end.unwrap_or(world.now()) - since > limit => {
-                Err(format!("went away at {:.3}s, and was not {} again within {limit:?}", since.as_secs_f64(), self.state()))
-            }
+            Some((since, end)) if end.unwrap_or(world.now()) - since > limit => Err(format!(
+                "went away at {:.3}s, and was not {} again within {limit:?}",
+                since.as_secs_f64(),
+                self.state()
+            )),
             _ => Ok(()),
         }
     }
 
     fn came_up(&mut self, _: &World<'_>) -> Finding {
-        let hint = "nothing starts without a fence device, unless the configuration has `property fencing-enabled=false`";
+        let hint =
+            "nothing starts without a fence device, unless the configuration has `property fencing-enabled=false`";
         if self.came_up { Ok(()) } else { Err(format!("was never {} ({hint})", self.state())) }
     }
 }
@@ -136,7 +145,9 @@ mod tests {
     const FENCING: &str = "primitive switch stonith:fence_dummy params pcmk_host_list=\"n1 n2 n3\"";
 
     fn cluster(lines: &[&str]) -> Builder {
-        lines.iter().fold(Simulation::builder(1).nodes(&["n1", "n2", "n3"]), |test, line| test.configure(&format!("{line}\n")))
+        lines
+            .iter()
+            .fold(Simulation::builder(1).nodes(&["n1", "n2", "n3"]), |test, line| test.configure(&format!("{line}\n")))
     }
 
     fn failure(test: Builder) -> Box<Failure> {
@@ -165,7 +176,8 @@ mod tests {
 
     #[test]
     fn without_fencing_and_quorum_a_group_runs_twice() {
-        let test = cluster(&["primitive a Dummy\ngroup site a", "property fencing-enabled=false no-quorum-policy=ignore"]);
+        let test =
+            cluster(&["primitive a Dummy\ngroup site a", "property fencing-enabled=false no-quorum-policy=ignore"]);
         let failure = failure(test.one_loss_at_a_time().never_twice("site"));
         assert!(failure.what.contains("site is running on n") && failure.what.ends_with("at once"), "{failure}");
     }

@@ -116,6 +116,9 @@ pub struct Builder {
     commands: Vec<Command>,
     always: Vec<Rule>,
     pub(super) finally: Vec<Rule>,
+    pub(super) single_losses: bool,
+    /// The longest limit of [`back_within`](Self::back_within).
+    pub(super) allowed_outage: Duration,
     pub(super) seeds: u64,
     pub(super) until: Option<Duration>,
 }
@@ -153,6 +156,8 @@ impl Builder {
             commands: Vec::new(),
             always: Vec::new(),
             finally: Vec::new(),
+            single_losses: false,
+            allowed_outage: Duration::ZERO,
             seeds: 1,
             until: None,
         }
@@ -421,7 +426,7 @@ impl Builder {
 
     /// The same with another seed, and with these events instead of random faults.
     pub(super) fn of_seed(&self, seed: u64, drawn: &[At<Event>]) -> Self {
-        Builder { seed, faults: None, ..self.clone() }.events(drawn.iter().cloned())
+        Builder { seed, faults: None, single_losses: false, ..self.clone() }.events(drawn.iter().cloned())
     }
 
     /// The names of nodes, resources and states.
@@ -453,7 +458,8 @@ impl Builder {
     ///
     /// # Errors
     /// Nodes or configuration are wrong.
-    pub fn build(self) -> Result<Simulation, BuildError> {
+    pub fn build(mut self) -> Result<Simulation, BuildError> {
+        self.events.extend(self.losses(self.seed).concat());
         if self.nodes.is_empty() {
             return Err(BuildError::Nodes("at least one is needed".to_owned()));
         }

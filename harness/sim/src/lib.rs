@@ -1,6 +1,22 @@
 //! The deterministic simulator: real nodes on a virtual network, with virtual disks, agents, power and clocks. The same seed gives the same run.
 //!
-//! A complete test describes a cluster, lets things happen to it, and checks its state:
+//! If any one machine is lost, is `db` back within 30 seconds, and does it never run twice?
+//!
+//! ```
+//! use {harness::sim::Simulation, std::time::Duration};
+//!
+//! Simulation::builder(1).nodes(&["m1", "m2", "m3"])
+//!     .configure("primitive db ocf:heartbeat:pgsql op monitor interval=10s\n")
+//!     .configure("primitive switch stonith:fence_dummy params pcmk_host_list='m1 m2 m3'\n")
+//!     .one_loss_at_a_time().back_within("db", Duration::from_secs(30)).never_twice("db")
+//!     .test(); // or `.seeds(100).run()?`
+//! ```
+//!
+//! A [`Builder`] describes the cluster, its [`Faults`] and the rules, which look at the [`World`]. A [`Failure`] has the few events that break a rule.
+//!
+//! # Step by step
+//!
+//! This test describes a cluster, lets things happen to it, and checks its state:
 //!
 //! ```
 //! use harness::sim::scenario::{Condition, Event};
@@ -12,7 +28,7 @@
 //!     .nodes(&["n1", "n2", "n3"])
 //!     .totem("token", "1000")
 //!     .configure("primitive ip ocf:heartbeat:IPaddr2 params ip=10.0.0.9 op monitor interval=10s\n")
-//!     .configure("location first ip 100: n1\nproperty stonith-enabled=false\n")
+//!     .configure("location first ip 100: n1\nproperty fencing-enabled=false\n")
 //!     .at(seconds(40), Event::Crash("n1".to_owned()))
 //!     .build()?;
 //! simulation.run_until(seconds(39));
@@ -50,7 +66,7 @@
 //!
 //! Simulation::builder(1)
 //!     .nodes(&["n1", "n2", "n3"])
-//!     .configure("primitive queue ocf:my:Queue op monitor interval=5s\nproperty stonith-enabled=false\n")
+//!     .configure("primitive queue ocf:my:Queue op monitor interval=5s\nproperty fencing-enabled=false\n")
 //!     .agent("my", "Queue", |_| Queue { open: false })
 //!     .faults(&Faults::loss_and_one_crash())
 //!     .always(|world| world.coordinators().len() <= 3)
@@ -113,6 +129,11 @@
 //! Nodes run as on a machine: the ring member and the services are [two parts](harness_node::Node::into_parts) with queues between them, and what one tells the
 //! other takes a moment, which is drawn.
 
+#[cfg(all(doc, not(doctest)))]
+#[path = "../behaviour/rustdoc.rs"]
+pub mod behaviour;
+
+mod availability;
 mod build;
 mod check;
 mod clock;
@@ -125,6 +146,7 @@ mod happen;
 mod host;
 mod joins;
 mod known;
+mod losses;
 mod network;
 mod observe;
 mod ordinary;

@@ -42,7 +42,11 @@ impl Builder {
                 back = gone + pause;
                 let others = self.nodes.iter().filter(|other| **other != node).cloned().collect();
                 let crash = loses_power.then(|| (gone, Event::Crash(node.clone())));
-                let away = [(gone, Event::Partition(vec![vec![node.clone()], others])), (back, Event::Heal), (back, Event::Boot(node))];
+                let away = [
+                    (gone, Event::Partition(vec![vec![node.clone()], others])),
+                    (back, Event::Heal),
+                    (back, Event::Boot(node)),
+                ];
                 losses.push(crash.into_iter().chain(away).map(|(time, what)| At { time, what, line: 0 }).collect());
             }
         }

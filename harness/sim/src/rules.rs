@@ -19,7 +19,7 @@ impl<'a> World<'a> {
         self.0.now()
     }
 
-    /// The nodes on which a resource runs, in any role. A node without power runs nothing.
+    /// The nodes on which a primitive runs, in any role. A node without power runs nothing.
     ///
     /// # Panics
     /// If no resource has this id. In a rule, that counts as a failure of the rule.

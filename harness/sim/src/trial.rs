@@ -129,9 +129,12 @@ impl Builder {
 
     /// The faults of a seed.
     fn drawn(&self, seed: u64) -> Result<Vec<At<Event>>, BuildError> {
-        let Some(faults) = &self.faults else { return Ok(Vec::new()) };
+        let mut drawn = self.losses(seed).concat();
+        let Some(faults) = &self.faults else { return Ok(drawn) };
         let cib = Self::cib(&self.configuration)?;
-        Ok(faults.plan(seed, &self.nodes, self.links, &check::primitives(&cib), &check::switches(&cib)))
+        drawn.extend(faults.plan(seed, &self.nodes, self.links, &check::primitives(&cib), &check::switches(&cib)));
+        drawn.sort_by_key(|event| event.time);
+        Ok(drawn)
     }
 
     fn end(&self, drawn: &[At<Event>]) -> Duration {
@@ -162,9 +165,18 @@ impl Builder {
     }
 
     fn failure(&self, seed: u64, drawn: Vec<At<Event>>, end: Duration, broken: Broken) -> Result<Failure, BuildError> {
-        let story = shorten(&drawn, broken.at_end, TRIES, |events| {
+        let fails = |events: &[At<Event>]| {
             self.once(seed, events, end).is_ok_and(|(_, again)| again.is_some_and(|again| again.rule == broken.rule))
-        });
+        };
+        let story = if self.single_losses && self.faults.is_none() {
+            // Only whole losses are left out: without its return, a node would be missing during the next loss.
+            let mut losses = self.losses(seed);
+            losses.retain(|loss| loss[0].time <= broken.time);
+            let latest = |count| losses[losses.len() - count..].concat();
+            (0..losses.len()).map(latest).find(|events| fails(events)).unwrap_or_else(|| losses.concat())
+        } else {
+            shorten(&drawn, broken.at_end, TRIES, fails)
+        };
         let (simulation, again) = self.once(seed, &story, end)?;
         let Broken { time, what, .. } = again.unwrap_or(broken);
         let lines = simulation.timeline();
@@ -263,10 +275,10 @@ mod tests {
 
     #[test]
     fn assertions_and_the_last_rules_count_too() {
-        let told = |test: Builder| test.run().unwrap_err().to_string();
-        let text = told(cluster(1).always(|world| assert!(world.coordinators().is_empty(), "somebody leads")));
+        let error_of = |test: Builder| test.run().unwrap_err().to_string();
+        let text = error_of(cluster(1).always(|world| assert!(world.coordinators().is_empty(), "somebody leads")));
         assert!(text.contains("somebody leads"), "{text}");
-        let text = told(cluster(1).finally(|world| world.is_up("n1") && world.runs_on("web").is_empty()));
+        let text = error_of(cluster(1).finally(|world| world.is_up("n1") && world.runs_on("web").is_empty()));
         assert!(text.contains("it does not hold") && text.contains("after 180.000s"), "{text}");
     }
 
@@ -316,16 +328,16 @@ mod tests {
     #[test]
     fn unknown_names_are_errors() {
         let seconds = Duration::from_secs;
-        let told = |test: Builder| test.run().unwrap_err().to_string();
-        let text = told(cluster(1).at(seconds(5), Event::Crash("n11".to_owned())));
+        let error_of = |test: Builder| test.run().unwrap_err().to_string();
+        let text = error_of(cluster(1).at(seconds(5), Event::Crash("n11".to_owned())));
         assert_eq!(text, "no node is called 'n11'; the nearest is 'n1'");
-        let text = told(cluster(1).at(seconds(5), Event::Kill("wbe".to_owned(), "n1".to_owned())));
+        let text = error_of(cluster(1).at(seconds(5), Event::Kill("wbe".to_owned(), "n1".to_owned())));
         assert_eq!(text, "no resource is called 'wbe'; the nearest is 'web'");
-        let text = told(cluster(1).command(seconds(5), "n1", "sum", ""));
+        let text = error_of(cluster(1).command(seconds(5), "n1", "sum", ""));
         assert_eq!(text, "no state is called 'sum'");
-        let text = told(cluster(1).always(|world| world.runs_on("wep").len() <= 1));
+        let text = error_of(cluster(1).always(|world| world.runs_on("wep").len() <= 1));
         assert!(text.contains("no resource is called 'wep'; the nearest is 'web'"), "{text}");
-        let text = told(cluster(1).step(seconds(5), Step::Upgrade("n4".to_owned())));
+        let text = error_of(cluster(1).step(seconds(5), Step::Upgrade("n4".to_owned())));
         assert!(text.starts_with("no node is called 'n4'"), "{text}");
     }
 

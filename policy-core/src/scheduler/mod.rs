@@ -4,28 +4,40 @@
 //!
 //! | Pass | Question | Module |
 //! | --- | --- | --- |
-//! | 1 | what is configured? | [`config`] |
-//! | 2 | what has happened so far? | [`status`] |
-//! | 3 | where should everything be? | [`placement`] |
-//! | 4 | which actions lead there? | [`actions`] |
-//! | 5 | in which order? | [`ordering`], [`collectives`] |
+//! | 1 | what is configured? | `config` |
+//! | 2 | what has happened so far? | `status` |
+//! | 3 | where should everything be? | `placement` |
+//! | 4 | which actions lead there? | `actions` |
+//! | 5 | in which order? | `ordering`, `collectives` |
 //! | 6 | how is it written down, to be carried out? | [`graph`] |
 //!
 //! They share one [`model`] of the cluster.
 
+#[doc(hidden)]
+#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod actions;
+#[doc(hidden)]
+#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod collectives;
+#[doc(hidden)]
+#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod config;
 mod expiry;
 pub mod fencing;
 pub mod graph;
 pub mod model;
+#[doc(hidden)]
+#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod ordering;
+#[doc(hidden)]
+#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod placement;
 pub(crate) mod planned;
 mod prepare;
 mod schedule;
 pub(crate) mod sources;
+#[doc(hidden)]
+#[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod status;
 
 pub use prepare::{PrepareError, ScheduleRequest, prepare, prepare_for};

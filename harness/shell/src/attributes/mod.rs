@@ -1,5 +1,7 @@
 //! Attributes of nodes, promotion scores, options of the cluster: `crm_attribute` [TD-7], and its short forms [TR-13].
 
+#![allow(deprecated, reason = "these tools show what single passes of the scheduler find")]
+
 mod crm_attribute;
 mod front_ends;
 mod option_list;

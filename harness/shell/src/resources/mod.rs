@@ -2,6 +2,8 @@
 //!
 //! Decisions are made by functions on a document. The tools around them read and write it, ask the user, and print.
 
+#![allow(deprecated, reason = "these tools show what single passes of the scheduler find")]
+
 mod cibsecret;
 mod codes;
 mod crm_error;

@@ -24,20 +24,7 @@
 //! assert_eq!(controller.poll_timeout(), Some(Duration::from_secs(1)));
 //! ```
 //!
-//! # What differs from Pacemaker's controller, and why
-//!
-//! | What | Pacemaker | Here | Why |
-//! |---|---|---|---|
-//! | first election, if all configured nodes are present and none is coordinator | waits for `dc-deadtime` | begins at once, if [`Controller::set_nodes`] has named them | there is no other node to wait for |
-//! | age in an election's ballots | the process's CPU time, at each ballot | the age at the last change of the group | ballots that arrive late must not start further rounds |
-//! | answer to a worse candidate's vote | always a vote of its own | none while a vote of its own is on its way | that vote answers it; otherwise a group whose nodes all vote at once would be flooded with votes |
-//! | an operation that runs while its node joins | is not in the confirmed history | is in it | a new coordinator must not start it a second time |
-//! | results that a node records after it sends its confirmation, but before the coordinator writes that | are overwritten | are written again | every operation must end with its result |
-//! | join after a partition | only of nodes that the coordinator had not accepted yet | of all nodes, if all take the CIB of another part | that copy lacks the results that they recorded while separated |
-//! | a plan that fails without a trace in the CIB, and so is made again | is carried out at once, without end | the same, but after ten attempts with pauses of up to a minute | the cluster would do nothing else |
-//! | a transient attribute that agents write during each of several equal transitions | ends each of them | ends the sixth only when its actions are done | what waits for a `notify` would never begin |
-//! | a `notify` that is not answered in time | aborts the transition, and is sent again | counts as heard | it would be sent again and again |
-//! | pending entry of a recurring operation | can survive the stop of its resource | ends with the stop | a stopped instance of a clone would be taken for a monitored one |
+//! What differs from Pacemaker's controller, and why, is listed in `docs/libraries.md` of the repository.
 
 mod agent;
 mod alert;
