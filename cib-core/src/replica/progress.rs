@@ -143,7 +143,12 @@ mod tests {
         assert_eq!(numbers.lacking(), [(1_000_001 - MAX_MISSING as u64, 1_000_000)]);
         assert!(!numbers.add_missing(7, 7), "there is no room");
         let mut numbers = Numbers::default();
-        assert!(numbers.add_missing(7, 9) && numbers.told(2, 2) && !numbers.told(0, u64::MAX) && !numbers.told(9, 7));
+        assert!(
+            numbers.add_missing(7, 9)
+                && numbers.add_missing(2, 2)
+                && !numbers.add_missing(0, u64::MAX)
+                && !numbers.add_missing(9, 7)
+        );
         assert_eq!(numbers.lacking(), [(2, 2), (7, 9)]);
     }
 

@@ -126,9 +126,7 @@ impl Copy<'_> {
                     let interval = action.attribute("CRM_meta_interval").unwrap_or_default();
                     remove(&[action.element.key.clone(), format!("{resource}_cancel_{interval}")]);
                 }
-                "delete" | "lrm_delete"
-                    if !m.resource(resource).is_some_and(|r| m[r].assigned_node() == Some(node)) =>
-                {
+                "delete" | "lrm_delete" if m.resource(resource).is_none_or(|r| m[r].assigned_node() != Some(node)) => {
                     remove(&[resource.to_owned()]);
                 }
                 "clear_failcount" => {
