@@ -3,6 +3,7 @@
 //! A running coordinator, `crm_simulate` and the status displays all use this, so that they agree.
 
 use crate::scheduler::model::{Document, Element};
+use cib_core::cib::pairs;
 use cib_core::schema::{self, Invalid, UpgradeError};
 
 /// Why a stored document cannot be scheduled.
@@ -117,7 +118,7 @@ fn note_leaving(doc: &mut Document, id: &str, since: u64) {
         return;
     }
     let pair = known.unwrap_or_else(|| doc.append(at, "nvpair"));
-    set_pair(doc, pair, &format!("status-{id}-{NAME}"), NAME, &since.to_string());
+    pairs::fill(doc, pair, &format!("status-{id}-{NAME}"), NAME, &since.to_string());
 }
 
 fn force_watchdog(doc: &mut Document, value: bool) {
@@ -134,13 +135,6 @@ fn force_watchdog(doc: &mut Document, value: bool) {
         doc.set_attr(pair, "value", value);
     }
     if let (true, Some(&set)) = (pairs.is_empty(), sets.first()) {
-        let pair = doc.append(set, "nvpair");
-        set_pair(doc, pair, "cib-bootstrap-options-have-watchdog", NAME, value);
-    }
-}
-
-fn set_pair(doc: &mut Document, pair: Element, id: &str, name: &str, value: &str) {
-    for (attribute, text) in [("id", id), ("name", name), ("value", value)] {
-        doc.set_attr(pair, attribute, text);
+        pairs::append(doc, set, "cib-bootstrap-options-have-watchdog", NAME, value);
     }
 }

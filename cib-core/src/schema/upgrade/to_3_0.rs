@@ -2,6 +2,7 @@
 
 use super::properties;
 use super::tree::{above, all, append, attr, children, move_pair, pair, plain_set, remove_if_empty};
+use crate::cib::pairs;
 use crate::xml::{Document, XmlNode};
 
 const FOLDED: [&str; 3] = ["cluster_property_set", "instance_attributes", "meta_attributes"];
@@ -197,7 +198,7 @@ fn requires(doc: &mut Document, resource: XmlNode, ops: &[XmlNode]) {
         let id = format!("_2TO3_{}-meta", attr(doc, resource, "id"));
         let set = append(doc, resource, "meta_attributes", &[("id", &id)]);
         let id = format!("_2TO3_{op}-meta-requires");
-        append(doc, set, "nvpair", &[("id", &id), ("name", "requires"), ("value", &value)]);
+        pairs::append(doc, set, &id, "requires", &value);
     } else if !defined {
         let last = |name| sets(doc, name, false).last().copied();
         if let Some(set) = last("meta_attributes").or_else(|| last("instance_attributes")) {

@@ -5,6 +5,7 @@ use hashbrown::{HashMap, HashSet};
 
 use super::removals;
 use super::tree::{NVSETS, above, all, append, attr, children, configuration, is_one_of};
+use crate::cib::pairs;
 use crate::xml::{Document, XmlNode};
 
 /// The prefix of all ids that are generated here.
@@ -241,7 +242,7 @@ fn masters(doc: &mut Document) {
         doc.set_attr(set, "id", &id);
         doc.set_attr(set, "score", "INFINITY");
         let pair = format!("{id}-promotable");
-        append(doc, set, "nvpair", &[("id", &pair), ("name", "promotable"), ("value", "true")]);
+        pairs::append(doc, set, &pair, "promotable", "true");
     }
     for container in all(doc, &["docker", "podman", "rkt"]) {
         doc.rename_attr(container, "masters", "promoted-max");

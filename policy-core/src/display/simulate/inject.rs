@@ -5,6 +5,7 @@ use super::state::{Agent, Target};
 use super::{Copy, parse_key};
 use crate::display::report::Report;
 use crate::scheduler::model::{Element, Model};
+use cib_core::cib::pairs;
 use cib_core::rules::parse_integer;
 
 /// The changes to make before scheduling.
@@ -145,10 +146,7 @@ fn set_watchdog(copy: &mut Copy<'_>, value: &str) {
 }
 
 fn append_pair(copy: &mut Copy<'_>, set: Element, id: &str, name: &str, value: &str) {
-    let pair = copy.cib.append(set, "nvpair");
-    copy.cib.set_attr(pair, "id", id);
-    copy.cib.set_attr(pair, "name", name);
-    copy.cib.set_attr(pair, "value", value);
+    pairs::append(copy.cib, set, id, name, value);
 }
 
 fn set_ticket(copy: &mut Copy<'_>, id: &str, attribute: &str, value: &str) {

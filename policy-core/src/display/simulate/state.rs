@@ -4,6 +4,7 @@ use super::{Copy, Histories};
 use crate::display::report::Report;
 use crate::scheduler::config::valid_id;
 use crate::scheduler::model::Element;
+use cib_core::cib::pairs;
 use cib_core::rules::parse_integer;
 
 /// The new state of a node.
@@ -244,10 +245,7 @@ impl Copy<'_> {
             Some(pair) => pair,
             None => {
                 let set_id = self.cib.id(set).unwrap_or_default().to_owned();
-                let pair = self.cib.append(set, "nvpair");
-                self.cib.set_attr(pair, "id", &valid_id(&format!("{set_id}-{name}")));
-                self.cib.set_attr(pair, "name", name);
-                pair
+                pairs::append(self.cib, set, &valid_id(&format!("{set_id}-{name}")), name, value)
             }
         };
         self.cib.set_attr(pair, "value", value);
