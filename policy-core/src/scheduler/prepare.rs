@@ -2,7 +2,7 @@
 //!
 //! A running coordinator, `crm_simulate` and the status displays all use this, so that they agree.
 
-use crate::scheduler::model::{Document, Element};
+use crate::scheduler::model::Document;
 use cib_core::cib::pairs;
 use cib_core::schema::{self, Invalid, UpgradeError};
 
