@@ -69,7 +69,7 @@ pub struct RingMember {
     observed: bool,
     /// The sequence that was stored last, for a driver that carries out everything in order.
     sequence: u64,
-    stock: Option<Stock<RingOutput>>,
+    stock: Option<Stock<member::Output>>,
     outputs: VecDeque<RingOutput>,
     /// Whether its machine was set back to a snapshot [LK-25.2].
     set_back: bool,
@@ -118,7 +118,7 @@ impl RingMember {
     /// A ring sequence is on disk, as [`RingOutput::Store`] asked for.
     pub fn handle_stored(&mut self, sequence: u64) {
         if let Some(stock) = &mut self.stock {
-            self.outputs.extend(stock.handle_stored(sequence));
+            stock.note_stored(sequence);
         }
     }
 
@@ -143,34 +143,23 @@ impl RingMember {
             if let Some(output) = self.outputs.pop_front() {
                 return Some(output);
             }
-            let output = self.member.poll_output()?;
+            let output = match &mut self.stock {
+                Some(stock) => stock.poll(&mut self.member),
+                None => self.member.poll_output(),
+            }?;
             if let Some(Lapse::SetBack(_)) = self.member.take_lapse() {
                 self.end_set_back();
             }
-            match (output, &mut self.stock) {
-                (member::Output::Transmit { .. }, _) if self.set_back => {}
-                (member::Output::PersistRingSequence(sequence), Some(stock)) => {
-                    if let Some(number) = stock.enter(sequence) {
-                        return Some(RingOutput::Store(number));
-                    }
+            return Some(match output {
+                member::Output::Transmit { .. } if self.set_back => continue,
+                member::Output::Transmit { link, to, datagram } => RingOutput::Transmit { link, to, datagram },
+                member::Output::PersistRingSequence(number) if self.stock.is_some() => RingOutput::Store(number),
+                member::Output::PersistRingSequence(sequence) => {
+                    self.sequence = sequence;
+                    RingOutput::Tell(output)
                 }
-                (member::Output::Transmit { link, to, datagram }, stock) => {
-                    let output = RingOutput::Transmit { link, to, datagram };
-                    let output = match stock {
-                        Some(stock) => stock.pass(output),
-                        None => Some(output),
-                    };
-                    if output.is_some() {
-                        return output;
-                    }
-                }
-                (other, _) => {
-                    if let member::Output::PersistRingSequence(sequence) = other {
-                        self.sequence = sequence;
-                    }
-                    return Some(RingOutput::Tell(other));
-                }
-            }
+                other => RingOutput::Tell(other),
+            });
         }
     }
 
