@@ -1,7 +1,7 @@
 //! Ordinary days: the small things that happen around a healthy cluster, drawn from a seed. The network says wrong things about living members, a machine comes
 //! back with an old list of members, a disk is full, an agent fails in `notify`, guests stand still or go back to a snapshot.
 
-use super::scenario::{AgentFault, At, DiskFault, Event, Script, Step};
+use super::scenario::{AgentFault, At, Between, DiskFault, Event, Script, Step, Stretch};
 use super::{BuildError, Builder, Happening, NodeIx, Simulation, check};
 use harness_node::NodeConfig;
 use rand::rngs::ChaCha8Rng;
@@ -34,6 +34,8 @@ pub struct Ordinary {
     pub unreachable: u32,
     /// A member comes back with an old `corosync.conf`, in which others are missing.
     pub old_list: u32,
+    /// A firewall drops all that comes to a member, or all that leaves it.
+    pub firewall: u32,
     /// A disk is full.
     pub full_disk: u32,
     /// Agents fail in `notify`.
@@ -65,6 +67,7 @@ impl Ordinary {
             most: 4,
             unreachable: 3,
             old_list: 2,
+            firewall: 2,
             full_disk: 2,
             notify: 2,
             standstill: 2,
@@ -73,9 +76,9 @@ impl Ordinary {
         }
     }
 
-    /// It happens to any member, for runs with other faults besides.
+    /// It happens to any member, for runs with other faults besides. No guest is set back: one that is cut off does not notice.
     pub fn for_all() -> Self {
-        Ordinary { to_one: false, ..Self::for_one() }
+        Ordinary { to_one: false, snapshot: 0, ..Self::for_one() }
     }
 
     /// One member has such a day within ten seconds, so that one thing meets the next, and a seed costs little.
@@ -143,8 +146,15 @@ impl Plan<'_> {
     }
 
     fn draw(&mut self, kinds: &Ordinary, at: Duration, node: String) {
-        let weights =
-            [kinds.unreachable, kinds.old_list, kinds.full_disk, kinds.notify, kinds.snapshot, kinds.standstill];
+        let weights = [
+            kinds.unreachable,
+            kinds.old_list,
+            kinds.full_disk,
+            kinds.notify,
+            kinds.snapshot,
+            kinds.firewall,
+            kinds.standstill,
+        ];
         let mut pick = self.rng.random_range(0..weights.iter().sum::<u32>().max(1));
         let kind = weights.iter().position(|&weight| {
             let hit = pick < weight;
@@ -193,9 +203,10 @@ impl Plan<'_> {
                 self.event(killed, Event::Kill(resource, node));
             }
             Some(4) => {
-                let age = self.seconds(1, 50);
+                let age = Duration::from_millis(self.rng.random_range(1_000..20_000));
                 self.step(at, Step::Revert(node, age));
             }
+            Some(5) => self.firewall(at, &node),
             _ => {
                 // One guest, or all on a host that stands still.
                 let all = self.rng.random_bool(0.5);
@@ -203,6 +214,16 @@ impl Plan<'_> {
                 let span = Duration::from_millis(self.rng.random_range(50..60_000)) / self.pace;
                 self.step(at, Step::Suspend(guests, span));
             }
+        }
+    }
+
+    fn firewall(&mut self, at: Duration, node: &String) {
+        let (inwards, open) = (self.rng.random_bool(0.5), at + self.seconds(1, 90));
+        for other in self.nodes.iter().filter(|other| *other != node) {
+            let (from, to) = if inwards { (other, node) } else { (node, other) };
+            let stretch = Stretch { between: Between::Pair(from.clone(), to.clone(), false), link: None };
+            self.event(at, Event::Cut(stretch.clone()));
+            self.event(open, Event::Mend(stretch));
         }
     }
 

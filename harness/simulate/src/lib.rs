@@ -33,7 +33,7 @@ enum FaultMix {
     Standard,
     /// Loss up to 20 % and one crash
     Light,
-    /// An ordinary day of one member: wrong reports that it cannot be reached, an old list of members, a full disk, agents that fail in `notify`, a guest that
+    /// An ordinary day of one member: wrong reports that it cannot be reached, a firewall that works in one direction, an old list of members, a full disk, agents that fail in `notify`, a guest that
     /// stands still or, with `crypto_model: metronome`, is set back to a snapshot. The others must keep their ring and their services
     Ordinary,
     /// The same within ten seconds, in a run of two and a half minutes

@@ -72,6 +72,10 @@ impl Knet {
         match *self {}
     }
 
+    pub(crate) fn may_be_deaf(&self) -> bool {
+        match *self {}
+    }
+
     pub(crate) fn answers(&self, _id: NodeId) -> bool {
         match *self {}
     }

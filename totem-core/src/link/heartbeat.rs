@@ -222,6 +222,11 @@ impl Heartbeats {
         self.last_pong.is_none_or(|at| now.saturating_sub(at) > due)
     }
 
+    /// Whether an answer came within the last ping interval.
+    pub(super) fn was_heard_lately(&self) -> bool {
+        self.last_pong.is_some_and(|at| self.last_tick.saturating_sub(at) <= self.timers.interval)
+    }
+
     /// How long answers usually take.
     pub(super) fn latency(&self) -> Duration {
         Duration::from_micros(self.average)

@@ -80,7 +80,7 @@ impl Member {
                 }
                 link::Output::Host { host, .. } => {
                     self.note_host(host, false);
-                    if self.signs.silence {
+                    if self.signs.silence && self.links.as_ref().is_some_and(|links| !links.may_be_deaf()) {
                         self.silent.insert(host, self.now + self.ring.config().timers.token / GRACE);
                     }
                 }

@@ -1,7 +1,7 @@
 //! Signs that a member has ended, before the token timer expires.
 
 /// The signs that count. The default is none, because services of a lost member may be started elsewhere at once, so the driver has to know that this is
-/// safe. Only redundant links ([`Settings`](crate::link::Settings)) can see these signs.
+/// safe. Only redundant links ([`Settings`](crate::link::Settings)) can see these signs. Silence counts only for a member that hears half of the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Signs {

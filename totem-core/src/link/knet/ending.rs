@@ -102,7 +102,10 @@ impl Knet {
             (host.doubt, host.ended, host.to_tell) = (None, true, true);
             for link in links {
                 let path = self.hosts.get_mut(&id).and_then(|host| host.paths.get_mut(&link));
-                if path.is_some_and(|path| path.beats.end()) {
+                if let Some(path) = path
+                    && path.beats.end()
+                {
+                    path.search = None;
                     self.link_changed(id, link, false);
                 }
             }
