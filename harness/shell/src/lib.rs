@@ -1,7 +1,13 @@
 //! The commands of Metronome for administrators. `harness::shell` has them all, with the cluster shell and the simulator, in one table.
+//!
+//! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
 
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
+
+#[cfg(all(doc, not(doctest)))]
+#[path = "../behaviour/rustdoc.rs"]
+pub mod behaviour;
 
 pub mod attributes;
 pub mod bench;

@@ -4,7 +4,7 @@ use crate::scheduler::model::{ActionKey, End, Kinds, Model, Order, ResourceFlags
 
 /// Records the constraint "first, then" and the orderings that live migration adds to it `[OR-1.2]` `[OR-3.8]`.
 ///
-/// The actions are looked up later, when all of them exist ([`super::apply`]).
+/// The actions are looked up later, when all of them exist (`super::apply`).
 pub fn order(m: &mut Model, first: impl Into<End>, then: impl Into<End>, kinds: Kinds) {
     let (first, then) = (complete(m, first.into()), complete(m, then.into()));
     m.orders.push(Order { first, then, kinds });

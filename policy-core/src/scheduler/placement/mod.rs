@@ -1,7 +1,7 @@
 //! Scores, and which node each resource gets.
 //!
-//! The passes, in the order of a run: [`health`], then (while constraints are read) [`unpack_location`] and
-//! [`unpack_colocation`], [`criteria`], and [`assign`]. Everything is written into the node tables and the `assigned`
+//! The passes, in the order of a run: `health`, then (while constraints are read) [`unpack_location`] and
+//! [`unpack_colocation`], `criteria`, and [`assign`]. Everything is written into the node tables and the `assigned`
 //! fields of the model's resources; the score lines are recorded on the way, if they are wanted.
 
 mod affects;
