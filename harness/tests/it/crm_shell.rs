@@ -221,8 +221,8 @@ fn what_is_created_says_its_section() {
     for xml in [
         "<configuration><alerts><alert id='new-1' path='/a'/></alerts></configuration>",
         "<resources><primitive id='new-2' class='lsb' type='a'/></resources>",
-        "<rsc_location id='new-3' rsc='A' node='n1' score='1'/>",
-        "<tag id='new-4'><obj_ref id='A'/></tag>",
+        "<constraints><rsc_location id='new-3' rsc='A' node='n1' score='1'/></constraints>",
+        "<tags><tag id='new-4'><obj_ref id='A'/></tag></tags>",
     ] {
         assert!(shell.metronome(&["cibadmin", "--create", "-X", xml]).status.success(), "{xml}");
     }

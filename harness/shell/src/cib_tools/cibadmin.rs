@@ -349,18 +349,11 @@ impl Call<'_> {
     }
 }
 
-/// Lets the element of a request to create say which section is meant. Sections are merged, and made if need be.
+/// Lets the section around new elements say where they belong. It is made if need be [CB-15.7].
 fn placed(request: Request) -> Request {
     let Some(input) = &request.input else { return request };
     let around: &[&str] = match input.name(input.root()) {
-        "primitive" | "group" | "clone" | "master" | "bundle" | "template" => return request.section("resources"),
-        "rsc_location" | "rsc_colocation" | "rsc_order" | "rsc_ticket" => return request.section("constraints"),
-        "cluster_property_set" => return request.section("crm_config"),
-        "node" => return request.section("nodes"),
-        "alert" => &["configuration", "alerts"],
-        "tag" => &["configuration", "tags"],
-        "fencing-level" => &["configuration", "fencing-topology"],
-        "acl_role" | "acl_target" | "acl_group" => &["configuration", "acls"],
+        _ if input.children(input.root()).next().is_none() => return request,
         "configuration" | "status" => &[],
         name if name != "cib" && cib::is_section(name) => &["configuration"],
         _ => return request,
