@@ -324,7 +324,7 @@ mod tests {
     async fn an_end_in_order_is_told_and_a_reset_is_not() {
         let listener = TcpListener::bind((here(), 0)).await.unwrap();
         let (say, mut ended) = queues::orders().unwrap();
-        let watching = tokio::spawn(watch(NodeId(2), here(), listener.local_addr().unwrap(), say));
+        let watching = tokio::spawn(watch(NodeId(2), (here(), 0).into(), listener.local_addr().unwrap(), say));
         let (line, _) = listener.accept().await.unwrap();
         SockRef::from(&line).set_linger(Some(Duration::ZERO)).unwrap();
         drop(line);
@@ -341,7 +341,7 @@ mod tests {
     async fn what_is_kept_ends_with_the_last_who_keeps_it() {
         let listener = TcpListener::bind((here(), 0)).await.unwrap();
         let pair = async || {
-            let other = connect(here(), listener.local_addr().unwrap()).await.unwrap();
+            let other = connect((here(), 0).into(), listener.local_addr().unwrap()).await.unwrap();
             (other, BTreeMap::from([(0, Arc::new(listener.accept().await.unwrap().0))]))
         };
         let soon = Duration::from_millis(50);
