@@ -22,6 +22,7 @@ mod ids;
 mod keyword;
 mod message;
 mod parse;
+mod pasted;
 mod print;
 mod running;
 mod text;

@@ -1,6 +1,7 @@
 //! Text to logical lines and tokens [SH-2].
 
 use super::message::CrmError;
+use super::pasted::{closes, is_doubtful, is_hyphen, seen, straight, trimmed};
 
 /// A logical line: physical lines joined at trailing backslashes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,7 +18,7 @@ impl Line {
     /// A line that stands alone, as typed at a prompt.
     #[must_use]
     pub fn typed(text: &str) -> Line {
-        Line { number: 1, text: text.trim().to_owned(), pieces: vec![(0, 1, 1)] }
+        Line { number: 1, text: trimmed(text).to_owned(), pieces: vec![(0, 1, 1)] }
     }
 
     /// Whether the whole line is a comment.
@@ -52,17 +53,17 @@ impl Line {
         (line, column + self.text.get(start..offset).map_or(0, |text| text.chars().count()))
     }
 
-    /// The tokens: words as a POSIX shell splits them, without any expansion [SH-2.2].
+    /// The tokens: words as a POSIX shell splits them, without any expansion [SH-2.2]. Pasted text is read as it looks [SH-2.5].
     ///
     /// # Errors
-    /// An open quote, a trailing backslash, or a control character.
+    /// An open quote, a trailing backslash, a control character, or a typographic one whose meaning is not clear.
     pub fn tokens(&self) -> Result<Vec<Token>, CrmError> {
         let mut tokens = Vec::new();
         let mut token: Option<Token> = None;
-        let mut characters = self.text.char_indices().peekable();
+        let mut characters = seen(&self.text);
         let fail = |offset: usize, message: &str| CrmError::plain(self, offset, message.to_owned());
         while let Some((at, c)) = characters.next() {
-            if matches!(c, ' ' | '\t' | '\r' | '\n') {
+            if matches!(c, '\t' | '\r' | '\n') || (c.is_whitespace() && !c.is_control()) {
                 tokens.extend(token.take());
                 continue;
             }
@@ -70,26 +71,17 @@ impl Line {
                 return Err(fail(at, "Invalid character"));
             }
             let token = token.get_or_insert_with(|| Token { text: String::new(), offset: at });
+            let begins_value = token.text.is_empty() || token.text.ends_with('=');
             match c {
-                '\'' => loop {
-                    match characters.next() {
-                        Some((_, '\'')) => break,
-                        Some((_, c)) => token.text.push(c),
-                        None => return Err(fail(at, "No closing quotation")),
-                    }
-                },
-                '"' => loop {
-                    match characters.next() {
-                        Some((_, '"')) => break,
-                        Some((_, '\\')) => match characters.next() {
-                            Some((_, c @ ('"' | '\\'))) => token.text.push(c),
-                            Some((_, c)) => token.text.extend(['\\', c]),
-                            None => return Err(fail(at, "No closing quotation")),
-                        },
-                        Some((_, c)) => token.text.push(c),
-                        None => return Err(fail(at, "No closing quotation")),
-                    }
-                },
+                _ if matches!(c, '"' | '\'') || (begins_value && straight(c).is_some()) => {
+                    let rest = characters.by_ref().map(|(_, c)| c);
+                    quoted(c, rest, &mut token.text).ok_or_else(|| fail(at, "No closing quotation"))?;
+                }
+                _ if is_hyphen(c) => token.text.push('-'),
+                _ if is_doubtful(&token.text, c) => {
+                    let advice = "type it again, or put the text in straight quotes";
+                    return Err(fail(at, &format!("Typographic character {c} (U+{:04X}): {advice}", u32::from(c))));
+                }
                 '\\' => match characters.next() {
                     Some((_, c)) => token.text.push(c),
                     None => return Err(fail(at, "No escaped character")),
@@ -105,8 +97,23 @@ impl Line {
     }
 }
 
+/// Adds a quotation that began with `open` to a word; `None` if it has no end.
+fn quoted(open: char, mut rest: impl Iterator<Item = char>, word: &mut String) -> Option<()> {
+    let escapes = straight(open).unwrap_or(open) == '"';
+    loop {
+        match rest.next()? {
+            c if closes(open, c) => return Some(()),
+            '\\' if escapes => match rest.next()? {
+                c @ ('"' | '\\') => word.push(c),
+                c => word.extend(['\\', c]),
+            },
+            c => word.push(c),
+        }
+    }
+}
+
 /// Control characters except for the tab, and code points that are not characters.
-fn is_refused(c: char) -> bool {
+pub(super) fn is_refused(c: char) -> bool {
     (c.is_control() && c != '\t') || matches!(c, '\u{FFFE}' | '\u{FFFF}')
 }
 
@@ -151,13 +158,18 @@ const INNER_WORDS: [&str; 6] = ["params", "meta", "utilization", "operations", "
 /// The text before a remark. A remark begins with a word with `#` in front that is not an attribute of a rule (`#uname eq n1`, `defined #health`)
 /// or a pair (`#health=red`). `quote` is the open quotation mark, which may continue on the next line.
 fn without_remark<'t>(body: &'t str, quote: &mut Option<char>) -> &'t str {
+    // In XML a backslash escapes no quote.
+    let is_xml = body.trim_start_matches("xml ").starts_with('<');
     let mut before = None;
-    let mut characters = body.char_indices();
+    let mut characters = seen(body);
     while let Some((at, c)) = characters.next() {
         let apart = before.is_some_and(char::is_whitespace);
+        let begins_value = apart || before == Some('=');
         before = Some(c);
         match (*quote, c) {
-            (Some(open), _) if c == open => *quote = None,
+            (Some(open), _) if closes(open, c) => *quote = None,
+            (Some(_), '\\') if is_xml => {}
+            (None, _) if begins_value && straight(c).is_some() => *quote = Some(c),
             (Some('"') | None, '\\') => {
                 // A single backslash after it still joins the next line.
                 let rest = &body[at + 1..];
@@ -207,7 +219,7 @@ fn join(text: &str, keep: impl for<'t> Fn(&'t str, &mut Option<char>) -> &'t str
         if open.is_none() {
             quote = None;
         }
-        let body = physical.trim();
+        let body = trimmed(physical);
         let body = if open.is_none() && body.starts_with('#') { body } else { keep(body, &mut quote) };
         let column = physical.chars().take_while(|c| c.is_whitespace()).count() + 1;
         let kept = body.trim_end_matches('\\');
@@ -271,5 +283,20 @@ mod tests {
         assert_eq!(error("a \u{FFFF}"), "Invalid character");
         assert!(Line::typed("# a\tb").check_characters().is_ok());
         assert!(Line::typed("# a\u{19}").check_characters().is_err());
+    }
+
+    #[test]
+    fn pasted_words_mean_what_they_show() {
+        assert_eq!(words("a=“b c” d=”5″ e=‘f’ „g“ h=«i»"), ["a=b c", "d=5", "e=f", "g", "h=i"]);
+        assert_eq!(words("\u{feff}a=1\u{ad}0 \u{200b} b=\"2\u{200d}\"\u{202f}c\u{2011}d"), ["a=10", "b=2", "c-d"]);
+        assert_eq!(
+            words("\"say “hi” – now\" l’eau 是“主”库 می\u{200c}رود"),
+            ["say “hi” – now", "l’eau", "是“主”库", "می\u{200c}رود"]
+        );
+        for (text, named) in [("a=false”", "U+201D"), ("a=–5", "U+2013"), ("a=“b", "No closing quotation")] {
+            assert!(Line::typed(text).tokens().unwrap_err().to_string().contains(named), "{text}");
+        }
+        let lines = file_lines("\u{200b}# c\np \\\u{200b}\n a=“b # c” # d\n\u{200b}\n");
+        assert_eq!(lines.into_iter().map(|line| line.text).collect::<Vec<_>>(), ["# c", "p a=“b # c”"]);
     }
 }

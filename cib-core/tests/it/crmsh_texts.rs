@@ -135,3 +135,32 @@ fn what_is_replaced_is_as_if_it_were_new() {
     );
     assert!(shown.contains("order o4 p3 p4\n") && !shown.contains("order o2 "), "{shown}");
 }
+
+#[test]
+fn every_text_survives_saving_and_loading() {
+    let objects = "node n attributes a=X\nprimitive p Dummy description=X params b=X\nprimitive q Dummy\ngroup g p q description=X\n\
+                   clone c g meta c=X\nproperty d=X\nrsc_defaults e=X\nop_defaults f=X";
+    for text in
+        ["one\n  two\n\tthree\n", "  a   b ", "a\\\n #b  \\", "10.\u{ad}0\u{200b}", "“a” – b", "a\r\n\u{85}\u{a0}"]
+    {
+        let places = |cib: &Document, text: &str| -> Vec<_> {
+            let all = cib.descendants(cib.root()).flat_map(|node| [(node, "value"), (node, "description")]);
+            all.filter(|(node, name)| cib.attr(*node, name) == Some(text)).collect()
+        };
+        let mut first = cib(objects);
+        for (node, name) in places(&first, "X") {
+            first.set_attr(node, name, text);
+        }
+        let saved = show(&first);
+        assert!(!saved.contains(['\u{ad}', '\u{200b}']), "{saved}");
+        assert_eq!(places(&cib(&saved), text).len(), 8, "{saved}");
+        configure(&mut first, &saved).unwrap();
+        assert_eq!(show(&first), saved);
+    }
+}
+
+#[test]
+fn comments_of_other_programs_are_saved_as_comments() {
+    let written = cib("#X\nprimitive p Dummy").write().replace("#X", " one\n  two \\ ");
+    assert_eq!(show(&Document::parse(&written).unwrap()), "# one\n# two\nprimitive p Dummy\n");
+}

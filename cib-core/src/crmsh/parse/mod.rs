@@ -21,6 +21,7 @@ pub(super) use shortcut::as_shortcut;
 use super::dialect::Dialect;
 use super::keyword::{Keyword, WORDS};
 use super::message::{CrmError, Message};
+use super::pasted::xml_as_seen;
 use super::text::{Line, Token, file_lines};
 use crate::xml::Document;
 use cursor::{Fault, Parser};
@@ -118,6 +119,7 @@ pub(super) fn parse_file(text: &str, dialect: &Dialect<'_>) -> Parsed {
             }
         }
     }
+    xml::refer_to_statements(&mut parsed.statements);
     parsed
 }
 
@@ -137,12 +139,12 @@ pub(super) fn parse_line(
     parse_tokens(line, tokens, origin, dialect, messages)
 }
 
-/// The word `xml` and the rest of the line as it is, its white space normalised.
+/// The word `xml` and the rest of the line as it is.
 fn raw_tokens(line: &Line) -> Vec<Token> {
-    let rest: Vec<&str> = line.text.split_ascii_whitespace().skip(1).collect();
+    let rest = line.text.trim_start().split_once(char::is_whitespace).map_or("", |(_, rest)| rest.trim_start());
     let mut tokens = vec![Token { text: "xml".to_owned(), offset: 0 }];
     if !rest.is_empty() {
-        tokens.push(Token { text: rest.join(" "), offset: line.text.find(rest[0]).unwrap_or(0) });
+        tokens.push(Token { text: xml_as_seen(rest.trim_end()), offset: line.text.len() - rest.len() });
     }
     tokens
 }

@@ -1,5 +1,7 @@
 //! Raw XML [SH-4.18].
 
+use std::collections::BTreeSet;
+
 use super::cursor::{Fault, Parser};
 use super::{REFERENCE, Statement};
 use crate::crmsh::keyword::Keyword;
@@ -48,6 +50,30 @@ fn refer_to_members(element: &mut Document) {
     for member in members {
         if element.attr_count(member) == 1 && !element.has_nodes(member) && element.id(member).is_some() {
             element.rename(member, REFERENCE);
+        }
+    }
+}
+
+/// Turns members into references if the same text also has them as objects of their own, as a saved configuration does.
+pub(super) fn refer_to_statements(statements: &mut [Statement]) {
+    let is_whole = |statement: &Statement| statement.raw && statement.keyword.is_container();
+    if !statements.iter().any(is_whole) {
+        return;
+    }
+    let resources =
+        statements.iter().filter(|statement| matches!(statement.keyword, Keyword::Primitive | Keyword::Group));
+    let ids: BTreeSet<String> = resources.map(|statement| statement.id().to_owned()).collect();
+    for Statement { element, .. } in statements.iter_mut().filter(|statement| is_whole(statement)) {
+        let root = element.root();
+        for member in element.children(root).collect::<Vec<_>>() {
+            if let ("primitive" | "group", Some(id)) =
+                (element.name(member), element.id(member).and_then(|id| ids.get(id)))
+            {
+                let reference = element.append(root, REFERENCE);
+                element.set_attr(reference, "id", id);
+                element.relocate(reference, root, Some(member));
+                element.remove(member);
+            }
         }
     }
 }

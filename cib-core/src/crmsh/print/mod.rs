@@ -13,6 +13,7 @@ pub(super) use value::{glob, quote};
 use super::comment::hyphens_together;
 use super::keyword::Keyword;
 use super::parse::with_references;
+use super::pasted::xml_revealed;
 use crate::xml::{Document, Kind, Style, XmlNode};
 
 /// The text in place of a hidden value.
@@ -58,13 +59,17 @@ impl Printer<'_> {
     /// The text of an object; as XML if the language cannot express it.
     pub(super) fn show(&self, keyword: Keyword, node: XmlNode, as_xml: bool) -> String {
         let mut text = String::new();
-        for comment in self.comments(node) {
-            text.push_str(&hyphens_together(comment));
+        // Other programs write comments of several lines, and without `#`.
+        for line in self.comments(node).flat_map(str::lines) {
+            if !line.trim_start().starts_with('#') {
+                text.push_str("# ");
+            }
+            text.push_str(hyphens_together(line).trim_start().trim_end_matches(['\\', ' ', '\t']));
             text.push('\n');
         }
         if as_xml {
             text.push_str("xml ");
-            let element = self.element(node);
+            let element = xml_revealed(&self.element(keyword, node));
             let element = if self.ascii { with_references(&element) } else { element };
             text.push_str(&element.trim_end().replace('\n', " \\\n"));
         } else {
@@ -73,11 +78,17 @@ impl Printer<'_> {
         text
     }
 
-    fn element(&self, node: XmlNode) -> String {
+    fn element(&self, keyword: Keyword, node: XmlNode) -> String {
         let mut copy = self.doc.fragment(node);
         let comments: Vec<XmlNode> = copy.nodes(copy.root()).filter(|n| copy.kind(*n) == Kind::Comment).collect();
         for comment in comments {
             copy.remove(comment);
+        }
+        // Only its section tells whose defaults a set has.
+        if matches!(keyword, Keyword::RscDefaults | Keyword::OpDefaults) {
+            let mut section = Document::new(keyword.word());
+            section.copy(section.root(), &copy, copy.root());
+            copy = section;
         }
         copy.write_node(copy.root(), Style::Pretty)
     }

@@ -5,7 +5,7 @@ use crate::crmsh::equal::equal_object;
 use crate::crmsh::ids::{Taken, assign};
 use crate::crmsh::keyword::Keyword;
 use crate::crmsh::parse::{Origin, Statement, parse_line, with_references};
-use crate::crmsh::text::Line;
+use crate::crmsh::text::{Line, is_refused};
 
 impl Configuration<'_> {
     /// Decides whether the object is printed in the language or as XML. In the language, it gets the ids of its printed form.
@@ -27,6 +27,10 @@ impl Configuration<'_> {
         let dialect = self.dialect_with(nodes);
         // The text cannot express several `operations` elements that are separated by another set.
         if self.doc.children_named(object.node, "operations").count() > 1 {
+            return false;
+        }
+        // Nor has it a way to write a line end in a value.
+        if text.contains(is_refused) {
             return false;
         }
         let text = if dialect.ascii { with_references(&text) } else { text };
