@@ -1,7 +1,7 @@
 //! Reads `corosync.conf` of Corosync 1.x with the Pacemaker plugin, and of 2.x [OS-10].
 
 use super::agents::truth;
-use super::model::{Logging, Member, Notes, Pairs, Ring, pair};
+use super::model::{DEPTH, Logging, Losses, Member, Notes, Pairs, Ring, among, pair};
 
 /// Sections that can be ignored, or that are read elsewhere.
 const KNOWN: [&str; 13] = [
@@ -28,6 +28,13 @@ const QUORUM: [&str; 6] = [
     "auto_tie_breaker",
     "auto_tie_breaker_node",
     "allow_downscale",
+];
+
+const LOSSES: &Losses = &[
+    ("uid gid", "write the section again for users who may use the ring"),
+    ("watchdog_device watchdog_timeout recovery", "start the node with --watchdog"),
+    ("netmtu ip_version", "set it again if the network needs it"),
+    ("expected_votes_tracking votes", "set it again; a node's votes are quorum_votes in the nodelist"),
 ];
 
 /// A section with its keys and inner sections.
@@ -66,6 +73,9 @@ fn sections(text: &str) -> Result<Section, String> {
         let line = bare(line);
         let number = at + 1;
         if let Some(name) = line.strip_suffix('{') {
+            if open.len() > DEPTH {
+                return Err(format!("line {number}: more than {DEPTH} sections within each other"));
+            }
             open.push((Section { name: name.trim().to_owned(), ..Section::default() }, number));
         } else if line == "}" {
             let (section, _) = open.pop().unwrap_or_default();
@@ -126,7 +136,35 @@ pub(super) fn ring(text: &str, names: &[String], notes: &mut Notes) -> Result<Ri
     for section in file.sections.iter().filter(|section| !KNOWN.contains(&&*section.name)) {
         notes.lost(&section.name, "unknown section in corosync.conf");
     }
+    unread(&file, "corosync.conf", &ring, notes);
     Ok(ring)
+}
+
+/// Accounts for the keys of a section and its inner ones that are not in the new ring.
+fn unread(section: &Section, place: &str, ring: &Ring, notes: &mut Notes) {
+    for (key, value) in &section.keys {
+        let is_read = match (&*section.name, &**key) {
+            ("totem", "token") => ring.token.is_some(),
+            ("totem", "consensus") => ring.consensus.is_some(),
+            ("totem", key) => among("version cluster_name rrp_mode", key),
+            ("interface", key) => among("ringnumber mcastport", key),
+            ("member", key) => key == "memberaddr",
+            ("node", key) => among("name nodeid quorum_votes", key) || key.ends_with("_addr"),
+            ("logging", key) => among("to_syslog syslog_facility to_logfile to_file debug", key),
+            ("quorum", key) => QUORUM.contains(&key),
+            ("service", "name") if value != "pacemaker" => {
+                notes.lost("service", format!("{value}: the ring loads no plugins"));
+                true
+            }
+            _ => false,
+        };
+        if !is_read {
+            notes.unread(place, key, value, LOSSES);
+        }
+    }
+    for inner in &section.sections {
+        unread(inner, &format!("{place} {}", inner.name), ring, notes);
+    }
 }
 
 fn logging(section: &Section) -> Option<Logging> {
@@ -159,7 +197,10 @@ fn listed(file: &Section, notes: &mut Notes) -> Vec<Member> {
     for (place, node) in (1..).zip(file.named("nodelist").flat_map(|list| list.named("node"))) {
         let addresses: Vec<String> =
             (0..8).map_while(|link| node.get(&format!("ring{link}_addr"))).map(str::to_owned).collect();
-        let Some(first) = addresses.first().cloned() else { continue };
+        let Some(first) = addresses.first().cloned() else {
+            notes.lost("node", format!("number {place} of the nodelist has no ring0_addr"));
+            continue;
+        };
         let mut name = node.get("name").map_or(first, str::to_owned);
         if nodes.iter().any(|other| other.name == name) {
             notes.check("nodes", format!("{name} stands in the nodelist twice: node{place} stands for the other node"));

@@ -20,6 +20,10 @@ struct Inputs {
     keepalived: Vec<(Option<String>, String, String)>,
     /// Path of an `ldirectord.cf`.
     ldirectord: Option<String>,
+    /// Commands in a text of the crm shell that are no statements: file and line.
+    commands: Vec<String>,
+    /// Whether `include` finds nothing.
+    without_files: bool,
 }
 
 /// Reads the files and converts them. Adds a note if the shell would not load the result.
@@ -31,6 +35,15 @@ pub(super) fn convert(names: &[String]) -> Result<Conversion, String> {
     for name in names {
         let (node, file) = named(name);
         inputs.add(node, file, source::read(file)?)?;
+    }
+    inputs.checked()
+}
+
+/// The same for contents without files.
+pub(super) fn convert_contents(contents: &[&[u8]]) -> Result<Conversion, String> {
+    let mut inputs = Inputs { without_files: true, ..Inputs::default() };
+    for content in contents {
+        inputs.add(None, "input", source::text(content).map_err(|error| error.to_string())?)?;
     }
     inputs.checked()
 }
@@ -74,6 +87,7 @@ impl Inputs {
             Content::Corosync(text) => keep(&mut self.corosync, text, "corosync.conf", file),
             Content::Cib(doc) => keep(&mut self.cib, doc, "configuration of Pacemaker", file),
             Content::Crm(text) => {
+                self.commands.extend(cib::commands(&text).map(|line| format!("{file}:{line}")));
                 let doc = cib::of_text(&text).map_err(|error| format!("{file}: {error}"))?;
                 keep(&mut self.cib, doc, "configuration of Pacemaker", file)
             }
@@ -132,6 +146,11 @@ impl Inputs {
             None if given.is_empty() => conversion = self.director()?,
             None => {}
         }
+        for place in &self.commands {
+            conversion
+                .notes
+                .lost("command", format!("{place}: this is a command, not a statement: run it after loading"));
+        }
         if let (Some(file), false) = (&self.ldirectord, given.is_empty()) {
             conversion.notes.asides.push(format!("{file} stays as it is: it has to be on every node"));
         }
@@ -153,7 +172,10 @@ impl Inputs {
             }
             inputs.push(keepalived::Input { node, file, text });
         }
-        let mut conversion = keepalived::convert(&inputs, &source::included)?;
+        let include = |pattern: &str, from: &str| {
+            if self.without_files { Ok(Vec::new()) } else { source::included(pattern, from) }
+        };
+        let mut conversion = keepalived::convert(&inputs, &include)?;
         conversion.notes.asides.extend(notes.asides);
         Ok(conversion)
     }
@@ -207,51 +229,7 @@ fn pacemaker(doc: Document, conversion: &mut Conversion) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const SAMPLES: [&[(&str, &str)]; 5] = [
-        &[
-            (
-                "ha.cf",
-                "bcast eth0\nnode a b\nping 10.0.0.9\nrespawn root /x/ipfail\nstonith_host * baytech 10.0.0.8 u p\ndeadtime 9s\n",
-            ),
-            (
-                "haresources",
-                "a drbddisk::r0 Filesystem::/dev/drbd0::/data::ext4 10.0.0.1/24/eth0:1/10.0.0.255 web own::1\nb \\\n 10.0.0.2\n",
-            ),
-        ],
-        &[(
-            "cluster.conf",
-            "<cluster name='x'><clusternodes><clusternode name='a' nodeid='1'><fence><method name='1'><device name='d' port='1'/></method>\
-             </fence></clusternode><clusternode name='b'/></clusternodes><fencedevices><fencedevice name='d' agent='fence_apc'/></fencedevices>\
-             <rm><failoverdomains><failoverdomain name='f' ordered='1'><failoverdomainnode name='a' priority='1'/></failoverdomain></failoverdomains>\
-             <resources><ip address='10.0.0.1/24'/></resources><service name='s' domain='f' recovery='disable'><ip ref='10.0.0.1/24'>\
-             <clusterfs name='c' device='/dev/c' mountpoint='/c'/></ip></service><vm name='v' depend='service:s' exclusive='1'/></rm></cluster>",
-        )],
-        &[(
-            "n1=keepalived.conf",
-            "$X=5\nvrrp_script c {\n script \"pidof x\"\n weight 2\n}\nvrrp_instance V {\n interface eth0\n priority $X\n virtual_ipaddress {\n\
-             ~SEQ(i, 1, 2) 10.0.0.$i/24 dev eth1 label eth1:v\n }\n track_script { c }\n}\nvirtual_server 10.0.0.1 80 {\n delay_loop 3\n lb_kind DR\n\
-             real_server 10.0.1.1-3 80 {\n HTTP_GET {\n url {\n path /\n }\n }\n }\n}\n",
-        )],
-        &[
-            (
-                "corosync.conf",
-                "totem {\n token: 5000\n interface {\n ringnumber: 0\n member {\n memberaddr: 10.0.0.1\n }\n }\n}\nservice {\n name: pacemaker\n}\n",
-            ),
-            (
-                "site.crm",
-                "node a\nprimitive p lsb:x op monitor interval=5\nms m p meta master-max=1\nlocation l m 5: a\nproperty no-quorum-policy=ignore\n",
-            ),
-        ],
-        &[(
-            "cib.xml",
-            "<cib><configuration><crm_config/><nodes><node id='1' uname='a'/></nodes><resources><master_slave id='m'><instance_attributes id='i'>\
-             <attributes><nvpair id='n' name='clone_max' value='2'/></attributes></instance_attributes><primitive id='p' class='heartbeat' type='IPaddr'>\
-             <instance_attributes id='j'><attributes><nvpair id='o' name='1' value='10.0.0.1'/></attributes></instance_attributes></primitive>\
-             </master_slave><primitive id='q' class='lsb' type='q'/></resources><constraints><rsc_order id='r' from='q' to='m'/>\
-             <rsc_location id='l' rsc='q'><rule id='s' score='infinity'/></rsc_location></constraints></configuration></cib>",
-        )],
-    ];
+    use crate::samples::SAMPLES;
 
     fn converted(files: &[(&str, String)]) -> Result<Conversion, String> {
         let mut inputs = Inputs::default();

@@ -14,8 +14,13 @@ mod inputs;
 mod keepalived;
 mod model;
 mod output;
+#[cfg(feature = "rehearsal")]
 mod rehearsal;
+#[cfg(test)]
+mod samples;
 mod source;
+#[cfg(test)]
+mod tests;
 mod write;
 
 use clap::Parser;
@@ -44,6 +49,7 @@ pub struct Args {
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
     /// Start the result in the simulator: each service at home, then each node lost once
+    #[cfg(feature = "rehearsal")]
     #[arg(long = "try")]
     rehearse: bool,
 }
@@ -73,10 +79,20 @@ pub fn convert(args: &[String]) -> ExitCode {
             }
             output::tell(folder, &texts, &conversion);
         }
-        None => output::print(&texts),
+        None => harness_tool::print(&output::shown(&texts)),
     }
+    #[cfg(feature = "rehearsal")]
     if args.rehearse && !rehearsal::run(&conversion) {
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
+}
+
+/// Converts the contents of files to what the command prints. `include` finds no files here.
+///
+/// # Errors
+/// A content is no configuration, or they are not of one cluster.
+#[doc(hidden)]
+pub fn convert_contents(contents: &[&[u8]]) -> Result<String, String> {
+    Ok(output::shown(&output::texts(&inputs::convert_contents(contents)?)))
 }

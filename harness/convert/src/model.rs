@@ -1,6 +1,6 @@
 //! The result of a conversion: a ring, resources, and notes on differences.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Names and values, in order.
 pub(super) type Pairs = Vec<(String, String)>;
@@ -13,6 +13,9 @@ pub(super) const MOVE_BACK: &str = "1";
 pub(super) const STAY: &str = "1000";
 /// The score for reaching something outside. It outweighs [`STAY`] for groups of up to nine members [OS-2.3].
 pub(super) const REACH: &str = "10000";
+
+/// The deepest nesting of sections, files or definitions. More is taken for a circle.
+pub(super) const DEPTH: usize = 32;
 
 /// A pair of texts.
 pub(super) fn pair(name: &str, value: impl Into<String>) -> (String, String) {
@@ -38,6 +41,7 @@ pub(super) struct Resources {
     /// The text for `crm configure load`.
     pub(super) text: String,
     /// The node that the old configuration prefers for each resource.
+    #[cfg_attr(not(feature = "rehearsal"), expect(dead_code))]
     pub(super) homes: Vec<(String, String)>,
 }
 
@@ -136,9 +140,50 @@ pub(super) struct Notes {
     pub(super) all: Vec<(Kind, String, String)>,
     /// Further remarks, which become comments: settings that had no effect although they look intended, and guesses.
     pub(super) asides: Vec<String>,
+    /// The names of all other settings that are not in the result, by where they stood. Values are not kept, because they may be secret.
+    pub(super) skipped: BTreeMap<String, BTreeSet<String>>,
+}
+
+/// Settings that matter and cannot be converted: their names, separated by blanks, and what to do instead.
+pub(super) type Losses = [(&'static str, &'static str)];
+
+/// Whether a name is in a list of names that are separated by blanks.
+pub(super) fn among(names: &str, name: &str) -> bool {
+    names.split(' ').any(|known| known == name)
 }
 
 impl Notes {
+    /// Lists a setting that is not in the result.
+    pub(super) fn skip(&mut self, place: &str, name: &str) {
+        self.skipped.entry(place.to_owned()).or_default().insert(name.to_owned());
+    }
+
+    /// Accounts for a setting that no reader takes: by a note if it is one of the `losses` and was switched on, otherwise in the list.
+    pub(super) fn unread(&mut self, place: &str, name: &str, value: &str, losses: &Losses) {
+        match losses
+            .iter()
+            .find(|(names, _)| among(names, name) && !among("0 off no false none", &value.to_lowercase()))
+        {
+            Some((_, advice)) => self.lost_once(name, format!("{place}: {advice}")),
+            None => self.skip(place, name),
+        }
+    }
+
+    /// Notes a loss that may be found in the file of each node.
+    pub(super) fn lost_once(&mut self, subject: &str, text: String) {
+        if !self.all.iter().any(|(_, other, said)| other == subject && *said == text) {
+            self.lost(subject, text);
+        }
+    }
+
+    /// Adds a remark, once.
+    pub(super) fn aside(&mut self, text: impl Into<String>) {
+        let text = text.into().replace(char::is_control, " ");
+        if !self.asides.contains(&text) {
+            self.asides.push(text);
+        }
+    }
+
     pub(super) fn lost(&mut self, subject: &str, text: impl Into<String>) {
         self.add(Kind::Lost, subject, text.into());
     }

@@ -36,6 +36,11 @@ pub(super) fn texts(conversion: &Conversion) -> Vec<Text> {
     for aside in &conversion.notes.asides {
         notes.push_str(&format!("# {aside}\n"));
     }
+    for (place, names) in &conversion.notes.skipped {
+        let names = names.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        notes.push_str(&format!("# Not carried over from {place}: {names}").replace(char::is_control, " "));
+        notes.push('\n');
+    }
     let text = |name, text| Text { name, text };
     vec![
         text("corosync.conf", conversion.ring.as_ref().map(write::corosync)),
@@ -107,7 +112,7 @@ pub(super) fn tell(folder: &Path, texts: &[Text], conversion: &Conversion) {
     let names: Vec<&str> = texts.iter().filter(|text| text.text.is_some()).map(|text| text.name).collect();
     let notes = write::without_secrets(&write::notes(&conversion.notes));
     let mut out = format!("Written to {}: {}\n\n{notes}", folder.display(), names.join(", "));
-    out.push_str("\nNext: look at the notes (they are in notes.txt, too), stop the old cluster and disable it and its services at boot,\n");
+    out.push_str("\nNext: look at the notes (notes.txt has them, and lists every other setting that was left out), stop the old cluster and disable it and its services at boot,\n");
     if conversion.ring.is_some() {
         out.push_str("copy corosync.conf and the new key to /etc/corosync on every node, start the new cluster");
     } else {
@@ -122,8 +127,8 @@ pub(super) fn tell(folder: &Path, texts: &[Text], conversion: &Conversion) {
     harness_tool::print(&out);
 }
 
-/// Prints the files without secrets.
-pub(super) fn print(texts: &[Text]) {
+/// The files as one text, without secrets.
+pub(super) fn shown(texts: &[Text]) -> String {
     let mut out = String::new();
     for Text { name, text } in texts {
         if let Some(text) = text {
@@ -131,6 +136,5 @@ pub(super) fn print(texts: &[Text]) {
             out.push_str(&format!("==> {name} <==\n{shown}\n"));
         }
     }
-    harness_tool::print(out.trim_end_matches('\n'));
-    harness_tool::print("\n");
+    format!("{}\n", out.trim_end_matches('\n'))
 }

@@ -22,7 +22,7 @@ pub(super) fn convert(doc: &mut Document, configuration: XmlNode, notes: &mut No
         match doc.name(constraint) {
             "rsc_location" => location(doc, constraint),
             "rsc_order" => order(doc, constraint),
-            "rsc_colocation" => colocation(doc, constraint),
+            "rsc_colocation" => colocation(doc, constraint, notes),
             _ => {}
         }
     }
@@ -122,11 +122,17 @@ fn order(doc: &mut Document, order: XmlNode) {
     }
 }
 
-fn colocation(doc: &mut Document, colocation: XmlNode) {
+fn colocation(doc: &mut Document, colocation: XmlNode, notes: &mut Notes) {
     for (old, new) in [("from", "rsc"), ("to", "with-rsc")] {
         if doc.attr(colocation, old).is_some() {
             doc.rename_attr(colocation, old, new);
         }
+    }
+    if doc.attr(colocation, "symmetrical").is_some_and(super::truth) {
+        notes.lost(
+            "symmetrical",
+            format!("{}: a colocation works in one direction only", doc.id(colocation).unwrap_or_default()),
+        );
     }
     doc.remove_attr(colocation, "symmetrical");
 }

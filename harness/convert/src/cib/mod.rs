@@ -3,6 +3,7 @@
 mod constraints;
 mod options;
 mod resources;
+mod successors;
 
 use std::collections::{HashMap, HashSet};
 
@@ -46,17 +47,31 @@ pub(super) fn of_text(text: &str) -> Result<Document, String> {
 const COMMANDS: [&str; 13] =
     ["verify", "commit", "show", "edit", "exit", "quit", "bye", "end", "up", "cd", "configure", "crm", "help"];
 
+/// A line without the prompt and the words that lead to the level `configure`.
+fn without_prompt(line: &str) -> &str {
+    let line = line.trim_start();
+    let line = line
+        .split_once('#')
+        .filter(|(prompt, _)| prompt.starts_with("crm("))
+        .map_or(line, |(_, rest)| rest.trim_start());
+    ["crm configure ", "crm -F configure ", "configure "]
+        .iter()
+        .find_map(|way| line.strip_prefix(way))
+        .unwrap_or(line)
+        .trim_start()
+}
+
+/// The numbers of the lines with commands of other levels, such as `crm resource stop web`.
+pub(super) fn commands(text: &str) -> impl Iterator<Item = usize> {
+    let is_command = |line: &str| line.starts_with("crm ") && line.split_whitespace().count() > 2;
+    (1..).zip(text.lines()).filter(move |(_, line)| is_command(without_prompt(line))).map(|(number, _)| number)
+}
+
 /// Removes prompts and the commands of a session from a text.
 pub(super) fn statements(text: &str) -> String {
     let mut out = String::new();
     for line in text.lines() {
-        let mut bare = line.trim_start();
-        if let Some((prompt, rest)) = bare.split_once('#')
-            && prompt.starts_with("crm(")
-        {
-            bare = rest.trim_start();
-        }
-        bare = bare.strip_prefix("crm configure ").unwrap_or(bare).trim_start();
+        let bare = without_prompt(line);
         let is_command = COMMANDS.contains(&bare.split_whitespace().next().unwrap_or_default());
         // A command is replaced by an empty line, so that line numbers stay right.
         out.push_str(if is_command {
@@ -75,6 +90,7 @@ pub(super) fn statements(text: &str) -> String {
 pub(super) fn nodes(doc: &Document) -> Vec<String> {
     let all = doc.path(doc.root(), &["configuration", "nodes"]);
     let nodes = all.into_iter().flat_map(|all| doc.children_named(all, "node"));
+    let nodes = nodes.filter(|node| !matches!(doc.attr(*node, "type"), Some("ping" | "remote")));
     nodes.filter_map(|node| doc.attr(node, "uname").or(doc.id(node))).map(str::to_owned).collect()
 }
 

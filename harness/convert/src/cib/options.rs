@@ -1,5 +1,6 @@
 //! Converts properties of the cluster, and defaults [OS-11.2].
 
+use cib_core::cib::pairs::add;
 use cib_core::xml::{Document, XmlNode};
 
 use super::super::agents::truth;
@@ -54,7 +55,15 @@ pub(super) fn convert(doc: &mut Document, configuration: XmlNode, is_old: bool, 
 /// Whether a property stays one. Some have become defaults of resources.
 fn keeps(doc: &mut Document, configuration: XmlNode, name: &str, value: &str, nodes: usize, notes: &mut Notes) -> bool {
     let default = match name {
-        _ if GONE.contains(&name) => return false,
+        _ if GONE.contains(&name) => {
+            notes.unread(
+                "the cluster's properties",
+                name,
+                value,
+                &[("notification-agent", "configure it as an alert")],
+            );
+            return false;
+        }
         "default-resource-stickiness" => ("rsc_defaults", "resource-stickiness", value),
         "is-managed-default" => ("rsc_defaults", "is-managed", value),
         "default-migration-threshold" => ("rsc_defaults", "migration-threshold", value),
@@ -100,15 +109,6 @@ fn set(doc: &mut Document, section: XmlNode, tag: &str, id: &str) -> XmlNode {
     })
 }
 
-/// Adds a pair. It needs an id, but that is not printed.
-pub(super) fn add(doc: &mut Document, set: XmlNode, name: &str, value: &str) {
-    let id = format!("{}-{name}", doc.id(set).unwrap_or("set"));
-    let pair = doc.append(set, "nvpair");
-    for (attribute, value) in [("id", &*id), ("name", name), ("value", value)] {
-        doc.set_attr(pair, attribute, value);
-    }
-}
-
 /// Sorts pairs by name, and removes an empty set.
 fn sort(doc: &mut Document, set: XmlNode) {
     let mut pairs: Vec<(String, XmlNode)> = doc
@@ -135,7 +135,9 @@ pub(super) fn node_attributes(doc: &mut Document, configuration: XmlNode, notes:
                 (doc.attr(pair, "name").unwrap_or_default(), doc.attr(pair, "value").unwrap_or_default());
             let is_usual = matches!(attribute, "standby" | "maintenance") && !truth(value);
             if !is_usual {
-                let command = format!("crm node attribute {name} set {attribute} {value}");
+                let is_capacity = doc.parent(pair).is_some_and(|set| doc.name(set) == "utilization");
+                let verb = if is_capacity { "utilization" } else { "attribute" };
+                let command = format!("crm node {verb} {name} set {attribute} {value}");
                 notes.lost("attributes", format!("{name}: set {attribute} again: {command}"));
             }
         }

@@ -2,12 +2,13 @@
 
 use std::collections::HashSet;
 
+use cib_core::cib::pairs::add;
 use cib_core::xml::{Document, XmlNode};
 
 use super::super::agents::{bits, unit};
 use super::super::heartbeat;
 use super::super::model::Notes;
-use super::options::add;
+use super::successors;
 
 /// Meta attributes that old documents have among the parameters of a resource.
 const META: [&str; 16] = [
@@ -65,6 +66,7 @@ pub(super) fn convert(doc: &mut Document, configuration: XmlNode, notes: &mut No
                     doc.rename(resource, "clone");
                 }
                 meta(doc, resource, &tag, is_promotable);
+                successors::options(doc, resource, notes);
                 if (tag == "primitive" || tag == "template") && !agent(doc, resource, notes) {
                     lost.extend(doc.id(resource).map(str::to_owned));
                 }
@@ -95,7 +97,7 @@ fn meta(doc: &mut Document, resource: XmlNode, tag: &str, is_promotable: bool) {
     let attributes: Vec<(String, String)> = doc.attrs(resource).map(|(n, v)| (n.to_owned(), v.to_owned())).collect();
     for (name, value) in attributes.into_iter().filter(|(name, _)| !OWN.contains(&&**name)) {
         doc.remove_attr(resource, &name);
-        if !(matches!(&*name, "ordered" | "collocated") && value == "true") {
+        if !(tag == "group" && matches!(&*name, "ordered" | "collocated") && value == "true") {
             found.push((name.replace('_', "-"), value));
         }
     }
@@ -224,9 +226,19 @@ fn agent(doc: &mut Document, resource: XmlNode, notes: &mut Notes) -> bool {
         (_, "heartbeat" | "", "IPaddr" | "IPaddr2") => {
             name(doc, resource, "ocf", Some("heartbeat"), "IPaddr2");
             mask(doc, resource);
+            successors::address(doc, resource, notes);
         }
-        (_, "heartbeat" | "", "drbd") => name(doc, resource, "ocf", Some("linbit"), "drbd"),
-        (_, _, "pingd") => name(doc, resource, "ocf", Some("pacemaker"), "ping"),
+        (_, "heartbeat" | "", "drbd") => {
+            name(doc, resource, "ocf", Some("linbit"), "drbd");
+            successors::drbd(doc, resource, notes);
+        }
+        (_, _, "pingd") => {
+            name(doc, resource, "ocf", Some("pacemaker"), "ping");
+            successors::ping(doc, resource, notes);
+        }
+        ("upstart" | "nagios", ..) | (_, _, "o2cb" | "EvmsSCC" | "Evmsd") => {
+            notes.check("agent", format!("{}: {class}:{kind} does not run on today's systems", attr("id")));
+        }
         _ => {}
     }
     true
@@ -265,17 +277,24 @@ fn script(doc: &mut Document, resource: XmlNode, kind: &str, notes: &mut Notes) 
     let word = std::iter::once(kind).chain(arguments.iter().map(|(_, value)| &**value)).collect::<Vec<_>>().join("::");
     let id = doc.id(resource).unwrap_or_default().to_owned();
     let Some(primitive) = heartbeat::single(&word, notes) else {
-        notes.lost(&id, format!("{kind} is a script of heartbeat: write a resource agent for it"));
+        notes.lost(
+            &id,
+            format!("{kind} is a script of heartbeat: write a resource agent for it, and its constraints again"),
+        );
         return false;
     };
     let mut parts = primitive.agent.splitn(3, ':');
     let class = parts.next().unwrap_or_default();
     let (first, second) = (parts.next().unwrap_or_default(), parts.next());
     name(doc, resource, class, second.map(|_| first), second.unwrap_or(first));
+    let names = sets.iter().flat_map(|set| doc.children(*set)).filter_map(|pair| doc.attr(pair, "name"));
+    names.filter(|name| name.parse::<u32>().is_err()).for_each(|name| notes.skip(&id, name));
     sets.into_iter().for_each(|set| doc.remove(set));
     if !primitive.params.is_empty() {
         let params = set(doc, resource, "instance_attributes");
-        primitive.params.iter().for_each(|(name, value)| add(doc, params, name, value));
+        for (name, value) in &primitive.params {
+            add(doc, params, name, value);
+        }
     }
     true
 }
@@ -303,8 +322,8 @@ mod tests {
         has(
             &text,
             &[
-                "primitive p ocf:pacemaker:ping meta is-managed=false op start start-delay=5s enabled=false interval=0",
-                "clone c p meta interleave=true clone-max=3",
+                "primitive p ocf:pacemaker:ping meta is-managed=false op start start-delay=5s enabled=false interval=0 op monitor interval=10s timeout=60s",
+                "clone c p meta ordered=true interleave=true clone-max=3",
             ],
         );
     }

@@ -92,6 +92,7 @@ fn levels(
                 continue;
             };
             if doc.attr(defined, "agent") == Some("fence_manual") {
+                notes.skip("fencedevices", "fence_manual");
                 continue;
             }
             let more = attributes(doc, device, &["name", "port", "nodename", "action", "option"]);
@@ -117,9 +118,17 @@ fn levels(
 fn unfencing(doc: &Document) -> Vec<&str> {
     let all = section(doc, &["clusternodes"]).into_iter().flat_map(|all| doc.children_named(all, "clusternode"));
     let unfence = all.filter_map(|node| doc.child(node, "unfence")).flat_map(|unfence| doc.descendants(unfence));
-    let named: Vec<&str> = unfence.filter_map(|device| doc.attr(device, "name")).collect();
-    let can = devices(doc).filter(|device| matches!(doc.attr(*device, "agent"), Some("fence_scsi" | "fence_mpath")));
-    can.filter_map(|device| doc.attr(device, "name")).filter(|name| named.contains(name)).collect()
+    unfence.filter_map(|device| doc.attr(device, "name")).collect()
+}
+
+/// Whether the methods only ever switch a node off with this device, so that it stays off.
+fn leaves_off(doc: &Document, device: XmlNode) -> bool {
+    let action = |element| doc.attr(element, "action").or(doc.attr(element, "option"));
+    let methods = doc.descendants(doc.root()).filter(|one| doc.name(*one) == "method");
+    let mut uses = methods
+        .flat_map(|method| doc.children(method))
+        .filter(|one| doc.attr(*one, "name") == doc.attr(device, "name"));
+    uses.all(|one| action(one).or(action(device)).is_some_and(|action| action.eq_ignore_ascii_case("off")))
 }
 
 /// The agent's parameters with today's names, and the nodes that the device is for.
@@ -143,6 +152,7 @@ fn params(doc: &Document, device: XmlNode, uses: &[Use]) -> Pairs {
             None => params.push(pair(name, value)),
         }
     }
+    params.extend(leaves_off(doc, device).then(|| pair("pcmk_reboot_action", "off")));
     let names: Vec<&str> = uses.iter().map(|one| &*one.node).collect();
     params.push(if uses.iter().all(|one| one.ports.is_empty()) {
         pair("pcmk_host_list", names.join(" "))

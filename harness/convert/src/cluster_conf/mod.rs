@@ -3,6 +3,7 @@
 mod fencing;
 mod resource;
 mod service;
+mod unread;
 
 use cib_core::xml::{Document, XmlNode};
 
@@ -32,8 +33,12 @@ pub(super) fn convert(doc: &Document, has_cib: bool) -> Conversion {
     let ring = ring(doc, &mut notes);
     ring.note(&mut notes);
     rest(doc, &mut notes);
+    unread::note(doc, &mut notes);
     let mut resources = None;
     if fencing::is_pacemaker(doc) {
+        if service::are_there(doc) {
+            notes.lost("rm", "Pacemaker did the fencing, so the services of rgmanager are taken to be left over");
+        }
         if !has_cib {
             notes.check("cib", "Pacemaker ran on cman: its configuration is in cib.xml");
         }
@@ -43,6 +48,8 @@ pub(super) fn convert(doc: &Document, has_cib: bool) -> Conversion {
         service::add(doc, &ring, &mut cluster, &mut notes);
         cluster.fencing(fenced, &mut notes);
         resources = Some(write::resources(cluster));
+    } else if section(doc, &["fencedevices", "fencedevice"]).is_some() {
+        notes.lost("fencedevices", "the resources come from the CIB: convert cluster.conf alone to get these devices");
     }
     Conversion { ring: Some(ring), resources, director: None, notes }
 }
@@ -116,6 +123,9 @@ fn logging(doc: &Document, element: XmlNode) -> Option<Logging> {
 fn rest(doc: &Document, notes: &mut Notes) {
     if section(doc, &["quorumd"]).is_some() {
         notes.lost("quorumd", "the quorum disk; use a quorum device (corosync-qdevice with a qnetd host) or sbd");
+    }
+    if section(doc, &["fence_xvmd"]).is_some() {
+        notes.lost("fence_xvmd", "run fence_virtd on the hosts, so that guests can be fenced");
     }
     let delay = setting(doc, &["fence_daemon"], "post_fail_delay").unwrap_or("0");
     if delay.parse::<f64>() != Ok(0.0) {

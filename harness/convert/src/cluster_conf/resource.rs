@@ -59,6 +59,9 @@ impl<'d> Element<'d> {
         if matches!(self.tag(), "fs" | "clusterfs" | "netfs" | "bind-mount") {
             (inside.mount, inside.fsid) = (self.attr("mountpoint"), self.attr("fsid"));
         }
+        if matches!(self.tag(), "nfsexport" | "nfsserver") {
+            (inside.mount, inside.fsid) = (self.attr("path").or(inside.mount), self.attr("fsid").or(inside.fsid));
+        }
         inside.optional |= self.attr("__independent_subtree") == Some("2");
         inside
     }
@@ -199,12 +202,19 @@ fn other(element: &Element<'_>, tag: &str, around: &Surroundings<'_>) -> Option<
             let file = element.attr("config_file").unwrap_or("conf/httpd.conf");
             let file = if file.starts_with('/') { file.to_owned() } else { format!("{root}/{file}") };
             let mut params = vec![pair("configfile", file)];
-            params.extend(element.params(&[("httpd_options", "options")]));
+            params.extend(element.params(&[("httpd_options", "options"), ("httpd", "httpd")]));
             ("apache", params)
         }
-        "mysql" => ("mysql", element.params(&[("config_file", "config")])),
-        "postgres-8" => ("pgsql", element.params(&[("config_file", "config"), ("postmaster_user", "pgdba")])),
-        "named" => ("named", element.params(&[("config_file", "named_config")])),
+        "mysql" => ("mysql", element.params(&[("config_file", "config"), ("mysqld_options", "additional_parameters")])),
+        "postgres-8" => (
+            "pgsql",
+            element.params(&[
+                ("config_file", "config"),
+                ("postmaster_user", "pgdba"),
+                ("postmaster_options", "start_opt"),
+            ]),
+        ),
+        "named" => ("named", element.params(&[("config_file", "named_config"), ("named_options", "named_options")])),
         "SAPInstance" | "SAPDatabase" => {
             let mut params = Pairs::new();
             for part in std::iter::once(element.node).chain(element.definition) {

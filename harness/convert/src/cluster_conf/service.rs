@@ -5,9 +5,12 @@ use std::collections::HashMap;
 use cib_core::xml::{Document, XmlNode};
 
 use super::super::agents::{seconds, truth};
-use super::super::model::{Cluster, Notes, Pairs, Primitive, Ring, STAY, pair};
+use super::super::model::{Cluster, DEPTH, Notes, Pairs, Primitive, Ring, STAY, pair};
 use super::resource::{self, Element, Made, Surroundings};
 use super::section;
+
+/// The most resources of a service. References can multiply a few into millions.
+const MEMBERS: usize = 1000;
 
 /// A service that was converted.
 struct Service {
@@ -99,9 +102,21 @@ fn service(doc: &Document, element: XmlNode, ring: &Ring, cluster: &mut Cluster,
     if let (Some(domain), None) = (domain, &found) {
         notes.lost("domain", format!("{name}: failover domain {domain} does not exist"));
     }
-    let mut content = Content { doc, cluster, notes, members: Vec::new(), drbd: Vec::new(), shared: false };
+    let mut content = Content {
+        doc,
+        cluster,
+        notes,
+        members: Vec::new(),
+        drbd: Vec::new(),
+        shared: false,
+        within: Vec::new(),
+        visited: 0,
+    };
     if kind == "vm" {
-        let machine = resource::virtual_machine(doc, element, &name, content.notes);
+        let mut machine = resource::virtual_machine(doc, element, &name, content.notes);
+        if let Some(element) = Element::find(doc, element) {
+            element.operations(&mut machine);
+        }
         content.members.push(content.cluster.add(machine));
     }
     content.children(element, None, &Surroundings::default());
@@ -171,6 +186,9 @@ struct Content<'d, 'c> {
     /// Clones that must be promoted where the service runs.
     drbd: Vec<String>,
     shared: bool,
+    /// The elements that are being converted, the outermost first.
+    within: Vec<XmlNode>,
+    visited: usize,
 }
 
 impl<'d> Content<'d, '_> {
@@ -192,6 +210,12 @@ impl<'d> Content<'d, '_> {
             self.notes.lost(tag, format!("{name} is not defined in resources"));
             return;
         };
+        self.visited += 1;
+        if self.within.contains(&node) || self.within.len() > DEPTH || self.visited > MEMBERS {
+            let text =
+                format!("a resource contains itself, or a service has more than {DEPTH} levels or {MEMBERS} resources");
+            return self.notes.lost_once(element.tag(), text);
+        }
         let inside = element.surroundings(around);
         self.shared |= element.tag() == "clusterfs";
         match resource::make(&element, &inside, self.notes) {
@@ -204,7 +228,9 @@ impl<'d> Content<'d, '_> {
             Made::Drbd(id, resource) => self.drbd.push(self.cluster.drbd(&id, &resource)),
             Made::Nothing => {}
         }
+        self.within.push(node);
         self.children(node, element.definition, &inside);
+        self.within.pop();
     }
 }
 

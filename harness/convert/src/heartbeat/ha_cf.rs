@@ -1,45 +1,13 @@
 //! Reads `ha.cf` [OS-3].
 
-use super::super::model::{Logging, Member, Notes, Ring};
+use super::super::model::{Logging, Member, Notes, Ring, among};
 use super::stonith::Device;
 
-/// Directives about inner workings, which can be ignored [OS-3.2].
-const SILENT: [&str; 34] = [
-    "keepalive",
-    "warntime",
-    "initdead",
-    "deadping",
-    "udpport",
-    "baud",
-    "apiauth",
-    "use_logd",
-    "conn_logd_time",
-    "debug",
-    "coredumps",
-    "coreroot",
-    "realtime",
-    "rtprio",
-    "hopfudge",
-    "hbgenmethod",
-    "msgfmt",
-    "compression",
-    "compression_threshold",
-    "traditional_compression",
-    "uuidfrom",
-    "memreserve",
-    "normalpoll",
-    "log_badpack",
-    "use_apphbd",
-    "max_rexmit_delay",
-    "syslogmsgfmt",
-    "env",
-    "hbaping",
-    "failfast",
-    "record_config_changes",
-    "record_pengine_inputs",
-    "enable_config_writes",
-    "quorum_server",
-];
+/// Directives about inner workings, which are only listed [OS-3.2].
+const INNER: &str = "keepalive warntime initdead deadping udpport baud apiauth conn_logd_time debug coredumps coreroot realtime rtprio \
+    hopfudge hbgenmethod msgfmt compression compression_threshold traditional_compression uuidfrom memreserve normalpoll log_badpack \
+    use_apphbd max_rexmit_delay syslogmsgfmt record_config_changes record_pengine_inputs enable_config_writes crm_daemon_dir \
+    crmd_spawns_pengine";
 
 /// Programs that Pacemaker starts itself.
 const PARTS: [&str; 8] = ["ccm", "cib", "crmd", "lrmd", "stonithd", "attrd", "mgmtd", "pengine"];
@@ -94,6 +62,9 @@ impl HaCf {
 
     fn directive(&mut self, name: &str, rest: &str, notes: &mut Notes) {
         let words = || rest.split([' ', '\t', ',']).filter(|word| !word.is_empty()).map(str::to_owned);
+        if among("logfile debugfile use_logd mcast mcast6 ucast ucast6", name) {
+            notes.skip("ha.cf", &format!("the value of {name}"));
+        }
         match name {
             "node" => words().for_each(|node| self.node(node)),
             "cluster" => self.ring.name = words().next(),
@@ -126,7 +97,10 @@ impl HaCf {
             "stonith" => {
                 notes.lost(name, "its settings are in a file of their own: write a fence device with stonith:TYPE");
             }
-            "stonith_host" => self.stonith.extend(Device::read(rest)),
+            "stonith_host" => match Device::read(rest) {
+                Some(device) => self.stonith.push(device),
+                None => notes.lost(name, "a line names no device"),
+            },
             "logfacility" => {
                 let logging = self.ring.logging.get_or_insert_default();
                 let none = rest.eq_ignore_ascii_case("none");
@@ -134,7 +108,11 @@ impl HaCf {
             }
             "logfile" | "debugfile" => self.ring.logging.get_or_insert_default().file = Some(true),
             "use_logd" => self.uses_logd = is_yes(rest),
-            _ if SILENT.contains(&name) => {}
+            "hbaping" => notes.lost(name, "fibre channel is not watched: use ocf:heartbeat:storage-mon"),
+            "failfast" => notes.lost(name, "make the program a resource whose monitor has on-fail=fence"),
+            "env" => notes.lost(name, "put the variable into /etc/default/metronome on every node"),
+            "quorum_server" => notes.lost(name, "use a quorum device, with metronome corosync-qnetd on that host"),
+            _ if among(INNER, name) => notes.skip("ha.cf", name),
             _ => notes.lost(name, "unknown directive in ha.cf"),
         }
     }
@@ -155,12 +133,30 @@ impl HaCf {
     /// `respawn USER PROGRAM ARGUMENT...`
     fn respawn(&mut self, rest: &str, notes: &mut Notes) {
         let program = rest.split_whitespace().nth(1).unwrap_or_default();
+        if rest.split_whitespace().count() > 2 {
+            notes.skip("ha.cf", &format!("the arguments of {program}"));
+        }
         match program.rsplit('/').next().unwrap_or_default() {
             "ipfail" => self.watches_pings = true,
             "pingd" => (self.watches_pings, self.pingd) = (true, true),
             "dopd" => notes.lost("respawn", "dopd: DRBD does this by its fence-peer handler"),
             part if PARTS.contains(&part) => {}
             other => notes.lost("respawn", format!("{other}: let systemd run it, or make it a resource")),
+        }
+    }
+
+    /// Adds notes about settings that are converted only together with `haresources`.
+    pub(super) fn note_without_resources(&self, notes: &mut Notes) {
+        if !self.stonith.is_empty() {
+            notes.lost("stonith_host", "add a fence resource for each device");
+        }
+        let hosts = self.pings.iter().chain(self.ping_groups.iter().flat_map(|(_, hosts)| hosts));
+        let hosts = hosts.map(String::as_str).collect::<Vec<_>>().join(" ");
+        if !hosts.is_empty() {
+            notes.aside(format!("the ping nodes of ha.cf belong in host_list of ocf:pacemaker:ping: {hosts}"));
+        }
+        if self.stays {
+            notes.skip("ha.cf", "auto_failback");
         }
     }
 

@@ -80,7 +80,8 @@ pub(super) enum Made {
 pub(super) fn resource(word: &str, notes: &mut Notes) -> Made {
     let (name, rest) = word.split_once("::").unwrap_or((word, ""));
     let arguments: Vec<&str> = if rest.is_empty() { Vec::new() } else { rest.split("::").collect() };
-    let all = |names: &[&str]| -> Pairs {
+    let mut all = |names: &[&str]| -> Pairs {
+        note_surplus(name, &arguments, names.len(), notes);
         let given = names.iter().zip(&arguments).filter(|(_, value)| !value.is_empty());
         given.map(|(name, value)| pair(name, *value)).collect()
     };
@@ -93,21 +94,29 @@ pub(super) fn resource(word: &str, notes: &mut Notes) -> Made {
     }
     match &*name.to_ascii_lowercase() {
         "ipaddr" | "ipaddr2" | "ipv6addr" if !rest.is_empty() => address(rest),
-        "filesystem" => filesystem(&arguments),
+        "filesystem" => {
+            note_surplus(name, &arguments, 4, notes);
+            filesystem(&arguments)
+        }
         "drbddisk" => match arguments.first() {
-            Some(resource) => Made::Drbd((*resource).to_owned()),
+            Some(resource) => {
+                note_surplus(name, &arguments, 1, notes);
+                Made::Drbd((*resource).to_owned())
+            }
             None => {
                 notes.lost("drbddisk", "it promoted all DRBD resources: write a promotable clone for each");
                 Made::Nothing
             }
         },
         "lvm" => {
+            note_surplus(name, &arguments, 1, notes);
             let group = arguments.first().map_or("", |group| group.trim_start_matches("/dev/"));
             notes.check("lvm", "set system_id_source = \"uname\" in lvm.conf and give the volume group a system ID");
             let params = vec![pair("vgname", group), pair("vg_access_mode", "system_id")];
             Made::Member(Box::new(Primitive::new(&format!("lvm-{group}"), "ocf:heartbeat:LVM-activate", params, 30)))
         }
         "ldirectord" => {
+            note_surplus(name, &arguments, 1, notes);
             let file = arguments.first().unwrap_or(&"ldirectord.cf");
             let file = if file.starts_with('/') { (*file).to_owned() } else { format!("/etc/ha.d/{file}") };
             agent("ldirectord", vec![pair("configfile", file)], 30)
@@ -120,6 +129,10 @@ pub(super) fn resource(word: &str, notes: &mut Notes) -> Made {
         "portblock" => agent("portblock", all(&["protocol", "portno", "action"]), 30),
         "db2" => agent("db2", all(&["instance"]), 30),
         "sendarp" => agent("SendArp", all(&["ip", "nic"]), 30),
+        // These came with heartbeat, and are no init scripts.
+        _ if arguments.is_empty() && matches!(name, "Delay" | "AudibleAlarm" | "WAS" | "WinPopup") => {
+            agent(name, Pairs::new(), 30)
+        }
         _ if !name.chars().all(|c| c.is_alphanumeric() || "_.@-".contains(c)) => {
             notes.lost(name, "is neither an address nor the name of a script");
             Made::Nothing
@@ -128,6 +141,16 @@ pub(super) fn resource(word: &str, notes: &mut Notes) -> Made {
             Made::Member(Box::new(Primitive::new(name, &agents::unit(name), Pairs::new(), 30)))
         }
         _ => Made::Script(name.to_owned(), arguments.len()),
+    }
+}
+
+/// Notes arguments of a script beyond those that are converted.
+fn note_surplus(script: &str, arguments: &[&str], known: usize, notes: &mut Notes) {
+    if arguments.len() > known {
+        notes.lost(
+            script,
+            format!("only {known} of its {} arguments are converted: add the others as parameters", arguments.len()),
+        );
     }
 }
 

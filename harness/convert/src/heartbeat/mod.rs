@@ -32,6 +32,9 @@ pub(super) fn convert(ha_cf: Option<&str>, haresources: Option<&str>, has_cib: b
     } else if !has_cib {
         notes.check("haresources", "the file with the resources was not given: only the ring is converted");
     }
+    if conversion.resources.is_none() {
+        config.note_without_resources(&mut notes);
+    }
     conversion.ring = Some(config.ring);
     conversion.notes = notes;
     conversion

@@ -5,15 +5,17 @@ use super::super::model::{Cluster, Notes, Primitive, pair};
 /// `stonith_host HOST TYPE PARAMETER...`
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Device {
+    /// The node that used it, or `*`.
+    host: String,
     kind: String,
     values: Vec<String>,
 }
 
 impl Device {
-    /// Reads a device. The first word, the host that uses it, is ignored, because here any node may.
+    /// Reads a device.
     pub(super) fn read(rest: &str) -> Option<Device> {
-        let mut words = rest.split_whitespace().skip(1).map(str::to_owned);
-        Some(Device { kind: words.next()?, values: words.collect() })
+        let mut words = rest.split_whitespace().map(str::to_owned);
+        Some(Device { host: words.next()?, kind: words.next()?, values: words.collect() })
     }
 }
 
@@ -31,7 +33,7 @@ fn parameters(kind: &str) -> Option<&'static [&'static str]> {
 /// Adds the devices. Returns whether there are any.
 pub(super) fn add(devices: &[Device], cluster: &mut Cluster, notes: &mut Notes) -> bool {
     let mut any = false;
-    for Device { kind, values } in devices {
+    for Device { host, kind, values } in devices {
         let Some(names) = parameters(kind) else {
             let text = match &**kind {
                 "ssh" | "external/ssh" | "null" | "meatware" => "is only for tests or by hand: use a real fence device",
@@ -46,6 +48,9 @@ pub(super) fn add(devices: &[Device], cluster: &mut Cluster, notes: &mut Notes) 
         let params = names.iter().zip(values).map(|(name, value)| pair(name, &**value)).collect();
         let id = format!("fence-{}", values.first().unwrap_or(kind));
         cluster.add(Primitive::new(&id, &format!("stonith:{kind}"), params, 3600));
+        if host != "*" {
+            notes.aside(format!("stonith_host: only {host} used {id}; ban it from nodes that cannot reach it"));
+        }
         any = true;
     }
     any

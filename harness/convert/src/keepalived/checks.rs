@@ -25,38 +25,84 @@ pub(super) fn track(
 ) {
     let owners: Vec<&Statement> =
         unit.instances.iter().flat_map(|one| one.seen()).chain(unit.sync.iter().copied()).collect();
-    let entries = |name: &str| -> Vec<&Statement> {
-        owners.iter().filter_map(|owner| owner.get(name)).flat_map(|block| &block.block).collect()
-    };
     let mut seen: Vec<&str> = Vec::new();
-    for entry in entries("track_script") {
+    for entry in owners.iter().flat_map(|owner| owner.entries("track_script")) {
         if !seen.contains(&entry.name()) {
             seen.push(entry.name());
             script(group, entry, sides, tracked, cluster, notes);
         }
     }
-    let own: Vec<&str> = owners.iter().filter_map(|owner| owner.setting("interface")).collect();
-    for entry in entries("track_interface") {
-        // A line may have several, with the weight after them.
-        for device in entry.words.iter().take_while(|word| *word != "weight" && *word != "reverse") {
-            if own.contains(&&**device) || seen.contains(&&**device) {
-                continue;
-            }
-            seen.push(device);
-            interface(group, device, tracked, cluster);
+    let mut watched: Vec<&str> = ring_interface(sides).into_iter().collect();
+    for (device, forbids) in interfaces(unit, &owners, notes) {
+        if !watched.contains(&device) {
+            watched.push(device);
+            notes.aside("install arping (Debian: iputils-arping) on every node: without it ethmonitor does not start, and no interface is watched");
+            interface(group, device, forbids, tracked, cluster);
         }
+    }
+    let addresses = owners.iter().flat_map(|owner| owner.entries("virtual_ipaddress"));
+    for device in addresses.filter_map(|address| address.option("dev")).filter(|device| !watched.contains(device)) {
+        notes.aside(format!("{}: keepalived 2 also watched the interface {device} of an address: add it to track_interface and convert again", unit.name));
     }
 }
 
-fn interface(group: &str, device: &str, tracked: &mut Tracked, cluster: &mut Cluster) {
+/// The interface of all instances, if they have the same. The ring uses it, and notices by itself when it fails.
+fn ring_interface(sides: &[Side]) -> Option<&str> {
+    let instances = sides.iter().flat_map(|side| &side.statements).filter(|one| one.name() == "vrrp_instance");
+    let mut devices = instances.filter_map(|instance| instance.setting("interface"));
+    devices.next().filter(|first| devices.all(|other| other == *first))
+}
+
+/// The interfaces that keepalived watched for a unit, and whether a failure forbids the node or only makes it worse.
+fn interfaces<'s>(unit: &Unit<'_, 's>, owners: &[&'s Statement], notes: &mut Notes) -> Vec<(&'s str, bool)> {
+    let (mut found, mut differing) = (Vec::new(), Vec::new());
+    for instance in &unit.instances {
+        match instance.interface() {
+            Some(_) if instance.seen().any(|one| one.get("dont_track_primary").is_some()) => {}
+            Some(device) => found.push((device, true)),
+            None => differing.extend(instance.seen().filter_map(|one| one.setting("interface"))),
+        }
+    }
+    if !differing.is_empty() {
+        notes.aside(format!(
+            "{}: the interfaces {} are not watched, because the nodes name them differently",
+            unit.name,
+            differing.join(", ")
+        ));
+    }
+    for entry in owners.iter().flat_map(|owner| owner.entries("track_interface")) {
+        if is_reversed(entry) {
+            notes.lost_once("track_interface", format!("{}: write a location rule for it", entry.words.join(" ")));
+            continue;
+        }
+        // A line may have several, with the weight after them.
+        let devices = entry.words.iter().map(String::as_str).take_while(|word| *word != "weight");
+        let forbids = entry.option("weight").is_none_or(|weight| weight == "0");
+        found.extend(devices.filter(|device| !differing.contains(device)).map(|device| (device, forbids)));
+    }
+    found
+}
+
+/// Whether a failure counted in favour of the node.
+fn is_reversed(statement: &Statement) -> bool {
+    statement.words.iter().any(|word| word == "reverse")
+}
+
+fn penalty(forbids: bool) -> String {
+    if forbids { "-inf".to_owned() } else { format!("-{REACH}") }
+}
+
+fn interface(group: &str, device: &str, forbids: bool, tracked: &mut Tracked, cluster: &mut Cluster) {
     let attribute = format!("ethmonitor-{device}");
     if tracked.clones.iter().all(|(name, _)| *name != attribute) {
-        let monitor = Primitive::new(&attribute, "ocf:heartbeat:ethmonitor", vec![pair("interface", device)], 10);
-        let monitor = cluster.add(monitor);
+        // keepalived looks at the link alone. By default the agent also wants traffic, and tries for most of a minute.
+        let params = vec![pair("interface", device), pair("link_status_only", "true"), pair("repeat_count", "1")];
+        let monitor = cluster.add(Primitive::new(&attribute, "ocf:heartbeat:ethmonitor", params, 10));
         let clone = cluster.clone_of(&monitor, Vec::new());
         tracked.clones.push((attribute.clone(), clone));
     }
-    cluster.rule(group, &attribute, &format!("-inf: not_defined {attribute} or {attribute} eq 0"));
+    // A monitor that cannot run must not take the addresses down.
+    cluster.rule(group, &attribute, &format!("{}: {attribute} eq 0", penalty(forbids)));
 }
 
 fn script(
@@ -73,8 +119,13 @@ fn script(
         notes.lost("track_script", format!("{name}: there is no vrrp_script of that name"));
         return;
     };
-    let weight = entry.words.iter().skip_while(|word| *word != "weight").nth(1);
-    let weight = weight.map(String::as_str).or(defined.setting("weight")).and_then(|weight| weight.parse::<i64>().ok());
+    if entry.option("weight").map_or(defined.get("weight"), |_| Some(entry)).is_some_and(is_reversed) {
+        return notes.lost("track_script", format!("{name}: its weight is in reverse: write a location rule for it"));
+    }
+    if scripts.any(|other| other.value() == name && other.get("script") != defined.get("script")) {
+        notes.aside(format!("vrrp_script {name} differs between the nodes: the first one is used"));
+    }
+    let weight = entry.option("weight").or(defined.setting("weight")).and_then(|weight| weight.parse::<i64>().ok());
     let forbids = weight.unwrap_or(0) == 0;
     let command = defined.get("script").map(Statement::rest).unwrap_or_default();
     let Some(program) = program(&command) else {
@@ -89,7 +140,7 @@ fn script(
                 ),
             );
         }
-        let score = if forbids { "-inf".to_owned() } else { format!("-{REACH}") };
+        let score = penalty(forbids);
         cluster.rule(group, &attribute, &format!("{score}: {attribute} eq 0"));
         return;
     };
@@ -166,7 +217,7 @@ mod tests {
             "colocation col-ip-10.0.0.1-cl-nginx 10000: ip-10.0.0.1 cl-nginx",
             "colocation col-ip-10.0.0.2-cl-nginx inf: ip-10.0.0.2 cl-nginx",
             "location loc-ip-10.0.0.1-b ip-10.0.0.1 rule -inf: b eq 0",
-            "location loc-ip-10.0.0.1-ethmonitor-eth1 ip-10.0.0.1 rule -inf: not_defined ethmonitor-eth1 or ethmonitor-eth1 eq 0",
+            "location loc-ip-10.0.0.1-ethmonitor-eth1 ip-10.0.0.1 rule -inf: ethmonitor-eth1 eq 0",
         ] {
             assert!(text.lines().any(|l| l == line), "{line}\nis not in\n{text}");
         }

@@ -3,8 +3,10 @@
 
 use std::collections::HashMap;
 
-/// The deepest nesting of included files. More is taken for a circle.
-const DEPTH: usize = 32;
+use super::super::model::DEPTH;
+
+/// The most bytes in all lines, after repetitions and definitions.
+const BYTES: usize = 64 << 20;
 /// The most lines, more than any configuration has even after repetitions.
 const LINES: usize = 1_000_000;
 
@@ -35,6 +37,16 @@ impl Statement {
         self.block.iter().rev().find(|statement| statement.name() == name)
     }
 
+    /// The statements in all blocks with this name.
+    pub(super) fn entries(&self, name: &str) -> Vec<&Statement> {
+        self.block.iter().filter(|statement| statement.name() == name).flat_map(|block| &block.block).collect()
+    }
+
+    /// The word after this one.
+    pub(super) fn option(&self, name: &str) -> Option<&str> {
+        self.words.iter().skip_while(|word| *word != name).nth(1).map(String::as_str)
+    }
+
     /// The value of a statement in the block.
     pub(super) fn setting(&self, name: &str) -> Option<&str> {
         self.get(name).map(Statement::value).filter(|value| !value.is_empty())
@@ -57,7 +69,8 @@ pub(super) struct Parsed {
 /// # Errors
 /// What is wrong, with file and line.
 pub(super) fn read(file: &str, text: &str, node: &str, include: &Include<'_>) -> Result<Parsed, String> {
-    let mut lines = Lines { node, include, definitions: HashMap::new(), out: Vec::new(), missing: Vec::new() };
+    let definitions = HashMap::from([("_INSTANCE".to_owned(), node.to_owned())]);
+    let mut lines = Lines { node, include, definitions, read: (0, 0), out: Vec::new(), missing: Vec::new() };
     lines.file(file, text, 0)?;
     Ok(Parsed { statements: statements(&lines.out)?, missing: lines.missing })
 }
@@ -82,6 +95,8 @@ struct Lines<'l> {
     node: &'l str,
     include: &'l Include<'l>,
     definitions: HashMap<String, String>,
+    /// How many lines and bytes were read.
+    read: (usize, usize),
     out: Vec<(Place, Vec<Token>)>,
     missing: Vec<String>,
 }
@@ -115,8 +130,12 @@ impl Lines<'_> {
     }
 
     fn line(&mut self, file: &str, number: usize, line: &str, depth: usize) -> Result<(), Mistake> {
-        if self.out.len() > LINES {
-            return Err(format!("more than {LINES} lines").into());
+        self.read = (self.read.0 + 1, self.read.1 + line.len());
+        if self.read.0 > LINES || self.read.1 > BYTES {
+            return Err(format!("more than {LINES} lines or {BYTES} bytes").into());
+        }
+        if depth > DEPTH {
+            return Err("definitions use each other in a circle".to_owned().into());
         }
         let mut line = line.trim();
         if let Some(condition) = line.strip_prefix('@') {
@@ -132,23 +151,23 @@ impl Lines<'_> {
             line = rest.trim();
         }
         if let Some((name, value)) = definition(line) {
-            let value = self.filled(value)?;
-            self.definitions.insert(name.to_owned(), value);
+            // Names in the value are replaced where it is used.
+            self.definitions.insert(name.to_owned(), value.to_owned());
             return Ok(());
         }
         if let Some(rest) = line.strip_prefix("~SEQ(") {
             return self.repeat(file, number, rest, depth);
         }
-        if line.starts_with("~LST(") {
-            return Err("~LST is not known here: write the lines out".to_owned().into());
+        if let Some(rest) = line.strip_prefix("~LST(") {
+            return self.list(file, number, rest, depth);
         }
         let filled = self.filled(line)?;
-        if filled.contains('\n') {
-            return filled.lines().try_for_each(|line| self.line(file, number, line, depth));
+        if filled != line || filled.contains('\n') {
+            return filled.lines().try_for_each(|line| self.line(file, number, line, depth + 1));
         }
         let tokens = tokens(&filled)?;
         match &tokens[..] {
-            [Token::Word(word), Token::Word(pattern)] if word.starts_with("include") => {
+            [Token::Word(word), Token::Word(pattern)] if word.starts_with("include") && word != "include_check" => {
                 let files = (self.include)(pattern, file)?;
                 if files.is_empty() {
                     self.missing.push(pattern.clone());
@@ -167,7 +186,7 @@ impl Lines<'_> {
     fn repeat(&mut self, file: &str, number: usize, rest: &str, depth: usize) -> Result<(), Mistake> {
         let wrong = || "expected ~SEQ(NAME, FROM, STEP, TO)".to_owned();
         let (head, text) = rest.split_once(')').ok_or_else(wrong)?;
-        let head = self.filled(head)?;
+        let head = (0..DEPTH).try_fold(head.to_owned(), |head, _| self.filled(&head))?;
         let mut parts = head.split(',').map(str::trim);
         let name = parts.next().ok_or_else(wrong)?.to_owned();
         let numbers: Vec<i64> = parts.map(str::parse).collect::<Result<_, _>>().map_err(|_| wrong())?;
@@ -180,10 +199,27 @@ impl Lines<'_> {
         let mut value = from;
         while if step > 0 { value <= to } else { value >= to } {
             self.definitions.insert(name.clone(), value.to_string());
-            self.line(file, number, text, depth)?;
+            self.line(file, number, text, depth + 1)?;
             value = value.checked_add(step).ok_or_else(wrong)?;
         }
         self.definitions.remove(&name);
+        Ok(())
+    }
+
+    /// `~LST(NAME, VALUE...) TEXT` or `~LST({NAME...}, {VALUE...}...) TEXT`
+    fn list(&mut self, file: &str, number: usize, rest: &str, depth: usize) -> Result<(), Mistake> {
+        let (head, text) = rest.split_once(')').ok_or_else(|| "expected ~LST(NAME, VALUE, ...)".to_owned())?;
+        let head = self.filled(head.trim())?;
+        let rows = head.split_terminator(if head.starts_with('{') { '}' } else { ',' });
+        let mut rows = rows.map(|row| row.rsplit('{').next().unwrap_or(row).split(',').map(str::trim));
+        let names: Vec<&str> = rows.next().into_iter().flatten().collect();
+        for mut values in rows {
+            for name in &names {
+                self.definitions.insert((*name).to_owned(), values.next().unwrap_or_default().to_owned());
+            }
+            self.line(file, number, text, depth + 1)?;
+        }
+        self.definitions.retain(|name, _| !names.contains(&name.as_str()));
         Ok(())
     }
 
@@ -271,6 +307,9 @@ fn statements(lines: &[(Place, Vec<Token>)]) -> Result<Vec<Statement>, String> {
         for token in tokens {
             match token {
                 Token::Word(word) => words.push(word.clone()),
+                Token::Open if open.len() > DEPTH => {
+                    return Err(at(&format!("more than {DEPTH} blocks within each other")));
+                }
                 Token::Open => {
                     finish(&mut words, &mut done);
                     let head = done.last_mut().and_then(Vec::pop).ok_or_else(|| at("a block without a name"))?;
@@ -342,5 +381,14 @@ mod tests {
             "k.conf:2: ${PRIO} has no value: this is a template, fill it in first"
         );
         assert!(error("include self.conf\n").contains("circle"));
+    }
+
+    #[test]
+    fn definitions_are_filled_where_they_are_used_and_have_an_end() {
+        let text = "$ONE=a ${N}\n~LST(N, 1, 2) $ONE\n~LST({A, B}, {x, y}, {z}) $A $B\n";
+        assert_eq!(shown(&parsed(text, "n").expect("statements")), "a 1;a 2;x y;z");
+        for endless in ["$A=x $A\n$A\n", "~SEQ(i, 999999999999)\n", &"a {\n".repeat(99)] {
+            assert!(parsed(endless, "n").is_err_and(|error| error.contains("circle") || error.contains("more than")));
+        }
     }
 }

@@ -1,55 +1,18 @@
 //! `vrrp_instance` and `vrrp_sync_group` [OS-8.3].
 
-use super::super::model::Notes;
+use super::super::model::{Notes, among};
 use super::Side;
 use super::grammar::Statement;
 
-/// Statements that can be ignored, or that are read elsewhere.
-const KNOWN: [&str; 43] = [
-    "state",
-    "priority",
-    "interface",
-    "virtual_ipaddress",
-    "virtual_ipaddress_excluded",
-    "virtual_routes",
-    "nopreempt",
-    "preempt",
-    "advert_int",
-    "virtual_router_id",
-    "authentication",
-    "mcast_src_ip",
-    "unicast_src_ip",
-    "unicast_peer",
-    "unicast_ttl",
-    "version",
-    "track_interface",
-    "track_script",
-    "dont_track_primary",
-    "track_src_ip",
-    "native_ipv6",
-    "accept",
-    "no_accept",
-    "debug",
-    "strict_mode",
-    "skip_check_adv_addr",
-    "lower_prio_no_advert",
-    "higher_prio_send_advert",
-    "kernel_rx_buf_size",
-    "promote_secondaries",
-    "linkbeat_use_polling",
-    "linkbeat_interfaces",
-    "unicast_fault_no_peer",
-    "unicast_fault_no_peers",
-    "down_timer_adverts",
-    "checksum_compatibility",
-    "check_unicast_src",
-    "thread_timer_expired",
-    "mcast_dst_ip",
-    "mcast_ttl",
-    "old_unicast_checksum",
-    "group",
-    "global_tracking",
-];
+/// Statements that are converted.
+const READ: &str = "state priority interface virtual_ipaddress virtual_ipaddress_excluded virtual_routes nopreempt preempt advert_int \
+    unicast_src_ip unicast_peer track_interface track_script dont_track_primary accept group";
+
+/// Statements about VRRP itself, which are only listed.
+const PROTOCOL: &str = "virtual_router_id authentication mcast_src_ip unicast_ttl version track_src_ip native_ipv6 debug strict_mode \
+    skip_check_adv_addr lower_prio_no_advert higher_prio_send_advert kernel_rx_buf_size linkbeat_use_polling linkbeat_interfaces \
+    unicast_fault_no_peer unicast_fault_no_peers down_timer_adverts checksum_compatibility check_unicast_src thread_timer_expired \
+    mcast_dst_ip mcast_ttl old_unicast_checksum global_tracking sync_group_tracking_weight";
 
 /// An instance, with its statements in the files of all nodes that have it.
 pub(super) struct Instance<'s> {
@@ -97,8 +60,8 @@ impl<'s> Instance<'s> {
     }
 
     /// The statements of a block, from the first file that has it.
-    pub(super) fn block(&self, name: &str) -> &'s [Statement] {
-        self.seen().find_map(|statement| statement.get(name)).map_or(&[], |block| &block.block[..])
+    pub(super) fn block(&self, name: &str) -> Vec<&'s Statement> {
+        self.seen().map(|statement| statement.entries(name)).find(|entries| !entries.is_empty()).unwrap_or_default()
     }
 
     /// The interface, if it is the same on all nodes.
@@ -121,6 +84,20 @@ impl<'s> Instance<'s> {
 
     /// Adds notes about statements that are lost.
     pub(super) fn note(&self, notes: &mut Notes) {
+        for name in ["virtual_ipaddress", "virtual_ipaddress_excluded", "virtual_routes"] {
+            let taken = self.block(name);
+            for (node, side) in &self.sides {
+                for entry in side.entries(name).into_iter().filter(|entry| !taken.contains(entry)) {
+                    notes.lost(
+                        name,
+                        format!("{}: the files differ, and only {node} has {}", self.name, entry.words.join(" ")),
+                    );
+                }
+            }
+        }
+        if !self.stays() && self.seen().any(|one| one.get("nopreempt").is_some()) {
+            notes.aside(format!("{}: nopreempt had no effect with state MASTER", self.name));
+        }
         lost(&self.name, self.seen().flat_map(|one| &one.block), notes);
     }
 }
@@ -130,7 +107,11 @@ fn lost<'s>(owner: &str, statements: impl Iterator<Item = &'s Statement>, notes:
     let mut seen: Vec<&str> = Vec::new();
     for statement in statements {
         let name = statement.name();
-        if KNOWN.contains(&name) || name.starts_with("garp_") || name.starts_with("vrrp_garp") || seen.contains(&name) {
+        if among(READ, name) || seen.contains(&name) {
+            continue;
+        }
+        if among(PROTOCOL, name) || name.starts_with("garp_") || name.starts_with("vrrp_garp") {
+            notes.skip(owner, name);
             continue;
         }
         seen.push(name);
@@ -147,6 +128,8 @@ fn lost<'s>(owner: &str, statements: impl Iterator<Item = &'s Statement>, notes:
             _ if name.starts_with("notify") => {
                 "use an alert agent, or a resource in the group that starts and stops the program"
             }
+            "no_accept" => "the node accepts packets for the address: block them in the firewall",
+            "promote_secondaries" => "set the sysctl of that name",
             "virtual_rules" => "write a resource for the policy rules",
             "track_file" | "track_process" | "track_bfd" => {
                 "set a node attribute from outside, and a location rule for it"
@@ -184,6 +167,13 @@ pub(super) fn units<'i, 's>(sides: &'s [Side], instances: &'i [Instance<'s>], no
         used.extend(found.iter().map(|one| &*one.name));
         if found.is_empty() {
             continue;
+        }
+        let best = |one: &Instance<'_>| sides.iter().max_by_key(|side| one.priority(&side.node)).map(|side| &side.node);
+        if found.iter().any(|one| best(one) != best(found[0])) {
+            notes.changed(
+                "priority",
+                format!("{}: its instances prefer different nodes, and {} decides", group.value(), found[0].name),
+            );
         }
         let sync: Vec<&Statement> = all().filter(|other| other.value() == group.value()).collect();
         lost(group.value(), sync.iter().flat_map(|one| &one.block), notes);

@@ -3,6 +3,7 @@
 mod checks;
 mod grammar;
 mod instance;
+mod unread;
 mod virtual_server;
 
 pub(super) use grammar::Include;
@@ -27,26 +28,6 @@ struct Side {
     statements: Vec<Statement>,
 }
 
-/// Statements at the top level that can be ignored, or that are read elsewhere.
-const KNOWN: [&str; 16] = [
-    "global_defs",
-    "vrrp_track_process",
-    "vrrp_track_file",
-    "track_file",
-    "bfd_instance",
-    "vrrp_instance",
-    "vrrp_sync_group",
-    "vrrp_script",
-    "virtual_server",
-    "virtual_server_group",
-    "net_namespace",
-    "net_namespace_ipvs",
-    "instance",
-    "use_pid_dir",
-    "linkbeat_use_polling",
-    "child_wait_time",
-];
-
 /// Converts the files of all nodes, or of only one of them.
 ///
 /// # Errors
@@ -67,26 +48,10 @@ pub(super) fn convert(inputs: &[Input<'_>], include: &Include<'_>) -> Result<Con
     let mut cluster = Cluster::new(MOVE_BACK);
     let director = virtual_server::write(&sides, &mut notes);
     services(&sides, &instances, &ring, director.is_some(), &mut cluster, &mut notes);
-    unknown(&sides, &mut notes);
+    unread::top(&sides, &mut notes);
     cluster.fencing(false, &mut notes);
     let resources = Some(write::resources(cluster));
     Ok(Conversion { ring: Some(ring), resources, director, notes })
-}
-
-fn unknown(sides: &[Side], notes: &mut Notes) {
-    let mut seen: Vec<&str> = Vec::new();
-    for name in sides.iter().flat_map(|side| &side.statements).map(Statement::name) {
-        if !KNOWN.contains(&name) && !seen.contains(&name) {
-            seen.push(name);
-            let text = match name {
-                "static_ipaddress" | "static_routes" | "static_rules" => {
-                    "let the system's network configuration set them"
-                }
-                _ => "has no counterpart",
-            };
-            notes.lost(name, text);
-        }
-    }
 }
 
 /// The nodes. If there is only one file, names are invented for the others [OS-8.2].
@@ -150,6 +115,7 @@ fn services(
     cluster: &mut Cluster,
     notes: &mut Notes,
 ) {
+    let has_director = director;
     let mut director = director.then(|| {
         notes.check("ldirectord", "put the file ldirectord.cf into /etc/ha.d on every node");
         Primitive::new(
@@ -167,10 +133,17 @@ fn services(
             members.extend(addresses(instance, cluster, notes));
             instance.note(notes);
         }
+        if members.is_empty() {
+            notes.lost("vrrp_instance", format!("{}: it has no address, so there is nothing to move", unit.name));
+        }
         members.extend(director.take().map(|director| cluster.add(director)));
         let stays = unit.instances.iter().any(|instance| instance.stays());
         let meta: Pairs = stays.then(|| pair("resource-stickiness", STAY)).into_iter().collect();
         placed.extend(cluster.group(&unit.name, members, meta).map(|group| (group, unit)));
+    }
+    if let (true, [(first, _), _, ..]) = (has_director, &placed[..]) {
+        notes
+            .aside(format!("ldirectord runs only with {first}: make it a clone if it also serves the other addresses"));
     }
     if let Some(director) = director {
         cluster.add(director);
@@ -196,7 +169,7 @@ fn place(group: &str, instance: &Instance<'_>, sides: &[Side], ring: &Ring, clus
         return;
     }
     let ranks: Vec<(&str, i64)> =
-        sides.iter().filter_map(|side| Some((&*side.node, -instance.priority(&side.node)?))).collect();
+        sides.iter().filter_map(|side| Some((&*side.node, instance.priority(&side.node)?.saturating_neg()))).collect();
     if ranks.iter().any(|(_, rank)| *rank != ranks[0].1) {
         cluster.prefer(group, &ranks);
     }
@@ -216,6 +189,7 @@ fn addresses(instance: &Instance<'_>, cluster: &mut Cluster, notes: &mut Notes) 
     let mut members = Vec::new();
     for block in ["virtual_ipaddress", "virtual_ipaddress_excluded"] {
         for statement in instance.block(block) {
+            unread::options(statement, notes);
             let address = address(&statement.words, device);
             let id = format!("ip-{}", address.ip);
             members.push(cluster.add(Primitive::new(&id, "ocf:heartbeat:IPaddr2", address.params(), 10)));
@@ -223,7 +197,10 @@ fn addresses(instance: &Instance<'_>, cluster: &mut Cluster, notes: &mut Notes) 
     }
     for statement in instance.block("virtual_routes") {
         match route(&statement.words) {
-            Some((id, params)) => members.push(cluster.add(Primitive::new(&id, "ocf:heartbeat:Route", params, 30))),
+            Some((id, params)) => {
+                unread::options(statement, notes);
+                members.push(cluster.add(Primitive::new(&id, "ocf:heartbeat:Route", params, 30)));
+            }
             None => notes.lost("virtual_routes", format!("{}: {}", instance.name, statement.words.join(" "))),
         }
     }

@@ -3,47 +3,20 @@
 use std::fmt::Write as _;
 use std::net::{IpAddr, Ipv4Addr};
 
-use super::super::model::Notes;
-use super::Side;
+use super::super::model::{Notes, among};
 use super::grammar::Statement;
+use super::{Side, unread};
 
 /// The most addresses in a range. More are a mistake.
 const RANGE: u32 = 1024;
 
-/// Statements of virtual and real servers that can be ignored, or that are read elsewhere.
-const KNOWN: [&str; 31] = [
-    "delay_loop",
-    "lb_algo",
-    "lvs_sched",
-    "lb_kind",
-    "lvs_method",
-    "persistence_timeout",
-    "persistence_granularity",
-    "protocol",
-    "real_server",
-    "sorry_server",
-    "sorry_server_lvs_method",
-    "virtualhost",
-    "ip_family",
-    "nat_mask",
-    "alpha",
-    "omega",
-    "weight",
-    "retry",
-    "nb_get_retry",
-    "delay_before_retry",
-    "warmup",
-    "connect_timeout",
-    "connect_port",
-    "connect_ip",
-    "connect_to",
-    "bindto",
-    "bind_port",
-    "fwmark",
-    "ops",
-    "log_all_failures",
-    "smtp_alert",
-];
+/// Statements of virtual and real servers that are converted.
+const READ: &str = "delay_loop lb_algo lvs_sched lb_kind lvs_method persistence_timeout persistence_granularity protocol real_server \
+    sorry_server sorry_server_lvs_method weight connect_timeout ops";
+
+/// Statements that tune the checks, and are only listed.
+const TUNING: &str = "ip_family nat_mask alpha omega retry nb_get_retry delay_before_retry warmup connect_port connect_ip connect_to \
+    bindto bind_port fwmark log_all_failures virtualhost";
 
 /// The text of the configuration, if the nodes had virtual servers. If files differ, the first one counts, and a note says so.
 pub(super) fn write(sides: &[Side], notes: &mut Notes) -> Option<String> {
@@ -78,7 +51,8 @@ fn of(side: &Side, notes: &mut Notes) -> Option<String> {
         let marked = [false, true].map(|is_mark| body(server, is_mark, &mut Notes::default()));
         body(server, false, notes);
         for (name, is_mark) in names(server, side, notes) {
-            let _ = write!(out, "\nvirtual={name}\n{}", marked[usize::from(is_mark)]);
+            let family = family(server);
+            let _ = write!(out, "\nvirtual{family}={name}\n{}", marked[usize::from(is_mark)]);
         }
     }
     Some(out)
@@ -141,6 +115,12 @@ fn endpoint(ip: &str, port: Option<&str>) -> String {
     port.map_or_else(|| ip.clone(), |port| format!("{ip}:{port}"))
 }
 
+/// What ldirectord wants after its keywords for a virtual server of IPv6.
+fn family(server: &Statement) -> &'static str {
+    let is_six = server.value().contains(':') || server.setting("real_server").is_some_and(|real| real.contains(':'));
+    if is_six { "6" } else { "" }
+}
+
 fn forwarding(kind: &str) -> &'static str {
     match kind.to_ascii_uppercase().as_str() {
         "DR" => "gate",
@@ -163,12 +143,13 @@ fn body(server: &Statement, is_mark: bool, notes: &mut Notes) -> String {
         let own = either(real, ["lvs_method", "lb_kind"]);
         let to = endpoint(real.value(), real.words.get(2).map(String::as_str));
         let weight = real.setting("weight").unwrap_or("1");
-        line(format!("real={to} {} {weight}", forwarding(own.as_deref().unwrap_or(&kind))));
+        line(format!("real{}={to} {} {weight}", family(server), forwarding(own.as_deref().unwrap_or(&kind))));
     }
     if let Some(sorry) = server.get("sorry_server") {
         let own = server.setting("sorry_server_lvs_method").unwrap_or(&kind);
         line(format!(
-            "fallback={} {}",
+            "fallback{}={} {}",
+            family(server),
             endpoint(sorry.value(), sorry.words.get(2).map(String::as_str)),
             forwarding(own)
         ));
@@ -190,6 +171,9 @@ fn body(server: &Statement, is_mark: bool, notes: &mut Notes) -> String {
     if let Some(host) = server.setting("virtualhost") {
         line(format!("virtualhost=\"{host}\""));
     }
+    if server.get("ops").is_some() {
+        line("ops=yes".to_owned());
+    }
     check(&reals, notes).into_iter().for_each(line);
     lost(server, &reals, notes);
     out
@@ -199,7 +183,26 @@ fn body(server: &Statement, is_mark: bool, notes: &mut Notes) -> String {
 fn check(reals: &[&Statement], notes: &mut Notes) -> Vec<String> {
     let is_check = |one: &&Statement| one.name().ends_with("_CHECK") || one.name().ends_with("_GET");
     let all: Vec<Option<&Statement>> = reals.iter().map(|real| real.block.iter().find(is_check)).collect();
-    let Some(check) = all.first().copied().flatten() else { return vec!["checktype=connect".to_owned()] };
+    let Some(check) = all.iter().copied().flatten().next() else {
+        notes.aside(
+            "real servers that had no check get checktype=connect: checktype=on keeps them in use whatever happens",
+        );
+        return vec!["checktype=connect".to_owned()];
+    };
+    for real in reals {
+        for (at, other) in real.block.iter().filter(is_check).enumerate() {
+            unread::check(other, notes);
+            if at > 0 {
+                notes.lost(other.name(), format!("{}: ldirectord makes only one check", real.rest()));
+            } else if other != check {
+                notes.aside(format!(
+                    "real_server {} gets the {} of the first one instead of its own",
+                    real.rest(),
+                    check.name()
+                ));
+            }
+        }
+    }
     if all.iter().any(|other| other.map(Statement::name) != Some(check.name())) {
         notes.changed("real_server", format!("all of a virtual server are looked at by {}", check.name()));
     }
@@ -207,13 +210,16 @@ fn check(reals: &[&Statement], notes: &mut Notes) -> Vec<String> {
         "TCP_CHECK" => vec!["checktype=connect".to_owned()],
         "HTTP_GET" | "SSL_GET" => {
             let service = if check.name() == "SSL_GET" { "https" } else { "http" };
-            let path = check.get("url").and_then(|url| url.setting("path"));
+            let path = check.block.iter().find(|one| one.name() == "url").and_then(|url| url.setting("path"));
             let mut lines = vec!["checktype=negotiate".to_owned(), format!("service={service}")];
             lines.extend(path.map(|path| format!("request=\"{path}\"")));
             lines
         }
+        "PING_CHECK" => vec!["checktype=ping".to_owned()],
+        "SMTP_CHECK" => vec!["checktype=negotiate".to_owned(), "service=smtp".to_owned()],
         "MISC_CHECK" => {
             let command = check.get("misc_path").map(Statement::rest).unwrap_or_default();
+            notes.aside("MISC_CHECK: ldirectord calls one script for all real servers, with the virtual and the real address and port as its arguments");
             vec!["checktype=external".to_owned(), format!("checkcommand={command}")]
         }
         other => {
@@ -231,7 +237,12 @@ fn lost(server: &Statement, reals: &[&Statement], notes: &mut Notes) {
     for statement in server.block.iter().chain(reals.iter().flat_map(|real| &real.block)) {
         let name = statement.name();
         let is_check = name.ends_with("_CHECK") || name.ends_with("_GET");
-        if !is_check && !KNOWN.contains(&name) && !seen.contains(&name) {
+        let is_beyond = statement.option("type").is_some() || statement.value() == "SCTP";
+        if among(TUNING, name) {
+            if name != "virtualhost" || server.get(name) != Some(statement) {
+                notes.skip(&server.words.join(" "), name);
+            }
+        } else if !is_check && (is_beyond || !among(READ, name)) && !seen.contains(&name) {
             seen.push(name);
             notes.lost(name, format!("{}: has no counterpart in ldirectord.cf", server.rest()));
         }
@@ -254,7 +265,7 @@ mod tests {
         let marked = external.replace("tcp", "fwm");
         let expected = format!(
             "checktimeout=7\ncheckinterval=4\nautoreload=yes\nquiescent=no\n\nvirtual=10.0.0.1:80\n{external}\nvirtual=10.0.0.2:80\n{external}\
-             \nvirtual=9\n{marked}\nvirtual=3\n\treal=[fd00::1]:443 masq 1\n\tscheduler=sh\n\tprotocol=fwm\n\tchecktype=negotiate\n\
+             \nvirtual=9\n{marked}\nvirtual6=3\n\treal6=[fd00::1]:443 masq 1\n\tscheduler=sh\n\tprotocol=fwm\n\tchecktype=negotiate\n\
              \tservice=https\n\trequest=\"/\"\n"
         );
         assert_eq!(done.director.as_deref(), Some(&*expected));
