@@ -246,3 +246,16 @@ fn a_backup_of_a_node_that_writes_is_of_one_moment() {
     stop.send(()).unwrap();
     writer.join().unwrap();
 }
+
+#[test]
+fn a_backup_overwrites_no_file_unasked() {
+    let (state, folder) = (released(), tempfile::tempdir().unwrap());
+    let file = folder.path().join("notes");
+    fs::write(&file, "precious").unwrap();
+    let saves = |options: &[&str]| {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_metronome"));
+        command.arg("backup").arg(&file).arg("--state-dir").arg(state.path()).args(options);
+        (command.output().unwrap().status.success(), fs::read(&file).unwrap() != b"precious")
+    };
+    assert_eq!([saves(&[]), saves(&["--force"])], [(false, false), (true, true)]);
+}

@@ -3,6 +3,7 @@
 use clap::Parser;
 use harness_drive::node::backup::{About, BackupError, save};
 use harness_tool::file;
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -17,6 +18,9 @@ use std::process::ExitCode;
 pub struct Arguments {
     /// The file to write.
     file: PathBuf,
+    /// Replace FILE without asking. Without a terminal, nothing else replaces it.
+    #[arg(short, long)]
+    force: bool,
     /// The node's state directory.
     #[arg(long, value_name = "DIR", default_value = "/var/lib/metronome")]
     state_dir: PathBuf,
@@ -33,6 +37,12 @@ pub fn backup(args: &[String]) -> ExitCode {
     };
     let node = node_name(&arguments.config);
     let file = arguments.file.display();
+    if !arguments.force && !may_write(&arguments.file) {
+        eprintln!(
+            "backup: {file} exists already, and nothing was saved: choose another name, or overwrite it with --force"
+        );
+        return ExitCode::FAILURE;
+    }
     match file::write_private(&arguments.file, |out| save(&arguments.state_dir, &node, out)) {
         Ok(about) => {
             eprintln!("Saved the state of {node} in {file}: {}.", contents(&about));
@@ -48,6 +58,19 @@ pub fn backup(args: &[String]) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// Whether writing the file destroys nothing, or the user agrees to it.
+fn may_write(path: &Path) -> bool {
+    if !path.metadata().is_ok_and(|found| found.is_file() && found.len() > 0) {
+        return true;
+    }
+    if !std::io::stdin().is_terminal() {
+        return false;
+    }
+    eprint!("{} exists already. Overwrite it (y/n)? ", path.display());
+    let mut answer = String::new();
+    std::io::stdin().read_line(&mut answer).is_ok() && answer.trim_start().starts_with(['y', 'Y'])
 }
 
 /// Describes a saved state.
