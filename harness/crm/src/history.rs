@@ -13,6 +13,7 @@ use harness_shell::history::{
 use harness_shell::texts::{configuration_text, status_text};
 use harness_tool::reading;
 use jiff::Zoned;
+use policy_core::display::report::printable;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 use std::fmt::Write;
@@ -144,9 +145,10 @@ fn outcome(history: &History, period: Period, all: &[Transition]) -> String {
             None => format!("State: the end of {} is not known", one.name()),
             Some(end) if wrong(one) => {
                 format!(
-                    "State: at rest since {}, but not all was done: crm history transition {}",
+                    "State: at rest since {}, but not all was done: crm history transition {}{}",
                     day_and_time(end),
-                    one.short_name()
+                    one.short_name(),
+                    recovered(history, period)
                 )
             }
             Some(end) => format!("State: at rest since {}{}", day_and_time(end), recovered(history, period)),
@@ -154,15 +156,24 @@ fn outcome(history: &History, period: Period, all: &[Transition]) -> String {
     }
 }
 
-/// A line that says how long the last recovery took.
+/// Lines that say how long the last recovery took, and which resources were not recovered.
 fn recovered(history: &History, period: Period) -> String {
-    let mut recoveries = Recoveries::default();
-    let last = history.entries(period).into_iter().filter_map(|entry| recoveries.take(entry)).last();
-    last.map_or_else(String::new, |last| {
+    let (mut recoveries, mut text) = (Recoveries::default(), String::new());
+    let entries = history.entries(period);
+    let cause = |time: i64, said: &str| {
+        let entry = entries.iter().find(|entry| entry.time == time && entry.text == said);
+        let cause = entry.map_or_else(|| said.to_owned(), |entry| history::fault(history, entry));
+        format!("{} ({})", day_and_time(time), printable(&cause))
+    };
+    if let Some(last) = entries.iter().filter_map(|entry| recoveries.take(entry)).last() {
         let seconds = (last.end - last.begin) as f64 / 1e3;
-        let fault = policy_core::display::report::printable(&last.fault).into_owned();
-        format!("\nLast recovery: {seconds:.1} s from {} ({fault})", day_and_time(last.begin))
-    })
+        let _ = write!(text, "\nLast recovery: {seconds:.1} s from {}", cause(last.begin, &last.fault));
+    }
+    let exists = |resource: &str| history.cib.as_ref().is_none_or(|cib| cib.contains(&format!(" id=\"{resource}\"")));
+    for (resource, time, said) in recoveries.unrecovered().filter(|(resource, ..)| exists(resource)) {
+        let _ = write!(text, "\nStill failed: {} has not started since {}", printable(resource), cause(time, said));
+    }
+    text
 }
 
 /// `latest`: waits until the cluster is at rest, then describes the last decision that had an effect.
@@ -526,8 +537,9 @@ fn tell(
         let colon = if named.is_empty() { "" } else { ": " };
         let _ = writeln!(text, "\ttotal {} actions{colon}{}", completed + skipped + incomplete, named.join(", "));
     }
-    if !one.causes.is_empty() {
-        let _ = writeln!(text, "\tbecause of: {}", one.causes.join(", "));
+    let reasons = reasons(history, all, at);
+    if !reasons.is_empty() {
+        let _ = writeln!(text, "\tbecause of: {reasons}");
     }
     for trigger in triggers(history, all, at) {
         let _ = write!(text, "\t{}", line(trigger));

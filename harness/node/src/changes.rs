@@ -81,7 +81,8 @@ fn operations(patch: &Patch, told_here: impl Fn(&str) -> bool) -> Vec<Event> {
             Some(Operation::Modify) => doc.child(change.node, "change-result").and_then(|n| doc.children(n).next()),
             _ => None,
         };
-        let Some(object) = object else { continue };
+        // A node that joins writes its whole history again, which is no news.
+        let Some(object) = object.filter(|&object| !matches!(doc.name(object), "lrm" | "node_state")) else { continue };
         for node in std::iter::once(object).chain(doc.descendants(object)).filter(|&n| doc.name(n) == "lrm_rsc_op") {
             let above = doc.parent(node).filter(|&n| doc.name(n) == "lrm_resource").and_then(|n| doc.id(n));
             let in_path = || change.path.split_once("lrm_resource[@id='")?.1.split_once('\'').map(|(id, _)| id);

@@ -51,11 +51,11 @@ pub use inputs::{InputPlace, SavedInput, Series};
 pub use mutation::Mutation;
 pub use records::{LARGEST_PART, RECORDS, RecordPart, RecordQuestion, Wanted};
 pub use remote::FORMAT as REMOTE_FORMAT;
-#[doc(hidden)]
-pub use remote::hello as remote_hello;
 pub use remote::{
     ConnectionId, Introduction, RemoteEvent, RemoteExecutor, RemoteHostNotice, RemoteHostOutput, RemoteOutput,
 };
+#[doc(hidden)]
+pub use remote::{hello as remote_hello, is_message_of_host};
 pub use request::{Reply, Request, RequestError};
 pub use rights::Asker;
 pub use ring::{Parcel, RingMember, RingOutput, Wish};

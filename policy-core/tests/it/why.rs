@@ -80,3 +80,35 @@ fn company_is_named() {
     assert_eq!(one("web"), "  not on n1: constraint web-db, with db (on n2).");
     assert_eq!(one("two"), "  not on n1: it belongs to one (on n3).");
 }
+
+#[test]
+fn a_failure_is_named_and_a_threshold_only_if_it_counted() {
+    let told = |meta: &str, history: &str, count: &str| {
+        let count = format!(
+            r#"<transient_attributes id="1"><instance_attributes id="s"><nvpair id="f" name="fail-count-a#start_0" value="{count}"/></instance_attributes></transient_attributes><lrm id="1">"#
+        );
+        let cib = cluster(&format!("primitive a ocf:pacemaker:Dummy {meta}"), [history, "", ""]).write();
+        let cib = Document::parse(&cib.replace(r#"<lrm id="1">"#, &count)).unwrap();
+        why(&cib, "a", Some("n1")).lines().nth(1).unwrap().to_owned()
+    };
+    let start = ran("a", "start", 1, 2).replace("call-id", r#"exit-reason="port in use" call-id"#);
+    assert_eq!(
+        told("", &start, "INFINITY"),
+        "  not on n1: the start of a failed: Error occurred (port in use); fix that, then run 'crm resource cleanup a'."
+    );
+    assert!(
+        told("meta migration-threshold=2", &start, "2").contains("fail count of 2 has reached migration-threshold=2")
+    );
+    let probe = ran("a", "monitor", 5, 2).replace(r#"op-status="0""#, r#"op-status="7""#);
+    assert_eq!(told("", &probe, "0"), "  not on n1: the agent ocf:pacemaker:Dummy is not installed there.");
+}
+
+#[test]
+fn a_minority_says_that_it_has_no_quorum() {
+    for history in [String::new(), ran("a", "start", 0, 2)] {
+        let mut cib = cluster("primitive a ocf:pacemaker:Dummy", [&history, "", ""]);
+        cib.set_attr(cib.root(), "have-quorum", "0");
+        let told = why(&cib, "a", None);
+        assert!(told.contains("there is no quorum") && told.contains("n4: it cannot be reached"), "{told}");
+    }
+}

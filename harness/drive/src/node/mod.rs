@@ -563,8 +563,19 @@ impl<'g> Driver<'g> {
             true => format!("Calculated transition {transition}{remark}, saving inputs in {name}"),
             false => format!("Calculated transition {transition}{remark}; the disk is too slow to save its inputs"),
         };
-        self.record(|recorder, moment| Some(recorder.plan(moment, &place, &text)));
+        let mut faults = Vec::new();
+        self.record(|recorder, moment| {
+            faults = recorder.take_faults(&moment);
+            Some(recorder.plan(moment, &place, &text))
+        });
         self.tell(Kind::Transition, text, About::default());
+        if !faults.is_empty() {
+            self.tell(
+                Kind::Transition,
+                format!("Cause of transition {transition}: {}", faults.join("; ")),
+                About::default(),
+            );
+        }
     }
 
     // --- the ring and the disk ---------------------------------------------------------------------------------------

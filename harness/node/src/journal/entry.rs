@@ -2,6 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+/// The year 10000, in milliseconds since 1970. A later time is damage.
+const LATEST: i64 = 253_402_300_800_000;
+
 /// What an entry is about.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -206,7 +209,9 @@ impl Entry {
 
     /// Reads a line; `None` if it is no journal entry.
     pub fn read(line: &str) -> Option<Entry> {
-        serde_json::from_str(line).ok().filter(|entry: &Entry| entry.time != 0 && !entry.node.is_empty())
+        serde_json::from_str(line)
+            .ok()
+            .filter(|entry: &Entry| (1..LATEST).contains(&entry.time) && !entry.node.is_empty())
     }
 
     /// Writes its line, with the line end.
@@ -219,6 +224,13 @@ impl Entry {
     /// Whether an operation failed.
     pub fn is_failure(&self) -> bool {
         self.result.as_ref().is_some_and(Outcome::is_failure)
+    }
+
+    /// Whether an operation went wrong. A probe that finds its resource running has an unexpected result, but is no fault.
+    pub fn is_fault(&self) -> bool {
+        // The OCF codes for running, not running, promoted, and the degraded forms.
+        let is_state = |result: &Outcome| matches!(result.code, 0 | 7 | 8 | 190 | 191) && result.status <= 1;
+        self.is_failure() && (self.severity == Severity::Error || !self.result.as_ref().is_some_and(is_state))
     }
 
     /// A key for sorting entries of several nodes: by time, and each node's entries in their own order.

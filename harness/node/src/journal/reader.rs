@@ -57,7 +57,10 @@ impl Reader {
     /// # Errors
     /// The folder cannot be read.
     pub fn behind(mut self, number: u64) -> io::Result<Reader> {
-        let begins = files(&self.folder)?.into_iter().map(|(first, _)| first).take_while(|&first| first <= number + 1);
+        let begins = files(&self.folder)?
+            .into_iter()
+            .map(|(first, _)| first)
+            .take_while(|&first| first <= number.saturating_add(1));
         self.place = begins.last().map(|first| (first, 0));
         Ok(self)
     }

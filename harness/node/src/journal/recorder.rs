@@ -4,6 +4,7 @@ use super::{Change, Entry, Kind, Outcome, Severity, Step, Transition};
 use crate::timeline::{self, ATTENTION};
 use crate::{CibNews, ConfigurationChange, Event, InputPlace};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
+use std::collections::BTreeSet;
 use totem_core::quorum::{Level, LogLine};
 
 /// The most reasons that are kept for a decision.
@@ -48,6 +49,10 @@ pub struct Recorder {
     pending: Vec<String>,
     /// When the last decision ended, and how many reasons for the next were known then.
     ended: (u64, usize),
+    /// Faults that no decision has dealt with yet: when each was seen, and its text.
+    faults: Vec<(u64, String)>,
+    /// Nodes that have asked to leave.
+    leaving: BTreeSet<String>,
     /// When the present minute began, and the number of the ring's lines since then.
     ring: (u64, u32),
 }
@@ -99,7 +104,31 @@ impl Recorder {
         if entry.transition.as_ref().is_some_and(|transition| transition.step == Step::End) {
             self.ended = (moment.up, self.causes.len());
         }
+        self.note_fault(&moment, &entry);
         Some(self.at(moment, entry))
+    }
+
+    fn note_fault(&mut self, moment: &Moment, entry: &Entry) {
+        let fault = match (entry.kind, entry.operation.as_deref(), &entry.target) {
+            (Kind::Node, Some("leaves"), Some(node)) => {
+                self.leaving.insert(node.clone());
+                return;
+            }
+            (Kind::Node, Some("lost"), Some(node)) if self.leaving.remove(node) => return,
+            (Kind::Node, Some("lost"), Some(node)) => format!("{node} is down, or the network to it is cut"),
+            _ if entry.is_fault() && moment.dc.as_ref() == Some(&self.node) => entry.text.clone(),
+            _ => return,
+        };
+        if self.faults.len() == CAUSES {
+            self.faults.remove(0);
+        }
+        self.faults.push((moment.up, fault));
+    }
+
+    /// The recent failures and lost nodes that a decision at this moment deals with, for the log. Each is given once.
+    pub fn take_faults(&mut self, moment: &Moment) -> Vec<String> {
+        let recent = self.faults.drain(..).filter(|(up, _)| moment.up.saturating_sub(*up) < MINUTE);
+        recent.map(|(_, fault)| fault).collect()
     }
 
     fn controller(&mut self, event: &ControllerEvent, text: String) -> Option<Entry> {
@@ -338,5 +367,16 @@ mod tests {
         assert_eq!(resource_of("stonith-n1-off", "stonith"), None);
         assert_eq!(input_name("/var/lib/pacemaker/pengine/pe-warn-2.bz2").as_deref(), Some("pe-warn-2"));
         assert_eq!(input_name("unknown"), None);
+    }
+
+    #[test]
+    fn the_log_gets_each_fault_once_and_leaving_is_none() {
+        let (mut recorder, now) = (Recorder::new("n1", 3), Moment::new(1000, 10));
+        let lost = |node: &str| ControllerEvent::NodeState { node: node.to_owned(), member: false };
+        for event in [ControllerEvent::ShutdownAsked { node: "n2".to_owned() }, lost("n2"), lost("n3")] {
+            recorder.event(now.clone(), &Event::Controller(event));
+        }
+        assert_eq!(recorder.take_faults(&now), ["n3 is down, or the network to it is cut"]);
+        assert!(recorder.take_faults(&now).is_empty());
     }
 }

@@ -1,6 +1,7 @@
 //! Finds out from a journal how long the cluster needed to recover from faults.
 
 use super::{Entry, Kind, Severity, Step};
+use std::collections::BTreeMap;
 
 /// A fault, and the time until the cluster had dealt with it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,28 +23,76 @@ pub struct Recoveries {
     ill: Option<String>,
     /// Whether that resource runs again. Its coordinator may have been lost before it could report the end.
     well: bool,
+    /// Whether anything was started since the fault.
+    started: bool,
+    /// Resources that have failed and were not started since.
+    failed: BTreeMap<String, Failure>,
+}
+
+/// The last failure of a resource.
+#[derive(Clone, Debug)]
+struct Failure {
+    time: i64,
+    text: String,
+    /// Whether the resource is known to be stopped. A failure may also be ignored.
+    down: bool,
 }
 
 impl Recoveries {
-    /// Takes the next entry. Returns a recovery that ends with it. A fault that needed no action does not count.
+    /// Takes the next entry. Returns a recovery that ends with it. A fault that needed no action does not count, nor does one that leaves its
+    /// resource stopped.
     pub fn take(&mut self, entry: &Entry) -> Option<Recovery> {
         let lost = entry.kind == Kind::Node && entry.operation.as_deref() == Some("lost");
         let failed = entry.kind == Kind::Resource && entry.severity == Severity::Error;
-        if (lost || failed) && (self.open.is_none() || self.well) {
+        if (lost || failed) && (self.open.is_none() || self.well || (lost && self.is_down())) {
             self.open = Some((entry.time, entry.text.clone()));
-            (self.ill, self.well) = (entry.resource.clone(), false);
+            (self.ill, self.well, self.started) = (entry.resource.clone(), false, false);
         }
-        let starts = matches!(entry.operation.as_deref(), Some("start" | "promote")) && entry.result.is_some();
-        self.well |= starts && !failed && self.ill.is_some() && self.ill == entry.resource;
+        self.follow(entry, failed);
         let end = entry.transition.as_ref().filter(|transition| transition.step == Step::End)?;
-        match end.tally? {
-            // If actions were skipped or could not be done, another decision follows.
-            [_, 0, 0] => {}
-            _ => return None,
+        // If actions were skipped or could not be done, another decision follows.
+        let [completed, 0, 0] = end.tally? else { return None };
+        // Nodes that stop their resources for want of quorum recover nothing.
+        let gives_up = !entry.quorate && !entry.ring.is_empty() && !self.started;
+        if completed > 0 && (gives_up || self.is_down()) {
+            return None;
         }
         self.well = false;
         let (begin, fault) = self.open.take()?;
-        (end.tally != Some([0; 3])).then_some(Recovery { begin, end: entry.time, fault })
+        (completed > 0).then_some(Recovery { begin, end: entry.time, fault })
+    }
+
+    /// Keeps track of which resources have failed, and whether they run again.
+    fn follow(&mut self, entry: &Entry, failed: bool) {
+        let (Some(resource), Some(operation), Some(_)) = (&entry.resource, &entry.operation, &entry.result) else {
+            return;
+        };
+        match operation.as_str() {
+            _ if failed => {
+                let failure = Failure { time: entry.time, text: entry.text.clone(), down: operation == "start" };
+                self.failed.insert(resource.clone(), failure);
+            }
+            "start" | "promote" => {
+                self.failed.remove(resource);
+                self.started = true;
+                self.well |= self.ill == entry.resource;
+            }
+            "stop" if self.open.is_some() => {
+                self.failed.get_mut(resource).into_iter().for_each(|failure| failure.down = true)
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether a resource that has failed since the open fault is stopped.
+    fn is_down(&self) -> bool {
+        self.open().is_some_and(|(begin, _)| self.unrecovered().any(|(_, time, _)| time >= begin))
+    }
+
+    /// Resources that have stayed stopped since a failure: the name, the time of the failure in milliseconds since 1970, and its text.
+    pub fn unrecovered(&self) -> impl Iterator<Item = (&str, i64, &str)> {
+        let down = self.failed.iter().filter(|(_, failure)| failure.down);
+        down.map(|(resource, failure)| (resource.as_str(), failure.time, failure.text.as_str()))
     }
 
     /// A fault that the cluster has not dealt with yet, and since when.
@@ -90,5 +139,30 @@ mod tests {
         recoveries
             .take(&at(30, Entry { operation: Some("lost".to_owned()), ..Entry::new("n2", Kind::Node, "n1 is lost") }));
         assert_eq!(recoveries.take(&at(31, end([2, 0, 0]))).unwrap().begin, 30);
+    }
+
+    #[test]
+    fn a_start_that_fails_everywhere_is_no_recovery() {
+        let start = |time, severity| Entry {
+            time,
+            severity,
+            operation: Some("start".to_owned()),
+            result: Some(crate::journal::Outcome::default()),
+            ..Entry::new("n1", Kind::Resource, "port in use").about("web")
+        };
+        let end = |time, completed| {
+            let transition =
+                Some(Transition { step: Step::End, tally: Some([completed, 0, 0]), ..Transition::default() });
+            Entry { time, transition, ..Entry::new("n1", Kind::Transition, "end") }
+        };
+        let after = |second| {
+            let mut recoveries = Recoveries::default();
+            let entries = [start(1, Severity::Error), end(2, 1), start(3, second), end(4, 2), end(5, 0)];
+            let found: Vec<_> =
+                entries.iter().filter_map(|entry| recoveries.take(entry)).map(|one| (one.begin, one.end)).collect();
+            (found, recoveries.unrecovered().count())
+        };
+        assert_eq!(after(Severity::Error), (vec![], 1));
+        assert_eq!(after(Severity::Notice), (vec![(1, 4)], 0));
     }
 }

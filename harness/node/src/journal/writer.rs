@@ -70,7 +70,7 @@ impl Writer {
     pub fn open(folder: &Path, limits: Limits) -> io::Result<Writer> {
         let next = match make(folder).and_then(|()| last_number(folder)) {
             Err(error) if is_of_disk(&error) => 1,
-            last => last? + 1,
+            last => last?.saturating_add(1),
         };
         let (messages, waiting) = mpsc::sync_channel(WAITING);
         let over = Arc::new(AtomicBool::new(false));
@@ -98,7 +98,7 @@ impl Writer {
 
     fn send(&mut self, entry: Entry) -> bool {
         let sent = self.messages.try_send(Message::Entry(Box::new(Entry { number: self.next, ..entry }))).is_ok();
-        self.next += 1;
+        self.next = self.next.saturating_add(1);
         sent
     }
 

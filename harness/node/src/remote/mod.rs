@@ -51,6 +51,15 @@ pub enum RemoteEvent {
     Closed,
 }
 
+/// Whether a node can read these bytes as a message of a remote host.
+#[doc(hidden)]
+pub fn is_message_of_host(bytes: &[u8]) -> bool {
+    match decode(bytes) {
+        Ok(FromRemote::Later(named)) => Later::decode(&named).is_ok(),
+        other => other.is_ok(),
+    }
+}
+
 /// The first message of a cluster node.
 #[doc(hidden)]
 pub fn hello() -> Bytes {

@@ -1,5 +1,6 @@
 //! The history of a cluster, from the journals of its nodes or from a report, for `crm history` and `crm_report`.
 
+mod causes;
 mod logs;
 mod metrics;
 mod nodes;
@@ -10,6 +11,8 @@ mod stored;
 mod times;
 mod transitions;
 
+#[doc(hidden)]
+pub use causes::{fault, reasons};
 #[doc(hidden)]
 pub use metrics::Arguments as MetricsArguments;
 pub use metrics::metrics;
@@ -29,7 +32,7 @@ pub use stored::read as read_report;
 #[doc(hidden)]
 pub use times::{Period, day_and_time, parse as parse_time, time_of_day};
 #[doc(hidden)]
-pub use transitions::{Transition, during, reasons, transitions, triggers};
+pub use transitions::{Transition, during, transitions, triggers};
 
 use crate::cluster::Live;
 use harness_node::journal::{Entry, Kind, Severity};

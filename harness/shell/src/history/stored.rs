@@ -2,10 +2,11 @@
 
 use super::{History, Input, Part, Place, logs};
 use harness_node::journal::{Entry, Filter, Reader};
+use harness_tool::packing::Packing;
 use harness_tool::reading;
 use std::fs;
 use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 /// Files that show that a folder of a report belongs to a node.
 const MARKS: [&str; 7] =
@@ -73,7 +74,7 @@ pub fn inputs(folder: &Path) -> Vec<Input> {
     let mut inputs = Vec::new();
     for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        let name = name.strip_suffix(".bz2").unwrap_or(name).to_owned();
+        let name = [".bz2", ".gz", ".xz"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(name).to_owned();
         if !name.starts_with("pe-") || name.ends_with(".last") || name.ends_with(".dot") {
             continue;
         }
@@ -87,10 +88,9 @@ pub fn inputs(folder: &Path) -> Vec<Input> {
 fn time_of(path: &Path) -> Option<i64> {
     let file = fs::File::open(path).ok()?;
     let mut head = Vec::new();
-    let packed = path.extension().is_some_and(|extension| extension == "bz2");
-    let read = match packed {
-        true => bzip2::read::MultiBzDecoder::new(file).take(HEAD).read_to_end(&mut head),
-        false => file.take(HEAD).read_to_end(&mut head),
+    let read = match Packing::of_file(path) {
+        Some(packing) => packing.unpack(file).take(HEAD).read_to_end(&mut head),
+        None => file.take(HEAD).read_to_end(&mut head),
     };
     read.ok()?;
     let head = String::from_utf8_lossy(&head);
@@ -98,16 +98,26 @@ fn time_of(path: &Path) -> Option<i64> {
     rest.split_once('"')?.0.parse::<i64>().ok()?.checked_mul(1000)
 }
 
-/// Unpacks an archive next to it, or elsewhere if that folder is not writable. Returns the unpacked folder. If it was unpacked before, that is used again.
+/// Unpacks an archive next to it, or elsewhere if that folder is not writable. Returns the unpacked folder.
+///
+/// A folder that has the archive's files already is used again. One with other content stays as it is, and the archive goes into `NAME.2`, `NAME.3`
+/// and so on.
 fn unpack(path: &Path) -> io::Result<PathBuf> {
     let beside = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let bytes = reading::bytes(path)?;
     let top = top_of(&bytes)?;
-    let folder = beside.join(&top);
-    if folder.is_dir() {
-        return Ok(folder);
+    let mut place = beside.to_owned();
+    for number in 2.. {
+        if !place.join(&top).exists() {
+            break;
+        }
+        if is_unpacked(&bytes, &place)? {
+            return Ok(place.join(top));
+        }
+        place = beside.join(format!("{}.{number}", top.display()));
     }
-    match unpack_into(&bytes, beside) {
+    let folder = place.join(&top);
+    match fs::create_dir_all(&place).and_then(|()| unpack_into(&bytes, &place)) {
         Err(error) if matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem) => {
             let elsewhere = tempfile::Builder::new().prefix("crm-history-").tempdir()?.keep();
             unpack_into(&bytes, &elsewhere)?;
@@ -115,6 +125,23 @@ fn unpack(path: &Path) -> io::Result<PathBuf> {
         }
         done => done.map(|()| folder),
     }
+}
+
+/// Whether a folder has all files of an archive, with the same content.
+fn is_unpacked(bytes: &[u8], folder: &Path) -> io::Result<bool> {
+    for entry in tar::Archive::new(bytes).entries()? {
+        let mut entry = entry?;
+        let name = entry.path()?.into_owned();
+        if !entry.header().entry_type().is_file() || name.components().any(|part| part == Component::ParentDir) {
+            continue;
+        }
+        let mut content = Vec::new();
+        entry.read_to_end(&mut content)?;
+        if !fs::read(folder.join(name.strip_prefix("/").unwrap_or(&name))).is_ok_and(|found| found == content) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// The top folder in the archive.
@@ -125,7 +152,7 @@ fn top_of(bytes: &[u8]) -> io::Result<PathBuf> {
     for entry in tar::Archive::new(bytes).entries()? {
         let path = entry.map_err(|_| none())?.path()?.into_owned();
         let mut names = path.components().filter_map(|part| match part {
-            std::path::Component::Normal(name) => Some(name),
+            Component::Normal(name) => Some(name),
             _ => None,
         });
         if let (Some(top), Some(_)) = (names.next(), names.next()) {
@@ -144,4 +171,24 @@ fn unpack_into(bytes: &[u8], folder: &Path) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_of_the_same_name_is_read_anew() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("outage.tar");
+        for cib in ["<cib epoch='1'/>", "<cib epoch='2'/>", "<cib epoch='2'/>"] {
+            let (mut archive, mut header) = (tar::Builder::new(Vec::new()), tar::Header::new_gnu());
+            header.set_size(cib.len() as u64);
+            header.set_mode(0o600);
+            archive.append_data(&mut header, "outage/n1/cib.xml", cib.as_bytes()).unwrap();
+            fs::write(&path, archive.into_inner().unwrap()).unwrap();
+            assert_eq!(read(path.to_str().unwrap()).unwrap().cib.as_deref(), Some(cib));
+        }
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 3, "the archive, and a folder for each content");
+    }
 }

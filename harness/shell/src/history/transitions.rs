@@ -150,7 +150,7 @@ pub fn during<'h>(history: &'h History, period: Period, all: &[Transition], at: 
 }
 
 /// How many milliseconds before a decision its cause is looked for.
-const BEFORE: i64 = 30_000;
+pub(super) const BEFORE: i64 = 30_000;
 
 /// The causes of a decision: faults and changes since the end of the one before. A coordinator that has just been elected does not know them itself.
 #[doc(hidden)]
@@ -161,31 +161,11 @@ pub fn triggers<'h>(history: &'h History, all: &[Transition], at: usize) -> Vec<
     let mut before = history.entries(Period { from: Some(from), to: Some(start + 1) });
     before.retain(|entry| match entry.kind {
         Kind::Configuration => entry.change.as_ref().is_some_and(|change| change.client.as_deref() != Some("crmd")),
-        Kind::Resource => entry.is_failure() && entry.severity == Severity::Error,
+        Kind::Resource => entry.is_fault(),
         Kind::Node | Kind::Fencing | Kind::Quorum => entry.severity < Severity::Detail,
         _ => false,
     });
     before
-}
-
-/// What a coordinator gives as its reason when a node was lost.
-const LOST: &str = "Node failure";
-
-/// The reasons for a decision in short: those that its coordinator gives, and which nodes were lost, if it was elected only after that.
-#[doc(hidden)]
-pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
-    let one = &all[at];
-    let mut reasons = Vec::new();
-    if !one.causes.iter().any(|cause| cause == LOST) {
-        for entry in triggers(history, all, at) {
-            if entry.kind == Kind::Node && entry.operation.as_deref() == Some("lost") && !reasons.contains(&entry.text)
-            {
-                reasons.push(entry.text.clone());
-            }
-        }
-    }
-    reasons.extend(one.causes.iter().cloned());
-    reasons.join(", ")
 }
 
 fn tags<'e>(entries: impl Iterator<Item = &'e Entry>) -> Vec<String> {
@@ -216,7 +196,7 @@ fn tags<'e>(entries: impl Iterator<Item = &'e Entry>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::Part;
+    use crate::history::{Part, reasons};
     use harness_node::Event;
     use harness_node::journal::{Moment, Recorder};
     use policy_core::coordinator::controller::{Event as ControllerEvent, Report};

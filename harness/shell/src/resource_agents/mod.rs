@@ -11,7 +11,8 @@ use std::time::Instant;
 #[doc(hidden)]
 pub use system::SystemAgents;
 
-const USAGE: &str = "Usage: ra classes
+const USAGE: &str = "Usage: ra [list]      all agents of this machine
+       ra classes
        ra list CLASS [PROVIDER]
        ra providers TYPE [CLASS]
        ra info [CLASS:[PROVIDER:]]TYPE
@@ -22,6 +23,7 @@ pub fn ra(args: &[String]) -> ExitCode {
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let places = places();
     let result = match args.as_slice() {
+        [] | ["list"] => Ok(all(&places)),
         ["classes"] => Ok(classes(&places)),
         ["list", class, rest @ ..] if rest.len() <= 1 => list(&places, class, rest.first().copied()),
         ["providers", type_name, rest @ ..] if rest.len() <= 1 => {
@@ -32,7 +34,7 @@ pub fn ra(args: &[String]) -> ExitCode {
         ["info" | "meta", name, class, rest @ ..] if rest.len() <= 1 => {
             describe(&places, &AgentName::new(class, rest.first().copied(), name)).map_err(|error| error.to_string())
         }
-        [] | ["help" | "--help" | "-h"] => {
+        ["help" | "--help" | "-h"] => {
             print!("{USAGE}");
             return ExitCode::SUCCESS;
         }
@@ -157,6 +159,22 @@ pub fn list(places: &Places, class: &str, provider: Option<&str>) -> Result<Stri
     Ok(info::columns(&names, screen_width()))
 }
 
+/// All OCF agents by provider, and the fence agents. Init scripts and units are too many, and only mentioned.
+fn all(places: &Places) -> String {
+    let mut providers = Listing::new(places).providers();
+    providers.sort();
+    providers.dedup();
+    let mut text = String::new();
+    for (class, provider) in
+        providers.iter().map(|provider| ("ocf", Some(provider.as_str()))).chain([("stonith", None)])
+    {
+        let title = provider.map_or("stonith (fence agents)".to_owned(), |provider| format!("ocf:{provider}"));
+        let names = list(places, class, provider).ok().filter(|names| !names.trim().is_empty());
+        text += &format!("{title}\n{}\n\n", names.as_deref().unwrap_or("none is installed").trim_end());
+    }
+    text + "'metronome ra info NAME' describes an agent. 'metronome ra list systemd' and 'list lsb' show the services.\n"
+}
+
 fn screen_width() -> usize {
     std::env::var("COLUMNS").ok().and_then(|c| c.parse().ok()).filter(|w| *w > 0).unwrap_or(80)
 }
@@ -223,6 +241,7 @@ mod tests {
         assert_eq!(list(&places, "ocf", Some("one")).unwrap(), format!("{:<10}\n", "Thing"));
         assert_eq!(list(&places, "foo", None).unwrap_err(), "ra.list: class foo does not exist");
         assert_eq!(list(&places, "ocf", Some("x")).unwrap_err(), "ra.list: there is no provider x for class ocf");
+        assert!(all(&places).starts_with("ocf:one\nThing\n\nocf:two\nThing\n\nstonith (fence agents)\nnone"));
         assert_eq!(providers(&places, "thing", "ocf"), "one two\n");
         assert_eq!(resolve(&places, "Thing").to_string(), "ocf:one:Thing");
         assert_eq!(resolve(&places, "Nope").to_string(), "ocf:heartbeat:Nope");

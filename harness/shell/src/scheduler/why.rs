@@ -7,6 +7,7 @@ use crate::source::Source;
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use clap::Parser;
+use harness_tool::packing::Packing;
 use policy_core::display::report::printable;
 use policy_core::scheduler::model::Wants;
 use policy_core::{Options, prepare, schedule};
@@ -87,8 +88,11 @@ fn decided(folder: &Path, at: &str) -> Result<(String, String), (u8, String)> {
     let end = SystemTime::UNIX_EPOCH + Duration::from_secs(u64::try_from(seconds + length).unwrap_or(0));
     let read = |error| (exit::NOSUCH, format!("{}: {error}", folder.display()));
     let files = std::fs::read_dir(folder).map_err(read)?.flatten().filter_map(|entry| {
-        let name =
-            entry.file_name().into_string().ok().filter(|name| name.starts_with("pe-") && name.ends_with(".bz2"))?;
+        let name = entry
+            .file_name()
+            .into_string()
+            .ok()
+            .filter(|name| name.starts_with("pe-") && Packing::of_file(&entry.path()).is_some())?;
         let written = entry.metadata().ok()?.modified().ok()?;
         (written < end).then_some((written, name))
     });

@@ -41,13 +41,16 @@ fn headline(m: &Model, r: ResourceIx, text: &mut String) {
     let (id, here, there) = (m.id(r), m.current_node(r), m[r].assigned_node());
     let name = |node: NodeIx| m.node_name(node);
     let role = |role: Role| if role == Role::Promoted { " as promoted" } else { "" };
-    let next = m[r].next_role;
+    let (next, waits) = (m[r].next_role, held_up(m, r));
     sentence(
         text,
         &match (here, there) {
             _ if !m[r].is(ResourceFlags::MANAGED) => {
                 let place = here.map_or("is stopped".to_owned(), |node| format!("runs on {}", name(node)));
                 format!("{id} {place}, and the cluster leaves it alone: {}.", unmanaged(m, r))
+            }
+            (Some(here), Some(_)) if must_stop(m, r) && waits.is_some() => {
+                format!("{id} runs on {}, and is to be stopped: {}.", name(here), waits.unwrap_or_default())
             }
             (Some(here), Some(there)) if here == there && m[r].role == next => {
                 format!("{id} runs on {}{}, and stays there.", name(here), role(next))
@@ -63,7 +66,7 @@ fn headline(m: &Model, r: ResourceIx, text: &mut String) {
                 format!("{id} runs on {}, and is to move to {}{}.", name(here), name(there), role(next))
             }
             (Some(here), None) => format!("{id} runs on {}, and is to be stopped.", name(here)),
-            (None, Some(there)) => match held_up(m, r) {
+            (None, Some(there)) => match waits {
                 Some(reason) => {
                     format!("{id} is stopped. It would run on {}, but it has to wait: {reason}.", name(there))
                 }
@@ -107,11 +110,19 @@ fn wishes(m: &Model, r: ResourceIx) -> Option<String> {
     None
 }
 
+fn must_stop(m: &Model, r: ResourceIx) -> bool {
+    m[r].actions.iter().any(|&a| m[a].task == Task::Stop && !m[a].optional())
+}
+
 /// Why a planned start is not possible.
 fn held_up(m: &Model, r: ResourceIx) -> Option<String> {
-    let start = m[r].actions.iter().map(|&a| &m[a]).find(|action| action.task == Task::Start && !action.optional())?;
+    let starts = m[r].actions.iter().map(|&a| &m[a]).filter(|action| action.task == Task::Start);
+    let start = starts.min_by_key(|action| action.optional())?;
     if start.flags.has(ActionFlags::RUNNABLE) {
         return None;
+    }
+    if !m.quorate && m.options.no_quorum_policy != QuorumPolicy::Ignore {
+        return Some("there is no quorum, because too many nodes are down or cut off (no-quorum-policy)".to_owned());
     }
     let reason = start.reason.as_deref().unwrap_or("something that it needs cannot be had");
     Some(
@@ -138,6 +149,8 @@ fn places(m: &Model, r: ResourceIx, only: Option<NodeIx>, text: &mut String) {
                 (None, Some(equal)) => format!("on {name}: {equal}"),
                 (None, None) => format!("on {name}: nothing speaks against it"),
             }
+        } else if !m.quorate && !m[node].online() {
+            format!("not on {name}: it cannot be reached from here")
         } else if let Some(state) = absent(&m[node]) {
             format!("not on {name}: {state}")
         } else if score.is_none() {
@@ -190,6 +203,8 @@ fn listed(m: &Model, r: ResourceIx, node: NodeIx, counts: impl Fn(Score) -> bool
             true => reason.cause.clone(),
             false => format!("{} ({})", reason.cause, reason.score),
         };
+        // A failure is a reason of its own, and the beginning of what is said about the fail count.
+        said.retain(|before| !line.starts_with(&format!("{before};")));
         if !said.contains(&line) {
             said.push(line);
         }

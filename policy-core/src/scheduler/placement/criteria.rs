@@ -5,7 +5,7 @@ use crate::scheduler::actions::create_op;
 use crate::scheduler::model::{
     ActionIx, Kind, LocationIx, Model, NodeFlags, NodeIx, ProbeMode, ResourceFlags, ResourceIx, Score, Task, sym,
 };
-use crate::scheduler::status::fail_count;
+use crate::scheduler::status::{causes, fail_count};
 use cib_core::rules::parse_integer;
 
 /// Shutdown locks, locations, stickiness, thresholds, exclusive discovery [PL-9].
@@ -118,10 +118,12 @@ fn ban_failed(m: &mut Model, r: ResourceIx, node: NodeIx) {
             ban_failed(m, child, node);
         }
     } else if let Some(target) = reached_threshold(m, r, node) {
-        m.trace(target, |m| format!("banned from {}: migration-threshold reached", m.node_name(node)));
-        m.reason(target, Some(node), Score::NEG_INFINITY, |_| {
-            "it failed there too often (migration-threshold); clean it up when that is mended".to_owned()
-        });
+        if m.wants.trace {
+            let (count, _) = fail_count(m, r, node, true, true, None);
+            let cause = causes::exhausted(m, r, node, count);
+            m.trace(target, |m| format!("banned from {}: {cause}", m.node_name(node)));
+            m.reason(target, Some(node), Score::NEG_INFINITY, |_| cause);
+        }
         m.adjust(target, Some(node), Score::NEG_INFINITY);
     }
 }

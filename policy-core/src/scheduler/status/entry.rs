@@ -1,6 +1,6 @@
 //! One history entry [ST-10].
 
-use super::{active, digest, fail_count, migration, seconds};
+use super::{active, causes, digest, fail_count, migration, seconds};
 use crate::scheduler::actions::{OnFail, can_be_fenced, clear_failcount, create_op, failure_response};
 use crate::scheduler::model::{
     DeferredCheck, EntryIx, FailedAction, Level, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Score,
@@ -11,6 +11,7 @@ use crate::scheduler::model::{
 pub(super) mod status {
     pub(crate) const PENDING: i32 = -1;
     pub(crate) const DONE: i32 = 0;
+    pub(crate) const TIMEOUT: i32 = 2;
     pub(crate) const NOT_SUPPORTED: i32 = 3;
     pub(crate) const ERROR: i32 = 4;
     pub(crate) const ERROR_HARD: i32 = 5;
@@ -356,7 +357,7 @@ fn not_installed(m: &mut Model, case: &Case, so_far: &mut SoFar) {
         so_far.on_fail = OnFail::Ban;
     }
     let whole = banned_whole(m, case.r);
-    ban(m, whole, Some(case.node), "not installed there");
+    ban_for(m, whole, case);
     failure(m, case, (response, role), so_far);
 }
 
@@ -375,14 +376,21 @@ fn failed_otherwise(m: &mut Model, case: &Case, so_far: &mut SoFar) {
     failure(m, case, (response, role), so_far);
     let whole = banned_whole(m, case.r);
     match case.status {
-        status::ERROR_HARD => ban(m, whole, Some(case.node), "hard error"),
+        status::ERROR_HARD => ban_for(m, whole, case),
         status::ERROR_FATAL => {
             let text = format!("Preventing {} from restarting anywhere because of fatal failure", m.id(whole));
             m.tell(Level::Error, text);
-            ban(m, whole, None, "fatal error");
+            let cause = causes::failure(m, case.r, case.entry);
+            ban(m, whole, None, &format!("on {} {cause}, which rules out every node", m.node_name(case.node)));
         }
         _ => {}
     }
+}
+
+/// Bans a resource from the node of a failure.
+fn ban_for(m: &mut Model, r: ResourceIx, case: &Case) {
+    let cause = if m.wants.trace { causes::failure(m, case.r, case.entry) } else { String::new() };
+    ban(m, r, Some(case.node), &cause);
 }
 
 /// Bans a resource from one or all nodes.
@@ -401,7 +409,7 @@ fn failure(m: &mut Model, case: &Case, (response, role_after): (OnFail, Role), s
     }
     so_far.on_fail = so_far.on_fail.max(response);
     match case.task {
-        Task::Stop => ban(m, r, Some(node), "stop failed"),
+        Task::Stop => ban_for(m, r, case),
         Task::MigrateTo => migration::migrate_to_failed(m, case),
         Task::MigrateFrom => migration::migrate_from_failed(m, case),
         Task::Promote => m[r].role = Role::Promoted,
@@ -430,7 +438,13 @@ fn failure(m: &mut Model, case: &Case, (response, role_after): (OnFail, Role), s
         let clone = m[top].kind() == crate::scheduler::model::Kind::Clone && m.is_anonymous(top);
         let whole = if m[r].parent.is_some() && clone { top } else { r };
         m.trace(whole, |_| "banned from all nodes: on-fail=stop".to_owned());
-        m.reason(whole, None, Score::NEG_INFINITY, |_| "it has failed (on-fail=stop)".to_owned());
+        m.reason(whole, None, Score::NEG_INFINITY, |m| {
+            format!(
+                "on {} {}, and it is to stay stopped (on-fail=stop)",
+                m.node_name(node),
+                causes::failure(m, r, case.entry)
+            )
+        });
         m.ban_everywhere(whole);
     }
 }
@@ -469,7 +483,7 @@ fn masked_probe(m: &mut Model, case: &Case, so_far: &mut SoFar) {
     succeeded(m, case, case.expected, so_far);
     record_failed(m, case);
     let whole = banned_whole(m, case.r);
-    ban(m, whole, Some(case.node), "probe failed");
+    ban_for(m, whole, case);
 }
 
 /// Adds a node to the active nodes, for migrations that left the resource on another node.

@@ -5,6 +5,7 @@
 //! [`crate::scheduler::model::History`] and [`crate::scheduler::model::Entry`]; later passes do not need the document.
 
 mod active;
+pub(crate) mod causes;
 pub mod digest;
 mod entry;
 mod failcount;

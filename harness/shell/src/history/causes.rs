@@ -1,0 +1,150 @@
+//! Puts into words why a coordinator had to decide. The journals of all nodes together tell more than any one node knew at the time.
+
+use super::transitions::BEFORE;
+use super::{History, Period, Transition, triggers};
+use cib_core::xml::{Document, Limits};
+use harness_node::journal::{Entry, Kind};
+use std::collections::BTreeSet;
+
+/// What a coordinator gives as its reason when a node was lost.
+const LOST: &str = "Node failure";
+/// What it gives when an operation has failed.
+const FAILED: &str = "Event failed";
+/// The execution status of an operation whose agent is missing.
+const NO_AGENT: i32 = 7;
+/// The most failures that are named for one decision.
+const NAMED: usize = 3;
+
+/// The reasons for a decision in short: lost nodes, cuts of the network and failed operations, then those that its coordinator gives.
+#[doc(hidden)]
+pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
+    let one = &all[at];
+    let previous = all[..at].iter().rev().find(|other| other.node == one.node && !other.is_empty());
+    let from = previous.map_or(i64::MIN, |previous| previous.start).max(one.start - BEFORE);
+    let since = Period { from: Some(from), to: Some(one.start + 1) };
+    let (mut reasons, mut causes) = (Vec::new(), one.causes.clone());
+    for entry in journal(history, &one.node).iter().filter(|entry| since.has(entry.time)) {
+        reasons.extend(cut(history, entry).or_else(|| mended(history, entry)));
+    }
+    let is_loss = |entry: &&Entry| about(entry, "lost").is_some() && cut(history, entry).is_none();
+    let losses: Vec<&Entry> = triggers(history, all, at).into_iter().filter(is_loss).collect();
+    if losses.is_empty() && !reasons.is_empty() {
+        causes.retain(|cause| cause != LOST);
+    }
+    reasons.extend(losses.into_iter().map(|entry| entry.text.clone()));
+    let is_its = |entry: &&Entry| entry.is_fault() && entry.dc.as_ref().is_none_or(|dc| *dc == one.node);
+    for entry in history.entries(since).into_iter().filter(is_its).take(NAMED) {
+        reasons.push(fault(history, entry));
+        causes.retain(|cause| cause != FAILED);
+    }
+    reasons.extend(causes);
+    let mut said = BTreeSet::new();
+    reasons.retain(|reason| said.insert(reason.clone()));
+    policy_core::display::report::printable(&reasons.join(", ")).into_owned()
+}
+
+/// The cause behind an entry about a lost node or a failed operation.
+#[doc(hidden)]
+pub fn fault(history: &History, entry: &Entry) -> String {
+    cut(history, entry).or_else(|| missing_agent(history, entry)).unwrap_or_else(|| entry.text.clone())
+}
+
+fn journal<'h>(history: &'h History, node: &str) -> &'h [Entry] {
+    history.parts.iter().find(|part| part.node == node).map_or(&[], |part| &part.entries)
+}
+
+/// The other node that has `joined` or was `lost`.
+fn about<'e>(entry: &'e Entry, what: &str) -> Option<&'e str> {
+    let is_it = entry.kind == Kind::Node && entry.operation.as_deref() == Some(what);
+    entry.target.as_deref().filter(|target| is_it && *target != entry.node)
+}
+
+/// The nodes that the writer of a loss has lost at once.
+fn lost_with<'h>(history: &'h History, loss: &Entry) -> BTreeSet<&'h str> {
+    let together = |entry: &&Entry| entry.ring == loss.ring && (entry.time - loss.time).abs() < BEFORE;
+    journal(history, &loss.node).iter().filter(together).filter_map(|entry| about(entry, "lost")).collect()
+}
+
+/// The two sides of a cut, in words. Nodes that miss each other at the same time are both running, so it is the network that has failed.
+fn sides(history: &History, loss: &Entry) -> Option<String> {
+    let other = about(loss, "lost")?;
+    // Nodes that are restarted in turn also lose each other, but meet in between.
+    let met = |first: &Entry, second: &Entry| {
+        let mut between =
+            journal(history, &first.node).iter().filter(|entry| (first.time..second.time).contains(&entry.time));
+        between.any(|entry| about(entry, "joined") == Some(&second.node))
+    };
+    let near = journal(history, other).iter().filter(|entry| (entry.time - loss.time).abs() < BEFORE);
+    let mut answers = near.filter(|entry| about(entry, "lost") == Some(&loss.node));
+    let answer = answers.find(|answer| !met(loss, answer) && !met(answer, loss))?;
+    let mut sides = [loss, answer].map(|loss| Vec::from_iter(lost_with(history, loss)).join(" "));
+    sides.sort();
+    Some(format!("[ {} ] and [ {} ]", sides[0], sides[1]))
+}
+
+/// Describes the loss of a node if it was a cut of the network, or looks like one.
+fn cut(history: &History, loss: &Entry) -> Option<String> {
+    let other = about(loss, "lost")?;
+    if let Some(sides) = sides(history, loss) {
+        return Some(format!("the network was cut between {sides}"));
+    }
+    let lost = Vec::from_iter(lost_with(history, loss));
+    let is_isolated = lost.len() > 1 && !loss.quorate && journal(history, other).is_empty();
+    is_isolated.then(|| format!("{} is cut off from [ {} ], or they all went down at once", loss.node, lost.join(" ")))
+}
+
+/// Describes the return of a node that was lost by a cut.
+fn mended(history: &History, join: &Entry) -> Option<String> {
+    let other = about(join, "joined")?;
+    let mut before =
+        journal(history, &join.node).iter().rev().filter(|entry| entry.time < join.time && entry.life == join.life);
+    let loss = before.find(|entry| about(entry, "lost") == Some(other))?;
+    Some(format!("the cut between {} is over", sides(history, loss)?))
+}
+
+fn missing_agent(history: &History, entry: &Entry) -> Option<String> {
+    entry.result.as_ref().filter(|result| result.status == NO_AGENT)?;
+    let (resource, node) = (entry.resource.as_deref()?.split(':').next()?, entry.target.as_ref()?);
+    let cib = Document::parse_with(history.cib.as_ref()?, &Limits::file()).ok()?;
+    let defined =
+        cib.descendants(cib.root()).find(|&one| cib.id(one) == Some(resource) && cib.attr(one, "class").is_some())?;
+    let agent: Vec<&str> =
+        ["class", "provider", "type"].into_iter().filter_map(|name| cib.attr(defined, name)).collect();
+    Some(format!("the agent {} of {resource} is not installed on {node}", agent.join(":")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::Part;
+
+    /// What is said about the first of these events: time, writer, what happened, and to which node.
+    fn first_fault(events: &[(i64, &str, &str, &str)]) -> String {
+        let entry = |&(time, node, what, target): &(i64, &str, &str, &str)| {
+            let mut entry = Entry::new(node, Kind::Node, &format!("{target} {what}"));
+            (entry.time, entry.operation, entry.target) = (time, Some(what.to_owned()), Some(target.to_owned()));
+            entry
+        };
+        let part = |node: &str| {
+            let entries = events.iter().filter(|event| event.1 == node).map(entry).collect();
+            Part { node: node.to_owned(), entries, inputs: Vec::new() }
+        };
+        fault(&History { parts: ["n1", "n2", "n3"].map(part).into(), ..History::default() }, &entry(&events[0]))
+    }
+
+    #[test]
+    fn a_cut_is_blamed_and_not_the_node_that_survived_it() {
+        let events = [(1, "n3", "lost", "n1"), (2, "n3", "lost", "n2"), (3, "n1", "lost", "n3")];
+        assert_eq!(first_fault(&events), "the network was cut between [ n1 n2 ] and [ n3 ]");
+        assert!(first_fault(&events[..2]).starts_with("n3 is cut off from [ n1 n2 ]"));
+        assert_eq!(first_fault(&events[2..]), "n3 lost");
+    }
+
+    #[test]
+    fn restarts_in_turn_are_no_cut() {
+        assert_eq!(
+            first_fault(&[(1, "n1", "lost", "n2"), (2, "n1", "joined", "n2"), (3, "n2", "lost", "n1")]),
+            "n2 lost"
+        );
+    }
+}
