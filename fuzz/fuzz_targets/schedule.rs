@@ -3,10 +3,10 @@
 
 use cib_core::xml::{Document, Limits};
 use libfuzzer_sys::fuzz_target;
-use policy_core::scheduler::model::Wants;
 use policy_core::display::report::{self, Display, Report};
 use policy_core::display::simulate;
 use policy_core::scheduler::graph;
+use policy_core::scheduler::model::Wants;
 use policy_core::{Options, schedule};
 
 fuzz_target!(|data: &[u8]| {
