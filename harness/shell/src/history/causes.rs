@@ -19,9 +19,12 @@ const NAMED: usize = 3;
 #[doc(hidden)]
 pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
     let one = &all[at];
-    let previous = all[..at].iter().rev().find(|other| other.node == one.node && !other.is_empty());
-    let from = previous.map_or(i64::MIN, |previous| previous.start).max(one.start - BEFORE);
-    let since = Period { from: Some(from), to: Some(one.start + 1) };
+    let after = |counts: fn(&Transition) -> bool| {
+        let previous = all[..at].iter().rev().find(|other| other.node == one.node && counts(other));
+        let from = previous.map_or(i64::MIN, |previous| previous.start).max(one.start - BEFORE);
+        Period { from: Some(from), to: Some(one.start + 1) }
+    };
+    let since = after(|other| !other.is_empty());
     let (mut reasons, mut causes) = (Vec::new(), one.causes.clone());
     for entry in journal(history, &one.node).iter().filter(|entry| since.has(entry.time)) {
         reasons.extend(cut(history, entry).or_else(|| mended(history, entry)));
@@ -33,7 +36,8 @@ pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
     }
     reasons.extend(losses.into_iter().map(|entry| entry.text.clone()));
     let is_its = |entry: &&Entry| entry.is_fault() && entry.dc.as_ref().is_none_or(|dc| *dc == one.node);
-    for entry in history.entries(since).into_iter().filter(is_its).take(NAMED) {
+    // A decision to do nothing has also dealt with the failures before it.
+    for entry in history.entries(after(|other| !other.replaced)).into_iter().filter(is_its).take(NAMED) {
         reasons.push(fault(history, entry));
         causes.retain(|cause| cause != FAILED);
     }
