@@ -27,6 +27,9 @@ contents:
   - src: ${STAGE}/metronome-remote.service
     dst: /usr/lib/systemd/system/metronome-remote.service
     file_info: { mode: 0644 }
+  - src: ${STAGE}/metronome-arbiter.service
+    dst: /usr/lib/systemd/system/metronome-arbiter.service
+    file_info: { mode: 0644 }
   - src: ${STAGE}/logrotate
     dst: /etc/logrotate.d/metronome
     type: config|noreplace

@@ -28,6 +28,8 @@ pub(super) struct Agent {
     pub(super) knowledge: Knowledge,
     /// Failed attempts to get its meta-data.
     failures: u32,
+    /// The last attempt had to be killed.
+    hangs: bool,
 }
 
 #[derive(Debug, Default)]
@@ -303,6 +305,25 @@ impl Fencer {
         }
     }
 
+    /// Devices are needed: agents that gave no meta-data are asked again at once, unless that would hold fencing up.
+    pub(super) fn ask_failed_agents(&mut self, now: Duration) {
+        let failed = self.agents.iter().filter(|(_, agent)| matches!(agent.knowledge, Knowledge::Failed) && !agent.hangs);
+        for agent in failed.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+            self.timers.retain(|(_, timer)| !matches!(timer, Timer::Metadata(of) if *of == agent));
+            self.ask_metadata(now, &agent);
+        }
+    }
+
+    /// The action that a device is asked for after so many tries. An agent without `reboot` turns the target off. One that has not said what it can do
+    /// is asked for `reboot` first, so that no machine stays off without need.
+    pub(super) fn action_of<'a>(&self, device: &Device, wanted: &'a str, tries: u64) -> &'a str {
+        let reboots = match self.agents.get(&device.agent).map(|agent| &agent.knowledge) {
+            Some(Knowledge::Known(capabilities)) => capabilities.reboot,
+            _ => tries == 0,
+        };
+        if wanted == "reboot" && !reboots { "off" } else { wanted }
+    }
+
     pub(super) fn ask_metadata(&mut self, now: Duration, agent: &str) {
         let used = self.devices.values().any(|d| d.agent == agent);
         let Some(entry) = self.agents.get_mut(agent) else { return };
@@ -328,6 +349,7 @@ impl Fencer {
     /// An agent's meta-data came, or not; then it is asked for again after 10, 20, 40, 80, 160, 160... seconds [RA-3.3].
     pub(super) fn metadata_ended(&mut self, now: Duration, agent: &str, exit: Exit) {
         let Some(entry) = self.agents.get_mut(agent) else { return };
+        entry.hangs = !matches!(exit, Exit::Exited { .. } | Exit::NotStarted(_));
         let parsed = match exit {
             Exit::Exited { code: 0, stdout, .. } => Metadata::parse(&stdout).ok(),
             Exit::NotStarted(error) if error.kind == crate::standard::call::OsErrorKind::Missing => {
@@ -338,7 +360,7 @@ impl Fencer {
             _ => None,
         };
         if let Some(metadata) = parsed {
-            *entry = Agent { knowledge: Knowledge::Known(Capabilities::of(&metadata)), failures: 0 };
+            *entry = Agent { knowledge: Knowledge::Known(Capabilities::of(&metadata)), ..Agent::default() };
         } else {
             let pause = Duration::from_secs(10 << entry.failures.min(4));
             entry.failures += 1;

@@ -150,8 +150,7 @@ impl Fencer {
             return;
         }
         let capabilities = self.capabilities(device);
-        // An agent without reboot turns the target off, by the rules of off.
-        let action = if job.action == "reboot" && !capabilities.reboot { "off" } else { &job.action };
+        let action = self.action_of(device, &job.action, job.tries);
         let elapsed = job.first_start.map_or(Duration::ZERO, |first| now.saturating_sub(first));
         let limit = parameters::action_timeout_ms(&device.parameters, action).unwrap_or(job.timeout_ms);
         let remaining = limit.saturating_sub(elapsed.as_secs().saturating_mul(1000)).max(1000);
@@ -236,7 +235,7 @@ impl Fencer {
         if matches!(result.status, ExecutionStatus::Timeout | ExecutionStatus::NotInstalled) {
             return false;
         }
-        let action = if job.action == "reboot" && !self.capabilities(device).reboot { "off" } else { &job.action };
+        let action = self.action_of(device, &job.action, job.tries);
         let elapsed_s = job.first_start.map_or(0, |first| now.saturating_sub(first).as_secs());
         let limit_ms = parameters::action_timeout_ms(&device.parameters, action).unwrap_or(job.timeout_ms);
         job.tries < parameters::action_tries(&device.parameters, action)

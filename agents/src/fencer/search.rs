@@ -47,6 +47,7 @@ enum Able {
 impl Fencer {
     /// Asks every device, in order of id; the search ends when all have answered.
     pub(super) fn search(&mut self, now: Duration, target: &str, action: &str, allow_self: bool, wanted: Wanted) {
+        self.ask_failed_agents(now);
         let id = self.number();
         let waiting: BTreeSet<String> = self.devices.keys().cloned().collect();
         let search = Search {

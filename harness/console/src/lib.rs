@@ -16,6 +16,7 @@
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
 
+mod certificate;
 mod change;
 mod exchange;
 mod guard;
@@ -27,12 +28,10 @@ mod source;
 mod timeline;
 mod watch;
 
-use rustls::ServerConfig;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use certificate::Certificate;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
@@ -132,7 +131,7 @@ impl Console {
             None => (None, guard::Passwords::default()),
             Some(others) => {
                 let passwords = guard::Passwords::read(&others.passwords).map_err(io::Error::other)?;
-                (Some(encryption(&others.certificate, &others.key).map_err(io::Error::other)?), passwords)
+                (Some(Certificate::read(&others.certificate, &others.key).map_err(io::Error::other)?), passwords)
             }
         };
         let token = self.token.map_or_else(guard::random, Ok)?;
@@ -160,21 +159,6 @@ impl Console {
         })?;
         Ok(Running { address, encrypted, token, stop: Some(stop), thread: Some(thread) })
     }
-}
-
-/// The server's side of TLS, from the files that people have.
-fn encryption(certificate: &Path, key: &Path) -> Result<Arc<ServerConfig>, String> {
-    let named = |path: &Path| {
-        let path = path.display().to_string();
-        move |error: &dyn std::fmt::Display| format!("{path}: {error}")
-    };
-    let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect);
-    let chain: Vec<CertificateDer<'static>> = chain.map_err(|error| named(certificate)(&error))?;
-    let private = PrivateKeyDer::from_pem_file(key).map_err(|error| named(key)(&error))?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let builder = builder.map_err(|error| error.to_string())?.with_no_client_auth();
-    builder.with_single_cert(chain, private).map(Arc::new).map_err(|error| named(certificate)(&error))
 }
 
 /// A console that runs until it is dropped.

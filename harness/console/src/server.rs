@@ -1,5 +1,6 @@
 //! HTTP around the pages: bounded in everything that somebody else decides on.
 
+use super::certificate::Certificate;
 use super::exchange::{Asked, Reply};
 use super::pages::Site;
 use http_body_util::{BodyExt, Full, Limited};
@@ -15,12 +16,13 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Semaphore, oneshot};
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
 
 /// Connections at a time; others wait until one ends.
 const CONNECTIONS: usize = 64;
 /// How long somebody has to send the head of a request: also how long a connection stays without one.
 const PATIENCE: Duration = Duration::from_secs(20);
+/// How often the certificate is looked at while nobody connects.
+const LOOK: Duration = Duration::from_secs(60 * 60);
 /// The longest form, and the longest head.
 const LONGEST: usize = 256 * 1024;
 const LONGEST_HEAD: usize = 32 * 1024;
@@ -39,20 +41,24 @@ const HEADERS: [(HeaderName, &str); 7] = [
     (HeaderName::from_static("cross-origin-resource-policy"), "same-origin"),
 ];
 
-/// Answers until it is told to stop, in TLS if there is a configuration for it.
+/// Answers until it is told to stop, in TLS if there is a certificate.
 pub(super) async fn serve(
     listener: std::net::TcpListener,
-    tls: Option<Arc<ServerConfig>>,
+    mut certificate: Option<Certificate>,
     site: Arc<Site>,
     mut stop: oneshot::Receiver<()>,
 ) {
-    let tls = tls.map(TlsAcceptor::from);
+    let mut looks = tokio::time::interval(LOOK);
     let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
     let room = Arc::new(Semaphore::new(CONNECTIONS));
     loop {
         let Ok(place) = room.clone().acquire_owned().await else { return };
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
+            _ = looks.tick() => {
+                certificate.as_mut().map(Certificate::current);
+                continue;
+            }
             _ = &mut stop => return,
         };
         let Ok((stream, peer)) = accepted else {
@@ -60,7 +66,7 @@ pub(super) async fn serve(
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
-        let (site, tls) = (site.clone(), tls.clone());
+        let (site, tls) = (site.clone(), certificate.as_mut().map(|it| TlsAcceptor::from(it.current())));
         tokio::spawn(async move {
             match tls {
                 None => speak(stream, peer.ip(), site).await,

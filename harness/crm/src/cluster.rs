@@ -104,8 +104,25 @@ pub(super) fn remove(session: &mut Session, arguments: &[String]) -> bool {
     if !words.yes && !words.force && !session.ask(&question) {
         return false;
     }
+    // Remote hosts and the arbiter leave nothing behind.
+    let mut members = nodes_of_file(session);
+    members.retain(|member| words.nodes.iter().any(|node| node.eq_ignore_ascii_case(member)));
     run_setup(&["--remove"], words.nodes.clone())
-        && words.nodes.iter().all(|node| super::verbs::run(session, "node", "delete", std::slice::from_ref(node)))
+        && members.iter().all(|node| super::verbs::run(session, "node", "delete", std::slice::from_ref(node)))
+}
+
+/// `test-fencing NODE`: switches a node off and on.
+pub(super) fn test_fencing(session: &mut Session, arguments: &[String]) -> bool {
+    let words = match read(arguments) {
+        Ok(words) => words,
+        Err(text) => return session.fail(&text),
+    };
+    let [node] = &words.nodes[..] else { return session.fail("name one node") };
+    if session.store.live().is_none() || session.store.shadow().is_some() {
+        return session.fail("this tests the running cluster, not a file or a shadow CIB");
+    }
+    let sure = words.yes || words.force || session.ask(&format!("This really switches {node} off and on, are you sure"));
+    sure && setup::test_fencing(node).map_or_else(|error| session.fail(&error.to_string()), |()| true)
 }
 
 /// `start`, `stop`, `restart`, `enable` and `disable`, here or on the named nodes.

@@ -189,3 +189,15 @@ fn delays_are_fixed_random_by_node_and_by_priority() {
     let starts: Vec<Duration> = c.ran.iter().map(|run| run.at - asked).collect();
     assert_eq!(starts, [seconds(7), seconds(7) + Duration::from_millis(400) + seconds(4)]);
 }
+
+#[test]
+fn an_agent_without_meta_data_is_asked_to_reboot_before_it_switches_off() {
+    for (behaves, asked) in [(Agent::Pass, &["reboot"][..]), (Agent::Fail, &["reboot", "off"])] {
+        let mut c = Cluster::new(&["n1", "n2"]);
+        c.device("n1", "a", "fence_broken", behaves, &[]);
+        c.run(seconds(1));
+        c.request("n1", Request::new("x", "n3", "reboot", 60));
+        c.run(seconds(60));
+        assert_eq!(c.ran.iter().map(|run| run.action.as_str()).collect::<Vec<_>>(), asked);
+    }
+}

@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
+use super::gate::{ArbiterTls, Gate, Offer};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use socket2::{Domain, Protocol, Socket, Type};
 use totem_core::quorum::arbiter::{Arbiter, ArbiterOutput, ClientId};
@@ -28,6 +29,8 @@ pub struct ArbiterServerOptions {
 
 struct Connection {
     stream: TcpStream,
+    from: SocketAddr,
+    gate: Option<Gate>,
     unsent: Vec<u8>,
     lost: bool,
 }
@@ -37,6 +40,7 @@ pub struct ArbiterServer {
     arbiter: Arbiter,
     listeners: Vec<TcpListener>,
     clients: BTreeMap<ClientId, Connection>,
+    offer: Option<Offer>,
     max_clients: usize,
     next: u64,
     /// No connection is accepted until then.
@@ -77,10 +81,20 @@ impl ArbiterServer {
             listeners,
             clients: BTreeMap::new(),
             max_clients: options.max_clients,
+            offer: None,
             next: 0,
             resting: None,
             origin: Instant::now(),
         })
+    }
+
+    /// Offers TLS to nodes that connect from now on. Certificates that are renewed later are taken without a restart.
+    ///
+    /// # Errors
+    /// The certificates are missing or cannot be used; then nothing changes.
+    pub fn offer_tls(&mut self, tls: &ArbiterTls) -> io::Result<()> {
+        self.offer = Some(Offer::read(tls)?);
+        Ok(())
     }
 
     /// Where it listens.
@@ -92,12 +106,23 @@ impl ArbiterServer {
     ///
     /// # Errors
     /// If waiting fails.
-    pub fn run(&mut self, mut stop: impl FnMut() -> bool) -> io::Result<()> {
+    pub fn run(&mut self, stop: impl FnMut() -> bool) -> io::Result<()> {
+        self.run_with_log(stop, |_| {})
+    }
+
+    /// The same, with lines for a log: nodes that were refused, and certificates that are new or end within 30 days.
+    ///
+    /// # Errors
+    /// If waiting fails.
+    pub fn run_with_log(&mut self, mut stop: impl FnMut() -> bool, mut log: impl FnMut(&str)) -> io::Result<()> {
         while !stop() {
             self.wait()?;
             let now = self.origin.elapsed();
+            if let Some(offer) = &mut self.offer {
+                offer.look(now, &mut log);
+            }
             self.accept(now);
-            self.read(now);
+            self.read(now, &mut log);
             if self.arbiter.poll_timeout().is_some_and(|at| at <= now) {
                 self.arbiter.handle_timeout(now);
             }
@@ -130,8 +155,8 @@ impl ArbiterServer {
         self.resting = None;
         for listener in &self.listeners {
             loop {
-                let stream = match listener.accept() {
-                    Ok((stream, _)) => stream,
+                let (stream, from) = match listener.accept() {
+                    Ok(accepted) => accepted,
                     Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
                     // Without a free descriptor the connection stays in the queue, and `poll` would report it again at once.
                     Err(_) => {
@@ -146,19 +171,28 @@ impl ArbiterServer {
                 let _ = stream.set_nodelay(true);
                 self.next += 1;
                 let id = ClientId(self.next);
-                self.clients.insert(id, Connection { stream, unsent: Vec::new(), lost: false });
+                let gate = self.offer.as_ref().map(Offer::gate);
+self.clients.insert(id, Connection { stream, from, gate, unsent: Vec::new(), lost: false });
                 self.arbiter.handle_connect(now, id);
             }
         }
     }
 
-    fn read(&mut self, now: Duration) {
+    fn read(&mut self, now: Duration, log: &mut dyn FnMut(&str)) {
         let mut buffer = [0; 16384];
         for (id, client) in &mut self.clients {
             // One buffer each turn, so that no client keeps the others waiting.
             match client.stream.read(&mut buffer) {
                 Ok(0) => client.lost = true,
-                Ok(n) => self.arbiter.handle_bytes(now, *id, &buffer[..n]),
+                Ok(n) => match client.receive(&buffer[..n]) {
+                    Ok(bytes) if bytes.is_empty() => {}
+                    Ok(bytes) => self.arbiter.handle_bytes(now, *id, &bytes),
+                    Err(error) => {
+                        log(&format!("refused {}: {error}", client.from.ip()));
+                        client.flush();
+                        client.lost = true;
+                    }
+                },
                 Err(e) if matches!(e.kind(), io::ErrorKind::Interrupted | io::ErrorKind::WouldBlock) => {}
                 Err(_) => client.lost = true,
             }
@@ -171,8 +205,7 @@ impl ArbiterServer {
                 match output {
                     ArbiterOutput::Send { to, bytes } => {
                         if let Some(client) = self.clients.get_mut(&to) {
-                            client.unsent.extend_from_slice(&bytes);
-                            client.flush();
+                            client.send(&bytes);
                         }
                     }
                     ArbiterOutput::Close(id) => drop(self.clients.remove(&id)),
@@ -192,6 +225,21 @@ impl ArbiterServer {
 }
 
 impl Connection {
+    fn receive(&mut self, bytes: &[u8]) -> io::Result<Vec<u8>> {
+        match &mut self.gate {
+            Some(gate) => gate.receive(bytes, &mut self.unsent),
+            None => Ok(bytes.to_vec()),
+        }
+    }
+
+    fn send(&mut self, message: &[u8]) {
+        match &mut self.gate {
+            Some(gate) => self.lost |= gate.send(message, &mut self.unsent).is_err(),
+            None => self.unsent.extend_from_slice(message),
+        }
+        self.flush();
+    }
+
     fn flush(&mut self) {
         while !self.unsent.is_empty() && !self.lost {
             match self.stream.write(&self.unsent) {

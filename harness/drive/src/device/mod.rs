@@ -4,12 +4,16 @@
 mod arbiter;
 mod checks;
 mod disk;
+mod gate;
 mod ping;
 #[cfg(test)]
 mod tests;
 mod tls;
 
 pub use arbiter::{ArbiterServer, ArbiterServerOptions};
+pub use gate::ArbiterTls;
+#[doc(hidden)]
+pub use tls::try_arbiter;
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
@@ -20,6 +24,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
+use crate::certificates::{self, DAY, OF_NODE, Summary};
 use crate::priority;
 use bytes::Bytes;
 use totem_core::config::{Config, CsError, DeviceModel, DeviceSettings, HeuristicsSettings, NetSettings};
@@ -43,6 +48,8 @@ const AGAIN: Duration = Duration::from_millis(500);
 enum News {
     Connected(io::Result<Opened>),
     Device(DeviceInput),
+    /// What a new connection would use.
+    Certificates(Vec<Summary>),
 }
 
 /// Takes results from threads: they go into a channel, and a byte into a socket wakes the loop.
@@ -85,6 +92,8 @@ pub struct DeviceDriver {
     /// The arbiter's answer to a greeting that was sent while connecting, and which the device has yet to send.
     greeting: Option<Bytes>,
     tls: Wish,
+    /// When to look at the certificates again.
+    review_at: Option<Duration>,
     /// Counts the connections so far.
     connection: u64,
     unsent: Vec<u8>,
@@ -102,9 +111,7 @@ impl DeviceDriver {
     /// # Errors
     /// If its keys are wrong, in Corosync's words, or the system refuses something that it needs.
     pub fn start(config: &Config) -> io::Result<Option<DeviceDriver>> {
-        let settings = DeviceSettings::read(config)
-            .map_err(|e| io::Error::other(e.place().map_or_else(|| e.to_string(), |place| format!("{e} ({place})"))))?;
-        let Some(settings) = settings else { return Ok(None) };
+        let Some(settings) = settings(config)? else { return Ok(None) };
         let (wake, woken) = UnixStream::pair()?;
         wake.set_nonblocking(true)?;
         woken.set_nonblocking(true)?;
@@ -132,7 +139,8 @@ impl DeviceDriver {
             disk,
             stream: None,
             greeting: None,
-            tls: Wish::of(config.map.get_str("quorum.device.net.tls")),
+            tls: Wish::of(config),
+            review_at: None,
             connection: 0,
             unsent: Vec::new(),
             flush_at: None,
@@ -156,7 +164,7 @@ impl DeviceDriver {
     /// When to call [`work`](DeviceDriver::work) at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
         let due = if let Registration::Due(at) = self.registration { Some(at) } else { None };
-        [self.device.poll_timeout(), due, self.checks_at, self.flush_at].into_iter().flatten().min()
+        [self.device.poll_timeout(), due, self.checks_at, self.flush_at, self.review_at].into_iter().flatten().min()
     }
 
     /// Lines for the log since the last call.
@@ -203,6 +211,10 @@ impl DeviceDriver {
             self.checks_at = interval.map(|interval| now + interval);
             self.check(false);
         }
+        if self.review_at.is_some_and(|at| at <= now) {
+            self.review_at = Some(now + DAY);
+            self.review_certificates();
+        }
         while let Some(output) = self.device.poll_output() {
             self.carry_out(now, output, member);
         }
@@ -231,11 +243,13 @@ impl DeviceDriver {
 
     fn hear(&mut self, now: Duration, news: News) {
         let input = match news {
-            News::Connected(Ok(Opened { line, greeting })) => match line.socket().set_nonblocking(true) {
+            News::Connected(Ok(Opened { line, greeting, certificates })) => match line.socket().set_nonblocking(true) {
                 Ok(()) => {
                     let _ = line.socket().set_nodelay(true);
                     self.set_stream(Some(line));
                     self.greeting = greeting;
+                    self.review_at = (!certificates.is_empty()).then_some(now + DAY);
+                    self.warn_of(&certificates);
                     self.check(false);
                     DeviceInput::Connected
                 }
@@ -245,6 +259,7 @@ impl DeviceDriver {
                 self.log.push(format!("can't connect to the arbiter: {error}"));
                 DeviceInput::Disconnected
             }
+            News::Certificates(certificates) => return self.warn_of(&certificates),
             News::Device(input) => {
                 self.checking &= !matches!(input, DeviceInput::Checked(_));
                 input
@@ -261,7 +276,10 @@ impl DeviceDriver {
                 Ok(n) => self.device.handle_input(now, DeviceInput::Received(Bytes::copy_from_slice(&buffer[..n]))),
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => return,
-                Err(_) => return self.lose(now),
+                Err(error) => {
+                    self.log.push(format!("the connection to the arbiter has ended: {error}"));
+                    return self.lose(now);
+                }
             }
         }
     }
@@ -339,13 +357,31 @@ impl DeviceDriver {
         let DeviceModel::Net(net) = &self.settings.model else { return };
         let (net, reporter, wish) = (net.clone(), self.reporter.clone(), self.tls);
         thread::spawn(move || {
+            priority::ordinary();
             let opened = connect(&net).and_then(|socket| {
                 socket.set_read_timeout(Some(net.connect_timeout))?;
                 socket.set_write_timeout(Some(net.connect_timeout))?;
-                tls::open(socket, &net.cluster, wish, Path::new(tls::FOLDER))
+                tls::open(socket, &net.cluster, wish, Path::new(OF_NODE))
             });
             reporter.tell(News::Connected(opened));
         });
+    }
+
+    /// A connection outlasts its certificates, so only a new one shows which are in force.
+    fn review_certificates(&self) {
+        let DeviceModel::Net(net) = &self.settings.model else { return };
+        let (net, reporter) = (net.clone(), self.reporter.clone());
+        thread::spawn(move || {
+            priority::ordinary();
+            let folder = Path::new(OF_NODE);
+            let found = connect(&net).and_then(|socket| try_arbiter(socket, &net.cluster, folder));
+            reporter.tell(News::Certificates(found.unwrap_or_else(|_| certificates::in_file(&folder.join(certificates::NODE)))));
+        });
+    }
+
+    fn warn_of(&mut self, certificates: &[Summary]) {
+        let advice = |warning| format!("{warning}: `metronome setup --renew --arbiter` makes new ones");
+        self.log.extend(certificates::warnings(certificates).map(advice));
     }
 
     /// Runs the configured heuristics, unless they run already. They may take longer when the device waits for them after a change of the ring.
@@ -364,6 +400,11 @@ impl DeviceDriver {
             reporter.tell(News::Device(DeviceInput::Checked(passed)));
         });
     }
+}
+
+fn settings(config: &Config) -> io::Result<Option<DeviceSettings>> {
+    DeviceSettings::read(config)
+        .map_err(|e| io::Error::other(e.place().map_or_else(|| e.to_string(), |place| format!("{e} ({place})"))))
 }
 
 fn client_options(config: &Config, settings: &DeviceSettings, net: &NetSettings) -> ClientOptions {

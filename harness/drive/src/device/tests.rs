@@ -11,7 +11,9 @@ use totem_core::member::{self, Identity, Member};
 use totem_core::quorum::{Options, Roster};
 use totem_core::wire::NodeId;
 
-use super::{ArbiterServer, ArbiterServerOptions, DeviceDriver};
+use super::{ArbiterServer, ArbiterServerOptions, ArbiterTls, DeviceDriver, try_arbiter};
+use crate::certificates::authority::{Authority, save};
+use crate::certificates::{self, AUTHORITY, NODE};
 
 fn config(device: &str) -> Config {
     let text = format!(
@@ -54,8 +56,13 @@ struct Running {
 
 impl Running {
     fn start() -> Running {
+        Running::with(None)
+    }
+
+    fn with(tls: Option<ArbiterTls>) -> Running {
         let options = ArbiterServerOptions { listen: vec!["127.0.0.1:0".parse().unwrap()], max_clients: 0 };
         let mut server = ArbiterServer::open(&options).unwrap();
+        tls.iter().for_each(|tls| server.offer_tls(tls).unwrap());
         let address = server.addresses()[0];
         let stop = Arc::new(AtomicBool::new(false));
         let seen = stop.clone();
@@ -113,4 +120,39 @@ fn a_ping_target_votes_for_a_node_that_reaches_it() {
     let keys = "model: ping\nping {\naddress: 127.0.0.1\ninterval: 1000\n}\n";
     let (quorate, log) = runs_alone(&config(keys), LONG, |quorate, _| quorate);
     assert!(quorate, "{log:?}");
+}
+
+/// An arbiter with an authority of its own, whose folder has the certificate of the cluster `c`, too.
+fn with_tls(required: bool) -> (Running, Authority, tempfile::TempDir) {
+    let folder = tempfile::tempdir().unwrap();
+    let authority = Authority::open(folder.path()).unwrap();
+    authority.renew_arbiter(10).unwrap();
+    save(&folder.path().join(NODE), authority.for_cluster("c", 100).unwrap().as_bytes(), 0o400).unwrap();
+    let tls = ArbiterTls { folder: folder.path().to_owned(), required, client_certificates: true };
+    (Running::with(Some(tls)), authority, folder)
+}
+
+#[test]
+fn an_arbiter_admits_the_cluster_that_its_authority_has_named() {
+    let ((arbiter, authority, own), (_, _, foreign)) = (with_tls(true), with_tls(true));
+    let visit = |cluster, folder| try_arbiter(std::net::TcpStream::connect(arbiter.address).unwrap(), cluster, folder);
+    let ending = || certificates::warnings(&visit("c", own.path()).unwrap()).count();
+    assert_eq!(ending(), 1);
+    authority.renew_arbiter(100).unwrap();
+    assert_eq!(ending(), 0, "the new certificate is in use");
+    assert!(visit("other", own.path()).is_err());
+    assert!(visit("c", foreign.path()).is_err(), "the node does not trust it");
+    std::fs::copy(own.path().join(AUTHORITY), foreign.path().join(AUTHORITY)).unwrap();
+    assert!(visit("c", foreign.path()).is_err(), "it does not trust the node");
+}
+
+#[test]
+fn a_node_without_tls_gets_a_vote_unless_it_is_required() {
+    for required in [false, true] {
+        let (arbiter, _, _folder) = with_tls(required);
+        let net = format!("model: net\nnet {{\nhost: 127.0.0.1\nport: {}\ntls: off\n}}\n", arbiter.address.port());
+        let told = |log: &[String]| log.iter().any(|line| line.contains("demands TLS"));
+        let (quorate, log) = runs_alone(&config(&net), LONG, |quorate, log| quorate || told(log));
+        assert_eq!((quorate, told(&log)), (!required, required), "{log:?}");
+    }
 }

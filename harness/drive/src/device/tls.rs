@@ -1,34 +1,25 @@
 //! TLS to an arbiter, as Corosync's devices use it: both sides say unencrypted whether they want it, and then everything else is encrypted [QG-4.4].
-//!
-//! The certificates are those that `corosync-qnetd-certutil` makes, saved as PEM.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
+use crate::certificates::{self, ARBITER_NAME, Credentials, Summary};
 use bytes::Bytes;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{
     CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, RootCertStore, SignatureScheme,
     StreamOwned,
 };
+use totem_core::config::Config;
 use totem_core::quorum::arbiter::{Framing, Kind, Message};
-
-/// The folder of the certificates.
-pub(super) const FOLDER: &str = "/etc/corosync/qdevice/net";
-/// The certificate of the authority that has signed all others.
-const AUTHORITY: &str = "qnetd-cacert.crt";
-/// The certificate of the cluster with its private key.
-const OWN: &str = "node.pem";
-/// The common name in the arbiter's certificate.
-const ARBITER: &[u8] = b"Qnetd Server";
 
 /// `quorum.device.net.tls`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,8 +33,8 @@ pub(super) enum Wish {
 }
 
 impl Wish {
-    pub(super) fn of(text: Option<&str>) -> Wish {
-        match text {
+    pub(super) fn of(config: &Config) -> Wish {
+        match config.map.get_str("quorum.device.net.tls") {
             Some("off") => Wish::Off,
             Some("required") => Wish::Required,
             _ => Wish::On,
@@ -101,6 +92,8 @@ impl Write for Line {
 pub(super) struct Opened {
     pub(super) line: Line,
     pub(super) greeting: Option<Bytes>,
+    /// Those of both sides.
+    pub(super) certificates: Vec<Summary>,
 }
 
 /// Agrees on TLS with an arbiter. The socket must have time limits, because this waits for answers.
@@ -109,14 +102,14 @@ pub(super) struct Opened {
 /// The arbiter does not answer, one side requires TLS and the other cannot or may not use it, or the arbiter's certificate is not valid.
 pub(super) fn open(mut socket: TcpStream, cluster: &str, wish: Wish, folder: &Path) -> io::Result<Opened> {
     if wish == Wish::Off {
-        return Ok(Opened { line: Line::Clear(socket), greeting: None });
+        return Ok(Opened { line: Line::Clear(socket), greeting: None, certificates: Vec::new() });
     }
     let preinit = Message { cluster: Some(cluster.to_owned()), ..Message::numbered(Kind::Preinit, 1) };
     socket.write_all(&preinit.encode())?;
     let offer = receive(&mut socket)?.tls.unwrap_or(0);
     let clear = |socket, said: u8| {
         let reply = Message { tls: Some(said), certificate: Some(0), ..Message::numbered(Kind::PreinitReply, 1) };
-        Ok(Opened { line: Line::Clear(socket), greeting: Some(reply.encode()) })
+        Ok(Opened { line: Line::Clear(socket), greeting: Some(reply.encode()), certificates: Vec::new() })
     };
     if offer == 0 {
         return match wish {
@@ -124,11 +117,11 @@ pub(super) fn open(mut socket: TcpStream, cluster: &str, wish: Wish, folder: &Pa
             _ => clear(socket, 0),
         };
     }
-    let config = match certificates(folder) {
-        Ok(config) => config,
+    let (config, mut certificates) = match certificates(folder) {
+        Ok(read) => read,
         // The arbiter does not require it, and without certificates the administrator has not set it up.
         Err(_) if wish == Wish::On && offer == 1 => return clear(socket, 0),
-        Err(error) => return Err(error),
+        Err(error) => return Err(io::Error::other(format!("it wants TLS, and {error}"))),
     };
     socket.write_all(&Message::numbered(Kind::StartTls, 2).encode())?;
     let name = ServerName::IpAddress(socket.peer_addr()?.ip().into());
@@ -136,13 +129,14 @@ pub(super) fn open(mut socket: TcpStream, cluster: &str, wish: Wish, folder: &Pa
     while connection.is_handshaking() {
         connection.complete_io(&mut socket)?;
     }
+    certificates.extend(connection.peer_certificates().and_then(|chain| Summary::of(chain.first()?)));
     let reply = Message { tls: Some(1), certificate: Some(0), ..Message::numbered(Kind::PreinitReply, 1) };
     let line = Line::Encrypted(Box::new(StreamOwned::new(connection, socket)));
-    Ok(Opened { line, greeting: Some(reply.encode()) })
+    Ok(Opened { line, greeting: Some(reply.encode()), certificates })
 }
 
-/// Reads the next unencrypted message.
-fn receive(socket: &mut TcpStream) -> io::Result<Message> {
+/// Reads the next message.
+fn receive(socket: &mut impl Read) -> io::Result<Message> {
     let mut framing = Framing::default();
     let mut byte = [0];
     loop {
@@ -155,13 +149,8 @@ fn receive(socket: &mut TcpStream) -> io::Result<Message> {
     }
 }
 
-fn certificates(folder: &Path) -> io::Result<ClientConfig> {
-    let wrong = |name: &str, error: &dyn std::fmt::Display| {
-        io::Error::other(format!("it wants TLS, and {} cannot be used: {error}", folder.join(name).display()))
-    };
-    let mut roots = RootCertStore::empty();
-    let authority = CertificateDer::from_pem_file(folder.join(AUTHORITY)).map_err(|error| wrong(AUTHORITY, &error))?;
-    roots.add(authority.clone()).map_err(|error| wrong(AUTHORITY, &error))?;
+fn certificates(folder: &Path) -> io::Result<(ClientConfig, Vec<Summary>)> {
+    let Credentials { roots, own, summaries } = Credentials::read(folder, certificates::NODE)?;
     let provider = Arc::new(ring::default_provider());
     let verifier = Arc::new(Verifier { roots, provider: provider.clone() });
     let config = ClientConfig::builder_with_provider(provider)
@@ -169,16 +158,29 @@ fn certificates(folder: &Path) -> io::Result<ClientConfig> {
         .map_err(io::Error::other)?
         .dangerous()
         .with_custom_certificate_verifier(verifier);
-    let path = folder.join(OWN);
-    if !path.exists() {
-        // Some arbiters ask for no client certificate.
-        return Ok(config.with_no_client_auth());
-    }
-    let all: Result<Vec<_>, _> = CertificateDer::pem_file_iter(&path).map_err(|error| wrong(OWN, &error))?.collect();
-    // Programs that export a certificate add its issuer, before or after it.
-    let chain: Vec<_> = all.map_err(|error| wrong(OWN, &error))?.into_iter().filter(|one| *one != authority).collect();
-    let key = PrivateKeyDer::from_pem_file(&path).map_err(|error| wrong(OWN, &error))?;
-    config.with_client_auth_cert(chain, key).map_err(|error| wrong(OWN, &error))
+    let config = match own {
+        Some((chain, key)) => config.with_client_auth_cert(chain, key).map_err(|error| {
+            io::Error::other(format!("{} cannot be used: {error}", folder.join(certificates::NODE).display()))
+        })?,
+        None => config.with_no_client_auth(),
+    };
+    Ok((config, summaries))
+}
+
+/// Tries whether an arbiter and the certificates in a folder accept each other, without asking for a vote. Returns the certificates of both sides.
+///
+/// # Errors
+/// Why a node could not use them.
+#[doc(hidden)]
+pub fn try_arbiter(socket: TcpStream, cluster: &str, folder: &Path) -> io::Result<Vec<Summary>> {
+    const PATIENCE: Option<Duration> = Some(Duration::from_secs(10));
+    socket.set_read_timeout(PATIENCE)?;
+    socket.set_write_timeout(PATIENCE)?;
+    let mut opened = open(socket, cluster, Wish::Required, folder)?;
+    // In TLS 1.3 a client's handshake ends before its certificate is checked (RFC 8446, 4.4.2.4). Any answer shows that it was taken.
+    opened.line.write_all(&Message::numbered(Kind::EchoRequest, 3).encode())?;
+    receive(&mut opened.line)?;
+    Ok(opened.certificates)
 }
 
 /// Checks the issuer and the role of an arbiter's certificate, which has no host name.
@@ -201,7 +203,7 @@ impl ServerCertVerifier for Verifier {
         let parsed = ParsedCertificate::try_from(certificate)?;
         verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, algorithms)?;
         // The nodes' own certificates come from the same authority, so the name has to be checked: theirs is that of the cluster.
-        match certificate.windows(ARBITER.len()).any(|bytes| bytes == ARBITER) {
+        match Summary::of(certificate).is_some_and(|summary| summary.name == ARBITER_NAME) {
             true => Ok(ServerCertVerified::assertion()),
             false => Err(CertificateError::NotValidForName.into()),
         }
@@ -233,6 +235,9 @@ impl ServerCertVerifier for Verifier {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::certificates::{AUTHORITY, NODE as OWN};
+    use rustls::pki_types::PrivateKeyDer;
+    use rustls::pki_types::pem::PemObject;
     use rustls::server::WebPkiClientVerifier;
     use rustls::{ServerConfig, ServerConnection};
     use std::net::TcpListener;

@@ -84,7 +84,8 @@ impl Key {
         Key(Held::Secret(digest(secret)))
     }
 
-    /// A key that is read from this file for each connection, so that the file may be installed or replaced at any time.
+    /// A key that is read from this file for each connection, so that the file may be installed or replaced at any time. A host also lets in
+    /// nodes with the key in `FILE.next`, so that a key can be renewed one machine after the other.
     pub fn in_file(path: impl Into<PathBuf>) -> Key {
         Key(Held::File(path.into()))
     }
@@ -95,6 +96,14 @@ impl Key {
     /// The file cannot be read, or is no key.
     pub fn read(path: &Path) -> Result<Key, KeyError> {
         Ok(Key(Held::Secret(read(path)?)))
+    }
+
+    /// The secret that is about to replace this one.
+    async fn successor(&self) -> Option<[u8; 32]> {
+        let Held::File(path) = &self.0 else { return None };
+        let mut next = path.clone().into_os_string();
+        next.push(".next");
+        Key::in_file(next).secret().await.ok()
     }
 
     /// The secret for the next connection. If it is in a file, another thread reads that.
@@ -212,11 +221,15 @@ pub(super) async fn connect_offering(
 
 /// Makes the accepting side's handshake. A side with another key gets no answer.
 pub(crate) async fn accept(mut stream: TcpStream, key: &Key) -> Result<(Sender, Receiver), HandshakeError> {
-    let secret = key.secret().await?;
-    let mut noise = builder(&secret).build_responder().map_err(|_| HandshakeError::OtherKey)?;
+    // In this order, because the successor may take the key's place in between.
+    let secrets = [key.successor().await, Some(key.secret().await?)];
     let mut buffer = vec![0; PACKET];
     let hello = read_packet(&mut stream).await?;
-    let length = noise.read_message(&hello, &mut buffer).map_err(|_| HandshakeError::OtherKey)?;
+    let opens = |secret| {
+        let mut noise = builder(secret).build_responder().ok()?;
+        Some((noise.read_message(&hello, &mut buffer).ok()?, noise))
+    };
+    let (length, mut noise) = secrets.iter().flatten().find_map(opens).ok_or(HandshakeError::OtherKey)?;
     let secret = if buffer[..length].first() >= Some(&2) { Some(random()?) } else { None };
     let answer = secret.as_ref().map_or(&[][..], |secret| secret);
     let length = noise.write_message(answer, &mut buffer).map_err(|_| HandshakeError::OtherKey)?;

@@ -1,5 +1,4 @@
-//! `corosync-qnetd`: the arbiter for quorum devices, with the options of the released program. It stays in the foreground and has no TLS, so clients that
-//! require TLS cannot use it.
+//! `corosync-qnetd`: the arbiter for quorum devices, with the options of the released program. It stays in the foreground.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::process::ExitCode;
@@ -7,13 +6,13 @@ use std::process::ExitCode;
 use super::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use crate::signals;
-use harness_drive::device::{ArbiterServer, ArbiterServerOptions};
+use harness_drive::device::{ArbiterServer, ArbiterServerOptions, ArbiterTls};
 
 const TOOL: &str = "corosync-qnetd";
 #[doc(hidden)]
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
-    about: "Runs an arbiter, which gives its vote to one side when a cluster is split. It stays in the foreground and has no TLS",
+    about: "Runs an arbiter, which gives its vote to one side when a cluster is split. It stays in the foreground",
     parameters: "",
     options: &[
         Opt('l', "", Takes::Value, "ADDRESS", "where clusters connect; all addresses of the machine if not given"),
@@ -23,9 +22,9 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
         Opt('m', "", Takes::Value, "N", "how many nodes may be connected; 0: any number"),
         Opt('f', "", Takes::Nothing, "", ""),
         Opt('d', "", Takes::Nothing, "", ""),
-        Opt('s', "", Takes::Value, "on|off", ""),
-        Opt('c', "", Takes::Value, "on|off", ""),
-        Opt('S', "", Takes::Value, "NAME=VALUE", ""),
+        Opt('s', "", Takes::Value, "on|off|req", "TLS: offered if there are certificates (on), or required"),
+        Opt('c', "", Takes::Value, "on|off", "whether nodes must show their cluster's certificate in TLS (on)"),
+        Opt('S', "", Takes::Value, "nss_db_dir=DIR", "the folder of the certificates (/etc/corosync/qnetd)"),
         Opt('v', "", Takes::Nothing, "", "the release of this program, and its features"),
         Opt('h', "", Takes::Nothing, "", "this help"),
     ],
@@ -40,7 +39,7 @@ Supported message types: Preinit (0), Preinit reply (1), StartTLS (2), Init (3),
 /// The command line.
 #[derive(Debug, PartialEq, Eq)]
 enum Asked {
-    Serve(ArbiterServerOptions),
+    Serve(ArbiterServerOptions, Option<ArbiterTls>),
     Say(String),
 }
 
@@ -48,6 +47,7 @@ enum Asked {
 fn read(args: &[String]) -> Result<Asked, String> {
     let words = getopt::words(&OPTIONS, args).map_err(|w| format!("{}\n{}", w.0, OPTIONS.usage()))?;
     let (mut v4, mut v6, mut host, mut port, mut max_clients) = (true, true, None, 5403u16, 0);
+    let (mut offered, mut tls) = (true, ArbiterTls::default());
     for word in words {
         match word {
             Word::Option('4') => v6 = false,
@@ -63,17 +63,21 @@ fn read(args: &[String]) -> Result<Asked, String> {
                     .ok_or(format!("{TOOL}: host port must be in range 1-65535\n"))?;
             }
             Word::Valued('s', text) => match text.as_str() {
-                "on" | "off" => {}
-                "req" | "required" => return Err(format!("{TOOL}: tls {text}: there is no TLS here\n")),
+                "on" | "off" => (offered, tls.required) = (text == "on", false),
+                "req" | "required" => (offered, tls.required) = (true, true),
                 _ => return Err(format!("{TOOL}: tls must be one of on, off, req\n")),
             },
-            Word::Valued('c', text) if !matches!(text.as_str(), "on" | "yes" | "1" | "off" | "no" | "0") => {
-                return Err(format!("{TOOL}: client_cert_required should be on/yes/1, off/no/0\n"));
-            }
+            Word::Valued('c', text) => match text.as_str() {
+                "on" | "yes" | "1" => tls.client_certificates = true,
+                "off" | "no" | "0" => tls.client_certificates = false,
+                _ => return Err(format!("{TOOL}: client_cert_required should be on/yes/1, off/no/0\n")),
+            },
             Word::Valued('m', text) => {
                 max_clients = text.parse().map_err(|_| format!("{TOOL}: max clients value {text} is invalid\n"))?;
             }
-            Word::Valued('S', text) => return Err(format!("{TOOL}: Unknown option '{text}'\n")),
+            Word::Valued('S', text) => {
+                tls.folder = text.strip_prefix("nss_db_dir=").ok_or(format!("{TOOL}: Unknown option '{text}'\n"))?.into();
+            }
             _ => {}
         }
     }
@@ -88,13 +92,13 @@ fn read(args: &[String]) -> Result<Asked, String> {
             [(v6, six), (v4, four)].into_iter().filter_map(|(on, address)| on.then_some(address)).collect()
         }
     };
-    Ok(Asked::Serve(ArbiterServerOptions { listen, max_clients }))
+    Ok(Asked::Serve(ArbiterServerOptions { listen, max_clients }, offered.then_some(tls)))
 }
 
 /// `corosync-qnetd`: run an arbiter for quorum devices.
 pub fn corosync_qnetd(args: &[String]) -> ExitCode {
-    let options = match read(args) {
-        Ok(Asked::Serve(options)) => options,
+    let (options, tls) = match read(args) {
+        Ok(Asked::Serve(options, tls)) => (options, tls),
         Ok(Asked::Say(text)) => {
             print!("{text}");
             return ExitCode::SUCCESS;
@@ -105,10 +109,19 @@ pub fn corosync_qnetd(args: &[String]) -> ExitCode {
         }
     };
     let run = |server: &mut ArbiterServer| {
+        if let Some(tls) = &tls
+            && let Err(error) = server.offer_tls(tls)
+        {
+            let why = format!("no TLS: {error}. `metronome certificates` makes what is needed");
+            if tls.required {
+                return Err(std::io::Error::other(why));
+            }
+            eprintln!("{TOOL}: {why}");
+        }
         for address in server.addresses() {
             println!("listening on {address}");
         }
-        server.run(|| false)
+        server.run_with_log(|| false, |line| eprintln!("{TOOL}: {line}"))
     };
     let opened = signals::end_at_once().and_then(|()| ArbiterServer::open(&options));
     match opened.and_then(|mut server| run(&mut server)) {
@@ -130,9 +143,10 @@ mod tests {
 
     #[test]
     fn options_and_refusals_are_those_of_the_original() {
-        let Ok(Asked::Serve(options)) = ask("-f -p 5500 -4 -s off -m 7") else { panic!() };
+        let Ok(Asked::Serve(options, None)) = ask("-f -p 5500 -4 -s off -m 7") else { panic!() };
         assert_eq!(options, ArbiterServerOptions { listen: vec!["0.0.0.0:5500".parse().unwrap()], max_clients: 7 });
-        let Ok(Asked::Serve(options)) = ask("-l 127.0.0.1") else { panic!() };
+        let Ok(Asked::Serve(options, Some(tls))) = ask("-l 127.0.0.1 -s req -c off -S nss_db_dir=/q") else { panic!() };
+assert_eq!((tls.required, tls.client_certificates, tls.folder), (true, false, "/q".into()));
         assert_eq!(options.listen, ["127.0.0.1:5403".parse().unwrap()]);
         for (line, text) in [
             ("-p 0", "corosync-qnetd: host port must be in range 1-65535\n"),

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use totem_core::config::Host;
 
 /// The most links of a ring.
-const LINKS: usize = 8;
+pub(super) const LINKS: usize = 8;
 
 /// A machine on the command line: `NAME` or `NAME=ADDRESS[,ADDRESS...]`, with an address or host name for each link.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +44,12 @@ impl FromStr for Machine {
 pub(super) struct Located {
     pub(super) name: String,
     pub(super) addresses: Vec<IpAddr>,
+}
+
+impl From<&Located> for Machine {
+    fn from(located: &Located) -> Machine {
+        Machine { name: located.name.clone(), given: located.addresses.iter().map(ToString::to_string).collect() }
+    }
 }
 
 impl fmt::Display for Located {

@@ -1,27 +1,41 @@
-//! `metronome setup`: makes a cluster of machines, and adds and removes them.
+//! `metronome setup`: makes a cluster of machines, and changes its nodes, remote hosts, arbiter and fencing.
 
+mod arbiter;
+mod certificates;
+mod cib;
+mod drill;
+mod fencing;
+mod firewall;
+mod hosts;
 mod machines;
+mod nodes;
 mod place;
+mod present;
+mod questions;
+mod reminders;
+mod secrets;
 mod service;
+mod task;
 mod text;
 mod ways;
 
 use crate::cluster::Live;
 use crate::playground::inside;
 use clap::Parser;
-use harness_drive::control::{Answer, Client, Request, socket_path};
 use harness_drive::transport::{addresses, host};
-use machines::{Located, Machine, is_called, is_name, locate, own_address_towards};
+use machines::{Located, Machine, is_name, locate, own_address_towards};
 use place::{Bundle, Place, check, new_key};
-use std::io::{IsTerminal, Read};
+use present::{Cluster, within};
 use std::net::{IpAddr, ToSocketAddrs};
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use task::Task;
 use totem_core::config::{Config, HostAddress};
 use ways::Way;
 
+pub use certificates::certificates;
 #[doc(hidden)]
-pub use service::Service;
+pub use {certificates::Arguments as CertificatesArguments, drill::test_fencing, reminders::reminders, service::Service};
 
 type Problem = Box<dyn std::error::Error>;
 
@@ -41,17 +55,29 @@ pub struct Arguments {
     /// The name of the new cluster.
     #[arg(long, value_name = "CLUSTER")]
     name: Option<String>,
-    /// Add the machines to the cluster of this one.
+    /// Add the machines to the cluster of this one. One that is in it gets its files again, or the addresses that are given.
     #[arg(long, conflicts_with = "name")]
     add: bool,
     /// Remove them from it. Their files are kept there under other names.
     #[arg(long, conflicts_with_all = ["name", "add"])]
     remove: bool,
+    /// The machines are remote hosts, which run services without being members.
+    #[arg(long, group = "part", conflicts_with_all = ["name", "no_start"])]
+    remote: bool,
+    /// The machine is the arbiter, which only votes.
+    #[arg(long, group = "part", conflicts_with_all = ["name", "no_start"])]
+    arbiter: bool,
+    /// Renew the key of all remote hosts (with --remote), or the certificates for the arbiter (with --arbiter).
+    #[arg(long, requires = "part", conflicts_with_all = ["add", "remove", "machines"])]
+    renew: bool,
+    /// Set up fencing for the machines, or for all. Asks for what that needs.
+    #[arg(long, value_name = "KIND", conflicts_with_all = ["name", "add", "remove", "part", "code", "no_start"])]
+    fencing: Option<fencing::Kind>,
     /// Instead of using `ssh`, print a code for each of the other machines. It can be used once, within ten minutes.
     #[arg(long)]
     code: bool,
     /// Add this machine to the cluster that the code is from. Without CODE, you are asked for it.
-    #[arg(long, value_name = "CODE", num_args = 0..=1, default_missing_value = "-", conflicts_with_all = ["name", "add", "remove", "machines", "code"])]
+    #[arg(long, value_name = "CODE", num_args = 0..=1, default_missing_value = "-", conflicts_with_all = ["name", "add", "remove", "machines", "code", "part", "fencing"])]
     join: Option<String>,
     /// Rename files that another cluster has left on a machine, and keep them.
     #[arg(long)]
@@ -62,8 +88,11 @@ pub struct Arguments {
     /// Take the files from standard input.
     #[arg(long, hide = true)]
     receive: bool,
-    /// Leave the cluster, and rename its files.
+    /// Carry out the task on standard input.
     #[arg(long, hide = true)]
+    task: bool,
+    /// Stop the node of this machine for good, and rename its files.
+    #[arg(long)]
     leave: bool,
     /// Print the files for a machine that is being added, which runs this by `ssh`.
     #[arg(long, hide = true, requires = "add")]
@@ -74,7 +103,13 @@ const EXAMPLES: &str = "Examples:
   metronome setup --name web n1 n2                       by ssh
   metronome setup --name web --code n1 n2                by a code, for `metronome setup --join CODE` on n2
   metronome setup --name web n1=10.0.0.1,10.1.0.1 n2=10.0.0.2,10.1.0.2
-  metronome setup --add n3";
+  metronome setup --add n3                               a further node, or a new machine in place of n3
+  metronome setup --add n3=10.0.0.13                     n3 moves to this address
+  metronome setup --add --remote h1
+  metronome setup --add --arbiter q1
+  metronome setup --remove h1
+  metronome setup --renew --arbiter
+  metronome setup --fencing ipmi";
 
 /// `setup`.
 pub fn setup(args: &[String]) -> ExitCode {
@@ -102,9 +137,11 @@ fn run(arguments: &Arguments) -> Result<bool, Problem> {
     let place = Place::default();
     let start = !arguments.no_start;
     if arguments.receive {
-        let mut text = String::new();
-        std::io::stdin().lock().read_to_string(&mut text)?;
-        return Ok(said(ways::take(&place, &serde_json::from_str(&text)?)));
+        return Ok(said(ways::take(&place, &serde_json::from_reader(std::io::stdin().lock())?)));
+    }
+    if arguments.task {
+        println!("{}", serde_json::from_reader::<_, Task>(std::io::stdin().lock())?.carry_out().encode());
+        return Ok(true);
     }
     if arguments.leave {
         return Ok(said(leave(&place)));
@@ -112,13 +149,61 @@ fn run(arguments: &Arguments) -> Result<bool, Problem> {
     if let Some(code) = &arguments.join {
         return ways::join(code, arguments.replace, start).map(|()| true);
     }
+    let needs_no_machines = arguments.renew || arguments.fencing.is_some() || (arguments.remove && arguments.arbiter);
     match &arguments.name {
-        _ if arguments.machines.is_empty() => Err("no machines given: `metronome setup --help` has examples".into()),
+        _ if arguments.machines.is_empty() && !needs_no_machines => Err("no machines given: `metronome setup --help` has examples".into()),
         Some(name) => create(arguments, &place, name),
-        None if arguments.add => add(arguments, &place),
-        None if arguments.remove => remove(arguments, &place),
+        None if arguments.add || arguments.remove || needs_no_machines => change(arguments, &mut Cluster::here(arguments.code)?),
         None => Err("--name CLUSTER creates a new cluster, --add adds machines to the present one".into()),
     }
+}
+
+/// What a machine is to a cluster.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    Node,
+    Remote,
+    Arbiter,
+}
+
+/// The part that the command line names, or else the one that its machines have.
+fn part(arguments: &Arguments, cluster: &Cluster) -> Result<Part, Problem> {
+    let cib = Live::at(None).read().ok();
+    let known = |machine: &Machine| match &cib {
+        _ if cluster.node(&machine.name).is_some() => Some((Part::Node, "a node")),
+        Some(cib) if hosts::connection(cib, &machine.name).is_some() => Some((Part::Remote, "a remote host")),
+        _ => arbiter::is(cluster, machine).then_some((Part::Arbiter, "the arbiter")),
+    };
+    let mut wanted = arguments.remote.then_some(Part::Remote).or(arguments.arbiter.then_some(Part::Arbiter));
+    let unknown = (wanted.unwrap_or(Part::Node), "new");
+    for machine in &arguments.machines {
+        let (part, words) = known(machine).unwrap_or(unknown);
+        if *wanted.get_or_insert(part) != part {
+            return Err(format!("{} is {words} in this cluster, and the command is about machines of another kind", machine.name).into());
+        }
+    }
+    Ok(wanted.unwrap_or(Part::Node))
+}
+
+/// Changes the cluster that this machine is in.
+fn change(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, Problem> {
+    let machines = &arguments.machines[..];
+    if let Some(kind) = arguments.fencing {
+        let names: Vec<String> = machines.iter().map(|machine| machine.name.clone()).collect();
+        return fencing::set_up(cluster, kind, &names).map(|()| true);
+    }
+    match (part(arguments, cluster)?, machines) {
+        (Part::Node, _) if arguments.add => return nodes::add(arguments, cluster),
+        (Part::Node, _) => nodes::remove(machines, cluster),
+        (Part::Remote, _) if arguments.renew => hosts::renew(cluster),
+        (Part::Remote, _) if arguments.add => machines.iter().try_for_each(|host| hosts::add(cluster, host, arguments.replace)),
+        (Part::Remote, _) => machines.iter().try_for_each(|host| hosts::remove(cluster, &host.name)),
+        (Part::Arbiter, _) if arguments.renew => arbiter::renew(cluster),
+        (Part::Arbiter, _) if arguments.remove => arbiter::remove(cluster, machines),
+        (Part::Arbiter, [machine]) => arbiter::add(cluster, machine),
+        (Part::Arbiter, _) => Err("a cluster has one arbiter".into()),
+    }
+    .map(|()| true)
 }
 
 /// Prints the result to standard output, which `ssh` passes on.
@@ -187,22 +272,6 @@ fn plan(arguments: &Arguments, place: &Place, name: &str) -> Result<String, Prob
     Ok(text::fresh(name, &machines))
 }
 
-fn way(arguments: &Arguments, own: &Located) -> Way {
-    if arguments.code { Way::Code(own.addresses[0]) } else { Way::Ssh }
-}
-
-/// Sends a bundle to each machine. A failure is reported and does not keep the others waiting.
-fn deliver(way: Way, machines: &[Located], bundle: &Bundle) -> bool {
-    let mut all = true;
-    for machine in machines {
-        if let Err(error) = way.deliver(machine, bundle) {
-            eprintln!("{}: {error}", machine.name);
-            all = false;
-        }
-    }
-    all
-}
-
 fn create(arguments: &Arguments, place: &Place, name: &str) -> Result<bool, Problem> {
     let configuration = plan(arguments, place, name)?;
     let config = check(&configuration, &host())?;
@@ -212,138 +281,48 @@ fn create(arguments: &Arguments, place: &Place, name: &str) -> Result<bool, Prob
     // A key of another cluster must not be used for this one.
     let known = place.text()?.is_none_or(|text| text == configuration);
     let key = if known { place.key(&config)? } else { new_key()? };
-    let bundle = Bundle { configuration, before: None, key, replace, start };
+    let bundle = Bundle { configuration, key, replace, start, ..Bundle::default() };
     let done = ways::take(place, &bundle).map_err(|error| format!("{}: {error}", own.name))?;
     println!("{}: {done}", own.name);
     // Nodes that are already members need no code.
     let online = Live::at(None).status().map_or_else(|_| Vec::new(), |report| report.online);
-    let way = way(arguments, own);
+    let way = Way::from(own, arguments.code);
     let others: Vec<Located> =
         others.iter().filter(|other| way == Way::Ssh || !online.contains(&other.name)).cloned().collect();
-    let all = deliver(way, &others, &bundle);
+    let all = way.deliver_all(&others, &bundle);
     if !all {
         eprintln!("Once that is mended, the same command does what is left.");
     }
-    Ok(all && (!start || formed(&machines)))
+    let done = all && (!start || arrived(&machines));
+    if done && start {
+        conclude(&machines, &others, way);
+    }
+    Ok(done)
 }
 
-/// Waits until the node here sees all others, and reports the result.
-fn formed(machines: &[Located]) -> bool {
-    let begin = Instant::now();
-    loop {
-        let Ok(report) = Live::at(None).status() else { return true };
-        let absent = |machine: &&Located| !report.online.contains(&machine.name);
-        let missing: Vec<&str> = machines.iter().filter(absent).map(|machine| machine.name.as_str()).collect();
-        if missing.is_empty() {
-            println!("The cluster is complete: {}. `crm status` shows it.", report.online.join(" "));
-            return true;
-        }
-        if begin.elapsed() > FORMED {
-            println!(
-                "{} does not see {} yet: is the node started there, and do firewalls let UDP port 5405 through?",
-                report.name,
-                missing.join(" ")
-            );
-            return false;
-        }
-        std::thread::sleep(Duration::from_millis(250));
-    }
+/// Those of the machines that the node here does not see, with its own name. `None` if it does not run.
+fn missing(machines: &[Located]) -> Option<(String, Vec<&str>)> {
+    let report = Live::at(None).status().ok()?;
+    let absent = machines.iter().filter(|machine| !report.online.contains(&machine.name));
+    Some((report.name, absent.map(|machine| machine.name.as_str()).collect()))
 }
 
-/// The cluster of this machine: its `corosync.conf`, its nodes with this one first, and the highest node id.
-fn present(place: &Place) -> Result<(String, Vec<Located>, u32), Problem> {
-    let text =
-        place.text()?.ok_or("this machine is not in a cluster: `metronome setup --name CLUSTER ...` creates one")?;
-    let config = check(&text, &host())?;
-    let last = config.nodes.iter().map(|node| node.id).max().unwrap_or(0);
-    Ok((text, machines_of(&config), last))
+/// Waits until the node here sees these machines, and says why if it does not.
+fn arrived(machines: &[Located]) -> bool {
+    within(FORMED, || missing(machines).is_none_or(|(_, names)| names.is_empty()));
+    let (own, names) = missing(machines).unwrap_or_default();
+    names.iter().for_each(|name| firewall::explain_absence(&own, name));
+    names.is_empty()
 }
 
-/// Sends the members a new configuration, this machine last, and makes all of them read it. Nothing changes in the cluster before that.
-fn change(way: Way, place: &Place, members: &[Located], bundle: &Bundle) -> Result<(), Problem> {
-    let (_, others) = members.split_first().ok_or("the cluster has no node")?;
-    if !deliver(way, others, bundle) {
-        return Err("the cluster has not changed. After you have fixed that, run the same command again".into());
+/// Says how the cluster is, after the machines `reached` were set up.
+fn conclude(machines: &[Located], reached: &[Located], way: Way) {
+    let (Ok(report), Some((_, absent))) = (Live::at(None).status(), missing(machines)) else { return };
+    firewall::survey(&machines[0], reached, way);
+    match absent[..] {
+        [] => println!("The cluster is complete: {}. `crm status` shows it.", report.online.join(" ")),
+        _ => println!("The cluster runs with {}, and without {}.", report.online.join(" "), absent.join(" ")),
     }
-    println!("{}: {}", members[0].name, ways::take(place, bundle)?);
-    if service::runs() && Client::connect(&socket_path())?.ask(Request::Reload)? != Answer::Ok {
-        return Err(
-            "the nodes have refused the new corosync.conf. Their logs show why; `crm corosync reload` tries again"
-                .into(),
-        );
-    }
-    Ok(())
-}
-
-fn add(arguments: &Arguments, place: &Place) -> Result<bool, Problem> {
-    if arguments.hand_over && std::io::stdout().is_terminal() {
-        return Err("the key is for a machine, and not for a screen".into());
-    }
-    let (before, members, last) = present(place)?;
-    let way = way(arguments, &members[0]);
-    let mut configuration = before.clone();
-    let is_new = |machine: &&Machine| members.iter().all(|member| member.name != machine.name);
-    let wanted: Vec<Machine> = arguments.machines.iter().filter(is_new).cloned().collect();
-    let located = locate(&wanted, &host(), &look_up)?;
-    for (machine, more) in located.iter().zip(1..) {
-        println!("{machine}");
-        configuration = text::with_node(&configuration, machine, last + more, members.len() + more as usize);
-    }
-    let config = check(&configuration, &host())?;
-    let machines = machines_of(&config);
-    if machines.len() != members.len() + located.len() {
-        return Err(
-            format!("{} is written in an unusual way: add the node by hand", place.configuration.display()).into()
-        );
-    }
-    let key = place.key(&config)?;
-    let mut bundle = Bundle { configuration, before: Some(before), key, replace: false, start: false };
-    if !located.is_empty() {
-        change(way, place, &members, &bundle)?;
-    }
-    // A machine that an earlier run has added may not have its files yet.
-    let named = |machine: &&Located| arguments.machines.iter().any(|wanted| wanted.name == machine.name);
-    let new: Vec<Located> = machines[1..].iter().filter(named).cloned().collect();
-    bundle = Bundle { before: None, replace: arguments.replace, start: !arguments.no_start, ..bundle };
-    if arguments.hand_over {
-        println!("{}", serde_json::to_string(&bundle)?);
-        return Ok(true);
-    }
-    Ok(deliver(way, &new, &bundle) && (arguments.no_start || formed(&machines)))
-}
-
-fn remove(arguments: &Arguments, place: &Place) -> Result<bool, Problem> {
-    let (before, members, _) = present(place)?;
-    let way = way(arguments, &members[0]);
-    let named = |machine: &Located| arguments.machines.iter().any(|wanted| wanted.name == machine.name);
-    if named(&members[0]) || is_called(&host(), &arguments.machines[0].name) {
-        return Err(format!("{} is this machine: another one has to remove it", members[0].name).into());
-    }
-    let (gone, stay): (Vec<Located>, Vec<Located>) = members.iter().cloned().partition(named);
-    if let Some(unknown) = arguments.machines.iter().find(|wanted| gone.iter().all(|node| node.name != wanted.name)) {
-        return Err(format!("{} is not a node of this cluster", unknown.name).into());
-    }
-    let mut configuration = before.clone();
-    for (machine, left) in gone.iter().zip((stay.len()..members.len()).rev()) {
-        configuration = text::without_node(&configuration, &machine.name, left);
-    }
-    let config = check(&configuration, &host())?;
-    if config.nodes.len() != stay.len() {
-        return Err(
-            format!("{} is written in an unusual way: remove the node by hand", place.configuration.display()).into()
-        );
-    }
-    let bundle = Bundle { configuration, before: Some(before), key: place.key(&config)?, replace: false, start: false };
-    for machine in &gone {
-        let hear = &mut |line: &str| ways::say(&machine.name, line);
-        if let Err(error) = ways::ssh(&ways::target(machine), &machine.name, &["--leave"], b"", hear) {
-            // A machine that is broken for good can still be removed.
-            eprintln!("{}: {error}. If its node runs, stop it: `metronome setup --leave` there", machine.name);
-        }
-    }
-    change(way, place, &stay, &bundle)?;
-    println!("`crm node delete NAME` deletes the data of a removed node.");
-    Ok(true)
 }
 
 /// Describes this machine in the form of a [`Machine`], with the addresses of these interfaces. An interface may be given by its address.
@@ -394,5 +373,6 @@ pub fn join_host(other: &str, machine: &str) -> Result<(), String> {
 fn leave(place: &Place) -> Result<String, String> {
     service::stop()?;
     place.put_aside()?;
+    place::put_aside(secrets::Secrets::paths())?;
     Ok("the node has left, and its files are put aside".to_owned())
 }

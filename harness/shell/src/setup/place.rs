@@ -1,5 +1,6 @@
 //! The files that make a machine a member of a cluster: `corosync.conf`, the key, and the node's state.
 
+use super::secrets::Secrets;
 use super::text;
 use harness_drive::names::{resolve, with_accounts};
 use harness_drive::transport::{host, random};
@@ -16,7 +17,7 @@ use totem_core::config::{Accounts, Config, Host, Mode, Problem, parse};
 const KEY: usize = 256;
 
 /// The files that one machine sends to another. Their releases may differ, so new fields need a default.
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Bundle {
     /// `corosync.conf`.
     pub(super) configuration: String,
@@ -31,6 +32,8 @@ pub(super) struct Bundle {
     /// Whether to start the node.
     #[serde(default)]
     pub(super) start: bool,
+    #[serde(default)]
+    pub(super) secrets: Secrets,
 }
 
 impl std::fmt::Debug for Bundle {
@@ -69,12 +72,23 @@ impl Default for Place {
 }
 
 /// Turns a missing file into `None`.
-fn there<T>(read: io::Result<T>, path: &Path) -> Result<Option<T>, String> {
+pub(super) fn there<T>(read: io::Result<T>, path: &Path) -> Result<Option<T>, String> {
     match read {
         Ok(found) => Ok(Some(found)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(format!("{}: {error}", path.display())),
     }
+}
+
+/// Renames those of the files that exist.
+pub(super) fn put_aside(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<(), String> {
+    let now = jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string();
+    for path in paths {
+        let mut aside = path.as_ref().as_os_str().to_owned();
+        aside.push(format!(".{now}"));
+        there(fs::rename(&path, &aside), path.as_ref())?;
+    }
+    Ok(())
 }
 
 /// Reads a text in the same way as the node on this host.
@@ -147,7 +161,8 @@ impl Place {
     /// # Errors
     /// Why not.
     pub(super) fn install(&self, bundle: &Bundle) -> Result<Installed, String> {
-        self.install_on(bundle, &host())
+        let installed = self.install_on(bundle, &host())?;
+        bundle.secrets.install().map(|()| installed)
     }
 
     fn install_on(&self, bundle: &Bundle, host: &Host) -> Result<Installed, String> {
@@ -202,13 +217,7 @@ impl Place {
 
     /// Renames the present files.
     pub(super) fn put_aside(&self) -> Result<(), String> {
-        let now = jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string();
-        for path in [&self.configuration, &self.key, &self.state] {
-            let mut aside = path.clone().into_os_string();
-            aside.push(format!(".{now}"));
-            there(fs::rename(path, &aside), path)?;
-        }
-        Ok(())
+        put_aside([&self.configuration, &self.key, &self.state])
     }
 
     fn write(&self, bundle: &Bundle, key: Option<&Path>) -> io::Result<()> {
@@ -251,7 +260,7 @@ mod tests {
 
     fn bundle(cluster: &str, key: u8) -> Bundle {
         let configuration = text::fresh(cluster, &[machine("n1", 1), machine("n2", 2)]);
-        Bundle { configuration, before: None, key: vec![key; 256], replace: false, start: false }
+        Bundle { configuration, key: vec![key; 256], ..Bundle::default() }
     }
 
     fn names(folder: &Path) -> Vec<String> {

@@ -1,4 +1,4 @@
-//! The node as a systemd service: installed, enabled and started. Without systemd, the administrator has to start it.
+//! Node, remote host and arbiter as systemd services: installed, enabled and started. Without systemd, the administrator has to start them.
 
 use crate::cluster::Live;
 use crate::playground::inside;
@@ -8,15 +8,16 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-const UNIT: &str = "metronome.service";
-/// The unit file that packages install. A program that was built by hand installs it itself.
-const TEXT: &str = include_str!("metronome.service");
+pub(super) const UNIT: &str = NODE.name;
+const NODE: Unit = Unit { name: "metronome.service", command: "node", text: include_str!("metronome.service") };
+pub(super) const REMOTE: Unit = Unit { name: "metronome-remote.service", command: "remote", text: include_str!("metronome-remote.service") };
+pub(super) const ARBITER: Unit = Unit { name: "metronome-arbiter.service", command: "corosync-qnetd -s req", text: include_str!("metronome-arbiter.service") };
 /// The path of the packaged program.
 const PACKAGED: &str = "/usr/sbin/metronome";
 /// How long a node may need to move its resources away: the default of `shutdown-escalation`.
 const PATIENCE: Duration = Duration::from_secs(20 * 60);
-/// The path for a unit that is not from a package.
-const OWN: &str = "/etc/systemd/system/metronome.service";
+/// The folder for a unit that is not from a package.
+const OWN: &str = "/etc/systemd/system";
 
 /// What to tell an administrator if there is no systemd.
 pub(super) const BY_HAND: &str =
@@ -36,6 +37,46 @@ fn systemctl(words: &[&str]) -> Result<(), String> {
     let said = String::from_utf8_lossy(&done.stderr);
     let said = said.trim().lines().next().unwrap_or_default().to_owned();
     Err(format!("`systemctl {}`: {}", words.join(" "), if said.is_empty() { done.status.to_string() } else { said }))
+}
+
+pub(super) fn is_active(unit: &str) -> bool {
+    is_there() && systemctl(&["is-active", "--quiet", unit]).is_ok()
+}
+
+/// A service of this program.
+pub(super) struct Unit {
+    name: &'static str,
+    command: &'static str,
+    /// The unit file that packages install. A program that was built by hand installs it itself.
+    text: &'static str,
+}
+
+impl Unit {
+    fn enable(&self) -> Result<(), String> {
+        if systemctl(&["cat", self.name]).is_err() {
+            let program = std::env::current_exe().map_err(|error| error.to_string())?;
+            let path = format!("{OWN}/{}", self.name);
+            let text = self.text.replace(PACKAGED, &program.display().to_string());
+            file::write(&path, text).map_err(|error| format!("{path}: {error}"))?;
+            systemctl(&["daemon-reload"])?;
+        }
+        systemctl(&["enable", self.name])
+    }
+
+    /// Starts it, now and whenever the machine starts. Returns a message for the administrator.
+    pub(super) fn start(&self) -> Result<String, String> {
+        if !is_there() {
+            return Ok(format!("this machine has no systemd: start `metronome {}`, now and whenever the machine starts", self.command));
+        }
+        self.enable()?;
+        systemctl(&["start", self.name]).map(|()| format!("{} runs", self.name))
+    }
+
+    /// Stops it for good.
+    pub(super) fn disable(&self) -> Result<(), String> {
+        let known = is_there() && systemctl(&["cat", self.name]).is_ok();
+        if known { systemctl(&["disable", "--now", self.name]) } else { Ok(()) }
+    }
 }
 
 /// A command for the service of a node.
@@ -102,6 +143,15 @@ pub(super) fn runs() -> bool {
     Live::at(None).status().is_ok()
 }
 
+/// Makes the node here, if it runs, and those in its ring read `corosync.conf` again.
+pub(super) fn reload() -> Result<(), String> {
+    let ask = || Client::connect(&socket_path())?.ask(Request::Reload);
+    if runs() && ask().map_err(|error| error.to_string())? != Answer::Ok {
+        return Err("the nodes have refused the new corosync.conf. Their logs show why; `crm corosync reload` tries again".to_owned());
+    }
+    Ok(())
+}
+
 /// Starts the node, now and whenever the machine starts. Returns a message for the administrator.
 ///
 /// # Errors
@@ -112,21 +162,15 @@ pub(super) fn start() -> Result<&'static str, String> {
         return Ok(if ran { "the node runs" } else { BY_HAND });
     }
     // They may be other names of the node's service.
-    let free = ran || systemctl(&["is-active", "--quiet", UNIT]).is_ok();
+    let free = ran || is_active(UNIT);
     for released in ["pacemaker.service", "corosync.service"] {
-        if !free && systemctl(&["is-active", "--quiet", released]).is_ok() {
+        if !free && is_active(released) {
             return Err(format!(
                 "{released} is running here and uses the ring's port: run `systemctl disable --now {released}`, and try again"
             ));
         }
     }
-    if systemctl(&["cat", UNIT]).is_err() {
-        let program = std::env::current_exe().map_err(|error| error.to_string())?;
-        let text = TEXT.replace(PACKAGED, &program.display().to_string());
-        file::write(OWN, text).map_err(|error| format!("{OWN}: {error}"))?;
-        systemctl(&["daemon-reload"])?;
-    }
-    systemctl(&["enable", UNIT])?;
+    NODE.enable()?;
     if ran {
         return Ok("the node runs");
     }
@@ -139,8 +183,6 @@ pub(super) fn start() -> Result<&'static str, String> {
 /// # Errors
 /// The message of systemd, or why the node goes on.
 pub(super) fn stop() -> Result<(), String> {
-    if is_there() && systemctl(&["cat", UNIT]).is_ok() {
-        systemctl(&["disable", "--now", UNIT])?;
-    }
+    NODE.disable()?;
     if runs() { shut_down() } else { Ok(()) }
 }

@@ -1,7 +1,9 @@
-//! Writes a new `corosync.conf`, and adds or removes nodes in an existing one.
+//! Writes a new `corosync.conf`, and changes nodes and the arbiter in an existing one.
 
-use super::machines::Located;
+use super::machines::{LINKS, Located};
 use std::fmt::Write;
+use std::net::IpAddr;
+use std::ops::Range;
 
 /// The file of a new cluster.
 pub(super) fn fresh(cluster: &str, machines: &[Located]) -> String {
@@ -86,26 +88,62 @@ pub(super) fn with_node(text: &str, machine: &Located, id: u32, nodes: usize) ->
     for_two(&text, nodes)
 }
 
+/// The lines of the node with this name or first address.
+fn block(lines: &[Placed<'_>], name: &str) -> Range<usize> {
+    const NODE: &[&str] = &["nodelist", "node"];
+    let begins = (0..lines.len()).filter(|&at| lines[at].around == NODE && lines[at].opens());
+    let mut blocks = begins.filter_map(|at| Some(at..at + 1 + lines[at..].iter().position(|line| line.closes(NODE))?));
+    let is_meant = |block: &Range<usize>| {
+        let value = |key| lines[block.clone()].iter().find_map(|line| line.value(key));
+        value("name").or_else(|| value("ring0_addr")) == Some(name)
+    };
+    blocks.find(is_meant).unwrap_or_default()
+}
+
 /// Removes the node with this name or first address from the text.
 pub(super) fn without_node(text: &str, name: &str, nodes: usize) -> String {
-    const NODE: &[&str] = &["nodelist", "node"];
+    let mut lines = placed(text);
+    lines.drain(block(&lines, name));
+    for_two(&joined(lines.iter().map(|line| line.line)), nodes)
+}
+
+/// Gives a node other addresses, in the order of its links' numbers.
+pub(super) fn with_addresses(text: &str, machine: &Located) -> String {
     let lines = placed(text);
-    let mut kept = Vec::new();
-    let mut rest = &lines[..];
-    while let Some(first) = rest.first() {
-        let length = if first.is_in(NODE) && first.opens() {
-            rest.iter().position(|line| line.closes(NODE)).map_or(rest.len(), |end| end + 1)
-        } else {
-            1
-        };
-        let (block, after) = rest.split_at(length);
-        let named = |key| block.iter().find_map(|line| line.value(key).filter(|_| line.is_in(NODE)));
-        if named("name").or_else(|| named("ring0_addr")) != Some(name) {
-            kept.extend(block.iter().map(|line| line.line));
-        }
-        rest = after;
+    let block = block(&lines, &machine.name);
+    let places = (0..LINKS).filter_map(|link| block.clone().find(|&at| lines[at].value(&format!("ring{link}_addr")).is_some()));
+    with_values(text, places.zip(machine.addresses.iter().copied()))
+}
+
+/// Replaces the values on these lines.
+fn with_values(text: &str, values: impl IntoIterator<Item = (usize, IpAddr)>) -> String {
+    let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
+    for (at, value) in values {
+        lines[at] = format!("{}: {value}", lines[at].split(':').next().unwrap_or_default());
     }
-    for_two(&joined(kept), nodes)
+    joined(lines.iter().map(String::as_str))
+}
+
+/// Names an arbiter. If there is one, only its address changes. A new one breaks ties among an even number of nodes; an odd number has no ties, and
+/// there it lets the last node go on (corosync-qdevice(8)).
+pub(super) fn with_arbiter(text: &str, host: IpAddr, nodes: usize) -> String {
+    let mut lines = placed(text);
+    if let Some(at) = lines.iter().position(|line| line.around == ["quorum", "device", "net"] && line.value("host").is_some()) {
+        return with_values(text, [(at, host)]);
+    }
+    let (votes, algorithm) = if nodes.is_multiple_of(2) { ("        votes: 1\n", "ffsplit") } else { ("", "lms") };
+    let device = format!(
+        "    device {{\n        model: net\n{votes}        net {{\n            host: {host}\n            algorithm: {algorithm}\n            tls: required\n        }}\n    }}"
+    );
+    lines.retain(|line| line.around != ["quorum"] || line.value("two_node").is_none());
+    if let Some(end) = lines.iter().position(|line| line.closes(&["quorum"])) {
+        lines.insert(end, Placed { around: Vec::new(), line: &device });
+    }
+    joined(lines.iter().map(|line| line.line))
+}
+
+pub(super) fn without_arbiter(text: &str, nodes: usize) -> String {
+    for_two(&joined(placed(text).iter().filter(|line| !line.is_in(&["quorum", "device"])).map(|line| line.line)), nodes)
 }
 
 /// Sets `two_node` if there are two nodes and no quorum device, and removes it otherwise.
@@ -175,6 +213,22 @@ mod tests {
         let without = without_node(&three, "n2", 2);
         let names: Vec<_> = read(&without).nodes.into_iter().filter_map(|node| node.name).collect();
         assert_eq!((names, two_node(&without)), (vec!["n1".to_owned(), "n3".to_owned()], Some("1")));
+    }
+
+    #[test]
+    fn a_node_moves_on_the_links_that_it_has() {
+        let text = |n2: &Located| fresh("web", &[machine("n1", &["10.0.0.1", "fd00::1"]), n2.clone()]).replace("ring1", "ring3");
+        let (old, new) = (machine("n2", &["10.0.0.2", "fd00::2"]), machine("n2", &["10.0.0.9", "fd00::9"]));
+        assert_eq!(with_addresses(&text(&old), &new), text(&new));
+    }
+
+    #[test]
+    fn an_arbiter_comes_moves_and_goes() {
+        let text = fresh("web", &[machine("n1", &["10.0.0.1"]), machine("n2", &["10.0.0.2"])]);
+        let with = with_arbiter(&text, [10, 0, 0, 5].into(), 2);
+        assert_eq!((read(&with).quorum.device.unwrap().votes, two_node(&with)), (Some(1), None));
+        assert_eq!(with_arbiter(&with, [10, 0, 0, 6].into(), 2), with.replace("0.5", "0.6"));
+        assert_eq!(without_arbiter(&with, 2), text);
     }
 
     #[test]

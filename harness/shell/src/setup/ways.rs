@@ -2,9 +2,10 @@
 
 use super::machines::Located;
 use super::place::{Bundle, Place};
+use super::secrets::Secrets;
+use super::task::{Task, Word};
 use super::{Problem, service};
 use harness_drive::invitation::{self, Code, PORT, follow, invite};
-use serde::{Deserialize, Serialize};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, ToSocketAddrs};
 use std::process::{Command, Stdio};
@@ -25,21 +26,63 @@ pub(super) enum Way {
 }
 
 impl Way {
-    /// Installs a bundle on another machine.
+    /// The way from this machine.
+    pub(super) fn from(own: &Located, by_code: bool) -> Way {
+        if by_code { Way::Code(own.addresses[0]) } else { Way::Ssh }
+    }
+
+    /// Installs a bundle on each machine, and returns whether all have it. A failure is reported and does not keep the others waiting.
+    pub(super) fn deliver_all(self, machines: &[Located], bundle: &Bundle) -> bool {
+        let bundle = serde_json::to_vec(bundle).expect("text can be written");
+        let mut all = true;
+        for machine @ Located { name, .. } in machines {
+            let done = match self {
+                Way::Ssh => ssh_to(machine, "--receive", &bundle, &mut |line| say(name, line)),
+                Way::Code(own) => hand_out(own, machine, &bundle).and_then(|word| heard(name, word)).map(drop),
+            };
+            all &= done.inspect_err(|error| eprintln!("{name}: {error}")).is_ok();
+        }
+        all
+    }
+
+    /// Has another machine carry out a task, and returns the files that it answers with.
     ///
     /// # Errors
     /// What went wrong, on the other machine or on the way.
-    pub(super) fn deliver(self, machine: &Located, bundle: &Bundle) -> Result<(), String> {
-        match self {
+    pub(super) fn order(self, machine: &Located, task: &Task) -> Result<Secrets, String> {
+        let task = serde_json::to_vec(task).expect("text can be written");
+        let word = match self {
             Way::Ssh => {
-                let bundle = serde_json::to_vec(bundle).map_err(|error| error.to_string())?;
-                ssh(&target(machine), &machine.name, &["--receive"], &bundle, &mut |line| {
-                    println!("{}: {line}", machine.name)
-                })
+                let mut word = None;
+                let done = ssh_to(machine, "--task", &task, &mut |line| word = serde_json::from_str(line).ok().or(word.take()));
+                done.and_then(|()| word.ok_or_else(|| "no answer came".to_owned()))
             }
-            Way::Code(own) => hand_out(own, machine, bundle),
-        }
+            Way::Code(own) => hand_out(own, machine, &task),
+        };
+        word.and_then(|word| heard(&machine.name, word)).map_err(|error| format!("{}: {error}", machine.name))
     }
+}
+
+fn heard(name: &str, word: Word) -> Result<Secrets, String> {
+    if !word.done {
+        return Err(policy_core::display::report::printable(&word.said).into_owned());
+    }
+    word.said.lines().for_each(|line| say(name, line));
+    Ok(word.secrets)
+}
+
+/// Like [`ssh`]. The name of a machine that has moved may still mean its old address, so the new one is tried, too.
+fn ssh_to(machine: &Located, option: &str, input: &[u8], hear: &mut dyn FnMut(&str)) -> Result<(), String> {
+    let first = target(machine);
+    let moved = || machine.addresses.first().filter(|address| !super::look_up(&first).contains(address));
+    ssh(&first, &machine.name, &[option], input, hear).or_else(|error| match moved() {
+        Some(address) if error == unreached(&first) => ssh(&address.to_string(), &machine.name, &[option], input, hear),
+        _ => Err(error),
+    })
+}
+
+fn unreached(target: &str) -> String {
+    format!("`ssh {target}` does not work. With --code you do not need it")
 }
 
 /// The target for `ssh`: the machine's name if it resolves, because that is in the user's settings and known hosts, or else its address.
@@ -73,7 +116,7 @@ pub(super) fn ssh(
     let status = child.wait().map_err(|error| format!("ssh: {error}"))?;
     match status.code() {
         Some(0) => Ok(()),
-        Some(255) => Err(format!("`ssh {target}` does not work. With --code you do not need it")),
+        Some(255) => Err(unreached(target)),
         Some(127) => Err(format!("ssh finds no program `metronome` on {name}: install it there")),
         _ => Err("it was not set up; see the reason above".to_owned()),
     }
@@ -84,23 +127,12 @@ pub(super) fn say(machine: &str, line: &str) {
     println!("{machine}: {}", policy_core::display::report::printable(line));
 }
 
-/// The first message of a machine that has used a code, and also its result.
-#[derive(Serialize, Deserialize)]
-struct Word {
-    said: String,
-    done: bool,
-}
-
-fn word(said: String, done: bool) -> Vec<u8> {
-    serde_json::to_vec(&Word { said, done }).expect("text can be written")
-}
-
-fn runtime() -> Result<tokio::runtime::Runtime, String> {
+pub(super) fn runtime() -> Result<tokio::runtime::Runtime, String> {
     tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())
 }
 
 /// Prints a code, and waits until the machine has fetched its files.
-fn hand_out(own: IpAddr, machine: &Located, bundle: &Bundle) -> Result<(), String> {
+fn hand_out(own: IpAddr, machine: &Located, message: &[u8]) -> Result<Word, String> {
     let name = &machine.name;
     runtime()?.block_on(async {
         let listener =
@@ -116,15 +148,9 @@ fn hand_out(own: IpAddr, machine: &Located, bundle: &Bundle) -> Result<(), Strin
         let who = serde_json::from_slice(&hello).map_or_else(|_| String::new(), |word: Word| word.said);
         say(name, &format!("{who} ({}) has used the code", from.ip()));
         let broken = |error: std::io::Error| format!("the connection has ended: {error}");
-        other.send(&serde_json::to_vec(bundle).map_err(|error| error.to_string())?).await.map_err(broken)?;
+        other.send(message).await.map_err(broken)?;
         let answer = tokio::time::timeout(STARTED, other.receive()).await.map_err(|_| "no answer came".to_owned())?;
-        let answer: Word = serde_json::from_slice(&answer.map_err(broken)?).map_err(|error| error.to_string())?;
-        if answer.done {
-            say(name, &answer.said);
-            Ok(())
-        } else {
-            Err(policy_core::display::report::printable(&answer.said).into_owned())
-        }
+        serde_json::from_slice(&answer.map_err(broken)?).map_err(|error| error.to_string())
     })
 }
 
@@ -133,18 +159,25 @@ pub(super) fn join(code: &str, replace: bool, start: bool) -> Result<(), Problem
     let code: Code = if code == "-" { asked()?.parse()? } else { code.parse()? };
     let host = harness_drive::transport::host();
     runtime()?.block_on(async {
-        let mut other = follow(&code, invitation::PORT, &word(host.name, true)).await?;
-        let bundle = other.receive().await.map_err(|error| format!("the connection has ended: {error}"))?;
-        let mut bundle: Bundle = serde_json::from_slice(&bundle)?;
-        bundle.replace |= replace;
-        bundle.start &= start;
-        let done = take(&Place::default(), &bundle);
-        let said = match &done {
-            Ok(said) | Err(said) => said.clone(),
+        let hello = Word { said: host.name, done: true, ..Word::default() };
+        let mut other = follow(&code, invitation::PORT, hello.encode().as_bytes()).await?;
+        let message = other.receive().await.map_err(|error| format!("the connection has ended: {error}"))?;
+        let word = match serde_json::from_slice(&message) {
+            Ok(Task::BecomeHost { key, .. }) if replace => Task::BecomeHost { key, replace }.carry_out(),
+            Ok(task) => task.carry_out(),
+            Err(_) => {
+                let mut bundle: Bundle = serde_json::from_slice(&message)?;
+                bundle.replace |= replace;
+                bundle.start &= start;
+                Word::of(take(&Place::default(), &bundle))
+            }
         };
         // The machine that gave the code may have given up, but this one is set up nevertheless.
-        let _ = other.send(&word(said, done.is_ok())).await;
-        println!("{}", done?);
+        let _ = other.send(word.encode().as_bytes()).await;
+        if !word.done {
+            return Err(word.said.into());
+        }
+        println!("{}", word.said);
         Ok(())
     })
 }
@@ -163,7 +196,8 @@ fn asked() -> Result<String, Problem> {
 /// What could not be done.
 pub(super) fn take(place: &Place, bundle: &Bundle) -> Result<String, String> {
     use super::place::Installed;
-    let files = match place.install(bundle)? {
+    let installed = place.install(bundle)?;
+    let files = match installed {
         Installed::New => "corosync.conf and the key are there",
         Installed::Changed => "corosync.conf is the new one",
         Installed::Unchanged => "corosync.conf and the key were there",
@@ -171,6 +205,9 @@ pub(super) fn take(place: &Place, bundle: &Bundle) -> Result<String, String> {
     };
     if !bundle.start {
         return Ok(files.to_owned());
+    }
+    if installed == Installed::Changed {
+        service::reload()?;
     }
     let started = service::start().map_err(|error| format!("{files}, but the node has not started: {error}"))?;
     Ok(format!("{files}; {started}"))

@@ -163,6 +163,8 @@ impl Attributes {
     pub fn handle_group(&mut self, now: Duration, joined: &[(NodeId, String)], left: &[NodeId]) {
         self.elector.set_age(self.age + (now - self.started));
         for (id, name) in joined {
+            // A machine that replaces another one may have its name and a new id ([CT-1.6]).
+            self.nodes.retain(|other, node| *other == self.me || node.active || !node.name.eq_ignore_ascii_case(name));
             self.nodes.insert(*id, Node { name: name.clone(), active: true });
             if *id != self.me && self.is_writer() {
                 self.outputs.push_back(Output::Broadcast(self.sync_response(Some(*id))));

@@ -72,7 +72,8 @@ impl Controller {
         if patch.is_none() || changes.iter().any(may_help) {
             self.repetitions.forget();
         }
-        if whole || touches("/nodes") {
+        if whole || touches("/nodes") || changes.iter().any(is_of_node_state) {
+            self.forget_deleted_nodes(doc, changes);
             self.note_stale_nodes(doc);
         }
         if whole || changes.iter().any(is_of_node_state) {
@@ -121,19 +122,6 @@ impl Controller {
         if self.is_dc && self.peers.len() > before && !matches!(self.state, State::Integration | State::FinalizeJoin) {
             self.write_all_nodes(now, super::status::Fields::ALL);
         }
-    }
-
-    /// Records entries of `nodes` with the name of a known node, but an id that no node has ([CT-4.7]).
-    fn note_stale_nodes(&mut self, doc: &Document) {
-        let Some(nodes) = doc.path(doc.root(), &["configuration", "nodes"]) else { return };
-        let stale = |n: &XmlNode| {
-            let id = doc.id(*n)?;
-            let peer = self.peers.named(doc.attr(*n, "uname")?)?;
-            let known = id.parse().is_ok_and(|id| self.peers.get(id).is_some());
-            (peer.xml_id() != id && !known).then(|| id.to_owned())
-        };
-        let cluster_nodes = doc.children_named(nodes, "node").filter(|&n| doc.attr(n, "type") != Some("remote"));
-        self.stale_nodes = cluster_nodes.filter_map(|n| stale(&n)).collect();
     }
 
     /// Whether somebody has removed the state or the entry of an active node, which only the cluster itself should write ([CT-3.1]).

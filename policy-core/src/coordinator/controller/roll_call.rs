@@ -35,7 +35,7 @@ impl Controller {
         }
     }
 
-    /// Ends the search for a coordinator if all nodes are present and none is coordinator.
+    /// Ends the search for a coordinator if all nodes are present and none is coordinator, or if this node only wants to leave.
     pub(super) fn call_roll(&mut self, now: Duration) {
         if self.state != State::Pending || self.dc.is_some() || !self.timers.contains_key(&Timer::Dc) {
             return;
@@ -45,7 +45,9 @@ impl Controller {
             *id == self.me.id && self.am_active()
                 || free.contains(id) && self.peers.get(*id).is_some_and(Peer::is_active)
         };
-        if !listed.is_empty() && listed.iter().all(there) {
+        // Without quorum its election starts nothing and fences nobody, and only a coordinator can stop what runs here.
+        let alone = self.am_active() && self.peers.active() == 1 && !self.quorate && !self.options.ignores_quorum;
+        if (self.shutting_down && alone) || (!listed.is_empty() && listed.iter().all(there)) {
             self.roll_call.free.clear();
             self.timers.insert(Timer::Dc, now);
         }

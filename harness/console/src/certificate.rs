@@ -1,0 +1,55 @@
+//! The console's certificate, which may be renewed while it runs.
+
+use harness_drive::certificates::{self, DAY, Summary, Watched};
+use rustls::ServerConfig;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Instant;
+
+/// The server's side of TLS, from the files that people have.
+pub(super) struct Certificate {
+    chain: PathBuf,
+    key: PathBuf,
+    files: Watched,
+    config: Arc<ServerConfig>,
+    summaries: Vec<Summary>,
+    warned: Option<Instant>,
+}
+
+impl Certificate {
+    pub(super) fn read(chain: &Path, key: &Path) -> Result<Certificate, String> {
+        let files = Watched::new([chain.to_owned(), key.to_owned()]);
+        let wrong = |path: &Path, error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
+        let all = CertificateDer::pem_file_iter(chain).and_then(Iterator::collect);
+        let all: Vec<CertificateDer<'static>> = all.map_err(|error| wrong(chain, &error))?;
+        let summaries = all.iter().filter_map(|one| Summary::of(one)).collect();
+        let private = PrivateKeyDer::from_pem_file(key).map_err(|error| wrong(key, &error))?;
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+        let builder = builder.map_err(|error| error.to_string())?.with_no_client_auth();
+        let config = builder.with_single_cert(all, private).map_err(|error| wrong(chain, &error))?.into();
+        Ok(Certificate { chain: chain.to_owned(), key: key.to_owned(), files, config, summaries, warned: None })
+    }
+
+    /// What the next connection gets: the newest certificate that fits its key. News and daily warnings go to the terminal.
+    pub(super) fn current(&mut self) -> Arc<ServerConfig> {
+        if self.files.changed() {
+            match Certificate::read(&self.chain, &self.key) {
+                Ok(renewed) => {
+                    *self = renewed;
+                    eprintln!("console: uses the new certificate");
+                }
+                Err(error) => eprintln!("console: keeps the old certificate: {error}"),
+            }
+        }
+        if self.warned.is_none_or(|at| at.elapsed() >= DAY) {
+            self.warned = Some(Instant::now());
+            for warning in certificates::warnings(&self.summaries) {
+                eprintln!("console: {warning}: replace {}", self.chain.display());
+            }
+        }
+        self.config.clone()
+    }
+}

@@ -1,0 +1,131 @@
+//! Adds, replaces, moves and removes the nodes of a running cluster.
+
+use super::machines::{Located, Machine, is_called, locate};
+use super::place::{Bundle, check};
+use super::present::{Cluster, within};
+use super::ways::{self, Way};
+use super::{Arguments, Problem, arrived, cib, conclude, look_up, machines_of, text};
+use crate::cluster::Live;
+use cib_core::xml::Document;
+use harness_drive::transport::host;
+use std::io::IsTerminal;
+use std::time::Duration;
+
+const UNUSUAL: &str = "corosync.conf is written in an unusual way: change the node by hand, then `crm corosync push`";
+/// How long the others may take to see that a node has left.
+const MISSED: Duration = Duration::from_secs(10);
+
+/// Takes the machines in one after the other, so that those that run stay a majority.
+pub(super) fn add(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, Problem> {
+    if arguments.hand_over && std::io::stdout().is_terminal() {
+        return Err("the key is for a machine, and not for a screen".into());
+    }
+    let start = !arguments.no_start;
+    let mut reached = Vec::new();
+    for machine in &arguments.machines {
+        let before = Some(cluster.text.clone());
+        let (node, changed) = list(cluster, machine, !start)?;
+        let bundle = Bundle { before, replace: arguments.replace, start, ..cluster.bundle()? };
+        if arguments.hand_over {
+            println!("{}", serde_json::to_string(&bundle)?);
+            return Ok(true);
+        }
+        if node.name == cluster.nodes[0].name || ((changed || cluster.way != Way::Ssh) && runs(&node)) {
+            continue;
+        }
+        let node = [node];
+        if !cluster.way.deliver_all(&node, &bundle) || (start && !arrived(&node)) {
+            return Ok(false);
+        }
+        reached.extend(node);
+    }
+    if start {
+        conclude(&cluster.nodes, &reached, cluster.way);
+    }
+    Ok(true)
+}
+
+fn runs(node: &Located) -> bool {
+    Live::at(None).status().is_ok_and(|report| report.online.contains(&node.name))
+}
+
+/// Sees to it that all members list the machine, at the addresses that are given. Returns it, and whether that was a change.
+fn list(cluster: &mut Cluster, machine: &Machine, force: bool) -> Result<(Located, bool), Problem> {
+    let known = cluster.node(&machine.name).cloned();
+    if let Some(node) = known.as_ref().filter(|_| machine.given.is_empty()) {
+        return Ok((node.clone(), false));
+    }
+    // Beside the others, so that it gets addresses of their families, and none of theirs.
+    let others = cluster.nodes.iter().filter(|node| Some(*node) != known.as_ref()).map(Machine::from);
+    let name = known.as_ref().map_or(&machine.name, |node| &node.name).clone();
+    let all: Vec<Machine> = others.chain([Machine { name, ..machine.clone() }]).collect();
+    let node = locate(&all, &host(), &look_up)?.pop().expect("one for each");
+    println!("{node}");
+    let text = match known {
+        Some(known) if known == node => return Ok((node, false)),
+        Some(_) => text::with_addresses(&cluster.text, &node),
+        None => {
+            let listed: Vec<u32> = cluster.config.nodes.iter().map(|node| node.id).collect();
+            let id = id_for(&node.name, &listed, &Live::at(None).read().unwrap_or_else(|_| Document::new("cib")));
+            text::with_node(&cluster.text, &node, id, all.len())
+        }
+    };
+    if !machines_of(&check(&text, &host())?).contains(&node) {
+        return Err(UNUSUAL.into());
+    }
+    cluster.change(text, force)?;
+    Ok((node, true))
+}
+
+/// The CIB keeps attributes by id. So a machine gets the id that its name has there, and never that of another name.
+fn id_for(name: &str, listed: &[u32], cib: &Document) -> u32 {
+    let id = |node| cib.id(node)?.parse::<u32>().ok();
+    let own = cib::entry(cib, "node", name).and_then(id).filter(|own| !listed.contains(own));
+    let last = cib::all(cib, "node").filter_map(id).chain(listed.iter().copied()).max();
+    own.unwrap_or(last.unwrap_or(0).saturating_add(1))
+}
+
+/// Takes them out one after the other, for the same reason; those that do not run go first.
+pub(super) fn remove(machines: &[Machine], cluster: &mut Cluster) -> Result<(), Problem> {
+    let mut gone = Vec::new();
+    for Machine { name, .. } in machines {
+        let node = cluster.node(name).ok_or_else(|| format!("{name} is not a node of this cluster"))?;
+        if *node == cluster.nodes[0] || is_called(&host(), name) {
+            return Err(format!("{name} is this machine: another one has to remove it").into());
+        }
+        gone.push(node.clone());
+    }
+    gone.sort_by_cached_key(runs);
+    for node in gone {
+        let (name, left) = (&node.name, cluster.nodes.len() - 1);
+        let text = text::without_node(&cluster.text, name, left);
+        if check(&text, &host())?.nodes.len() != left {
+            return Err(UNUSUAL.into());
+        }
+        let stopped = match cluster.way {
+            Way::Ssh => ways::ssh(&ways::target(&node), name, &["--leave"], b"", &mut |line| ways::say(name, line)).is_ok(),
+            Way::Code(_) => false,
+        };
+        if !within(MISSED, || !runs(&node)) {
+            return Err(format!("{name} still runs: `metronome setup --leave` there, then this command again").into());
+        }
+        if !stopped {
+            // A machine that is broken for good can still be removed.
+            println!("{name} was not reached. If it ever runs again: `metronome setup --leave` there");
+        }
+        cluster.change(text, false)?;
+    }
+    println!("`crm node delete NAME` deletes the data of a removed node.");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_machine_inherits_only_from_its_own_name() {
+        let cib = Document::parse("<nodes><node id='1' uname='a'/><node id='3' uname='c'/><node id='r' uname='r'/></nodes>").unwrap();
+        assert_eq!([id_for("C", &[1, 2], &cib), id_for("d", &[1, 2], &cib), id_for("c", &[1, 3, 5], &cib)], [3, 4, 6]);
+    }
+}
