@@ -130,7 +130,7 @@ fn slots(machines: &[String]) -> Result<Vec<Device>, Problem> {
     let slot = |machine: &String| {
         // Fencing would succeed although nobody reads the message.
         let clear = || sbd(&["list"]).is_ok_and(|list| list.lines().any(|line| line.split_whitespace().skip(1).take(2).eq([machine, "clear"])));
-        if !(clear() && sbd(&["message", machine, "test"]).is_ok() && within(Duration::from_secs(wait), clear)) {
+        if !(clear() && sbd(&["message", machine, "test"]).is_ok() && within(Duration::from_secs(wait + 10), clear)) {
             return Err(format!("{machine} does not read its messages on {disk}: does sbd run there? See `sbd -d {disk} list`").into());
         }
         let timeouts = [("power_timeout", agent.as_str()), ("pcmk_reboot_timeout", &cluster), ("pcmk_off_timeout", &cluster)];
