@@ -307,7 +307,8 @@ impl Fencer {
 
     /// Devices are needed: agents that gave no meta-data are asked again at once, unless that would hold fencing up.
     pub(super) fn ask_failed_agents(&mut self, now: Duration) {
-        let failed = self.agents.iter().filter(|(_, agent)| matches!(agent.knowledge, Knowledge::Failed) && !agent.hangs);
+        let failed =
+            self.agents.iter().filter(|(_, agent)| matches!(agent.knowledge, Knowledge::Failed) && !agent.hangs);
         for agent in failed.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
             self.timers.retain(|(_, timer)| !matches!(timer, Timer::Metadata(of) if *of == agent));
             self.ask_metadata(now, &agent);

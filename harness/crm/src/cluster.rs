@@ -121,7 +121,8 @@ pub(super) fn test_fencing(session: &mut Session, arguments: &[String]) -> bool 
     if session.store.live().is_none() || session.store.shadow().is_some() {
         return session.fail("this tests the running cluster, not a file or a shadow CIB");
     }
-    let sure = words.yes || words.force || session.ask(&format!("This really switches {node} off and on, are you sure"));
+    let sure =
+        words.yes || words.force || session.ask(&format!("This really switches {node} off and on, are you sure"));
     sure && setup::test_fencing(node).map_or_else(|error| session.fail(&error.to_string()), |()| true)
 }
 

@@ -214,6 +214,7 @@ pub const TEXTS: &[(&str, &str, &str, &str)] = &[
     ("cluster", "start", "[NODE...|--all]", "start the node on this machine, or on others"),
     ("cluster", "status", "", "services and links of this machine"),
     ("cluster", "stop", "[NODE...|--all]", "stop the node on this machine, or on others"),
+    ("cluster", "test-fencing", "[--yes] NODE", "move the services of a node away, and really switch it off and on"),
     ("cluster", "wait_for_startup", "[SECONDS]", "wait until the node here answers"),
     ("corosync", "add-node", "ADDRESS [NAME]", "add a node to corosync.conf everywhere"),
     ("corosync", "del-node", "ADDRESS", "remove a node from corosync.conf everywhere"),

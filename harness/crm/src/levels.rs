@@ -277,6 +277,7 @@ pub(super) const LEVELS: &[Level] = &[
             command("start", &[], "[args ...]", 0, ANY, cluster::services),
             command("status", &[], "", 0, 0, corosync::cluster_status),
             command("stop", &[], "[args ...]", 0, ANY, cluster::services),
+            command("test-fencing", &[], "[args ...]", 1, ANY, cluster::test_fencing),
             command("wait_for_startup", &["wait-for-startup"], "[timeout]", 0, 1, corosync::wait_for_startup),
         ],
         levels: &[],

@@ -11,6 +11,9 @@
 #[doc(hidden)]
 pub mod calendar;
 #[cfg(feature = "node")]
+#[doc(hidden)]
+pub mod certificates;
+#[cfg(feature = "node")]
 pub mod cluster;
 #[cfg(feature = "node")]
 pub mod control;

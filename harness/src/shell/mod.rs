@@ -76,6 +76,7 @@ commands! {
     "convert", "take over the configuration of an older cluster", convert::convert, convert::Args::command();
     "ra", "list and describe resource agents", resource_agents::ra, guide::described::agents();
     "setup", "make machines a cluster", setup::setup, setup::Arguments::command();
+    "certificates", "make certificates for an arbiter", setup::certificates, setup::CertificatesArguments::command();
     "node", "run a whole cluster node", cluster::node, cluster::NodeArguments::command();
     "metrics", "serve metrics of this node for Prometheus", history::metrics, history::MetricsArguments::command();
     #[cfg(feature = "console")]

@@ -2,7 +2,8 @@
 
 use super::{ARBITER_NAME, AUTHORITY, DAY, SERVER, nss, unusable};
 use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose,
 };
 use std::fs::{self, Permissions};
 use std::io::{self, Write};

@@ -83,7 +83,8 @@ fn seconds(time: BERReader<'_, '_>) -> ASN1Result<i64> {
 
 fn common_name(name: BERReader<'_, '_>) -> ASN1Result<String> {
     const COMMON_NAME: [u64; 4] = [2, 5, 4, 3];
-    let pair = |pair: BERReader<'_, '_>| pair.read_sequence(|it| Ok((it.next().read_oid()?, it.next().read_tagged_der()?)));
+    let pair =
+        |pair: BERReader<'_, '_>| pair.read_sequence(|it| Ok((it.next().read_oid()?, it.next().read_tagged_der()?)));
     let pairs = name.collect_sequence_of(|set| set.collect_set_of(pair))?;
     let found = pairs.iter().flatten().rfind(|(kind, _)| *kind.components() == COMMON_NAME);
     Ok(found.map(|(_, text)| String::from_utf8_lossy(text.value()).into_owned()).unwrap_or_default())
@@ -159,7 +160,8 @@ impl Credentials {
         let mut chain = all(own.unwrap_or_default()).map_err(|error| format!("the own certificate: {error}"))?;
         // Programs that export a certificate add its issuer, before or after it.
         chain.retain(|one| !authorities.contains(one));
-        let key = own.map(PrivateKeyDer::from_pem_slice).transpose().map_err(|error| format!("the private key: {error}"))?;
+        let key =
+            own.map(PrivateKeyDer::from_pem_slice).transpose().map_err(|error| format!("the private key: {error}"))?;
         let summaries = chain.iter().chain(&authorities).filter_map(|one| Summary::of(one)).collect();
         Ok(Credentials { roots, own: key.map(|key| (chain, key)), summaries })
     }

@@ -28,7 +28,9 @@ impl Database {
     /// A certificate with its private key, PEM.
     pub(super) fn export(&self, name: &str) -> io::Result<Vec<u8>> {
         let file = tempfile::NamedTempFile::new()?;
-        self.run(self.tool("pk12util").args(["-n", name, "-W", "", "-o"]).arg(file.path()).arg("-k").arg(self.password()))?;
+        self.run(
+            self.tool("pk12util").args(["-n", name, "-W", "", "-o"]).arg(file.path()).arg("-k").arg(self.password()),
+        )?;
         self.run(Command::new("openssl").args(["pkcs12", "-nodes", "-passin", "pass:", "-in"]).arg(file.path()))
     }
 

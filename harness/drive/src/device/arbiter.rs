@@ -172,7 +172,7 @@ impl ArbiterServer {
                 self.next += 1;
                 let id = ClientId(self.next);
                 let gate = self.offer.as_ref().map(Offer::gate);
-self.clients.insert(id, Connection { stream, from, gate, unsent: Vec::new(), lost: false });
+                self.clients.insert(id, Connection { stream, from, gate, unsent: Vec::new(), lost: false });
                 self.arbiter.handle_connect(now, id);
             }
         }

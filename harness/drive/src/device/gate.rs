@@ -44,7 +44,9 @@ fn load(folder: &Path, client_certificates: bool) -> io::Result<(Arc<ServerConfi
     let (chain, key) = own.ok_or_else(|| wrong(&"there is no such file"))?;
     let provider = Arc::new(ring::default_provider());
     let clients = match client_certificates {
-        true => WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).build().map_err(io::Error::other)?,
+        true => WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone())
+            .build()
+            .map_err(io::Error::other)?,
         false => WebPkiClientVerifier::no_client_auth(),
     };
     let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
@@ -171,7 +173,9 @@ impl Gate {
         match framing.next_message() {
             Ok(Some(reply)) if reply.kind == Kind::PreinitReply => {
                 let tls = Some(1 + u8::from(self.options.required));
-                unsent.extend(Message { tls, certificate: Some(self.options.client_certificates.into()), ..reply }.encode());
+                unsent.extend(
+                    Message { tls, certificate: Some(self.options.client_certificates.into()), ..reply }.encode(),
+                );
             }
             _ => unsent.extend(message),
         }
@@ -183,7 +187,10 @@ fn check_name(tls: &ServerConnection, cluster: &str) -> io::Result<()> {
     let shown = tls.peer_certificates().and_then(|chain| Summary::of(chain.first()?));
     match shown.map(|shown| shown.name) {
         Some(name) if name == cluster => Ok(()),
-        name => Err(io::Error::other(format!("its cluster is {cluster:?}, its certificate is for {:?}", name.unwrap_or_default()))),
+        name => Err(io::Error::other(format!(
+            "its cluster is {cluster:?}, its certificate is for {:?}",
+            name.unwrap_or_default()
+        ))),
     }
 }
 

@@ -375,7 +375,9 @@ impl DeviceDriver {
             priority::ordinary();
             let folder = Path::new(OF_NODE);
             let found = connect(&net).and_then(|socket| try_arbiter(socket, &net.cluster, folder));
-            reporter.tell(News::Certificates(found.unwrap_or_else(|_| certificates::in_file(&folder.join(certificates::NODE)))));
+            reporter.tell(News::Certificates(
+                found.unwrap_or_else(|_| certificates::in_file(&folder.join(certificates::NODE))),
+            ));
         });
     }
 

@@ -204,7 +204,8 @@ fn a_node_without_the_key_is_refused() {
 fn a_host_takes_both_keys_while_one_is_renewed() {
     let folder = tempfile::tempdir().unwrap();
     let (key, next) = (folder.path().join("authkey"), folder.path().join("authkey.next"));
-    let admitted = || [1, 2, 3].map(|byte| runtime().block_on(pair(Key::new(&[byte; 32]), Key::in_file(&key))).0.is_ok());
+    let admitted =
+        || [1, 2, 3].map(|byte| runtime().block_on(pair(Key::new(&[byte; 32]), Key::in_file(&key))).0.is_ok());
     std::fs::write(&key, [1; 32]).unwrap();
     std::fs::write(&next, [2; 32]).unwrap();
     assert_eq!(admitted(), [true, true, false]);

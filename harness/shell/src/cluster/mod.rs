@@ -41,4 +41,4 @@ pub use release::Arguments as ReleaseArguments;
 pub use remote::Arguments as RemoteArguments;
 
 /// The file with the secret that nodes and remote hosts share.
-const REMOTE_KEY: &str = "/etc/pacemaker/authkey";
+pub(crate) const REMOTE_KEY: &str = "/etc/pacemaker/authkey";

@@ -76,7 +76,8 @@ fn read(args: &[String]) -> Result<Asked, String> {
                 max_clients = text.parse().map_err(|_| format!("{TOOL}: max clients value {text} is invalid\n"))?;
             }
             Word::Valued('S', text) => {
-                tls.folder = text.strip_prefix("nss_db_dir=").ok_or(format!("{TOOL}: Unknown option '{text}'\n"))?.into();
+                tls.folder =
+                    text.strip_prefix("nss_db_dir=").ok_or(format!("{TOOL}: Unknown option '{text}'\n"))?.into();
             }
             _ => {}
         }
@@ -146,7 +147,7 @@ mod tests {
         let Ok(Asked::Serve(options, None)) = ask("-f -p 5500 -4 -s off -m 7") else { panic!() };
         assert_eq!(options, ArbiterServerOptions { listen: vec!["0.0.0.0:5500".parse().unwrap()], max_clients: 7 });
         let Ok(Asked::Serve(options, Some(tls))) = ask("-l 127.0.0.1 -s req -c off -S nss_db_dir=/q") else { panic!() };
-assert_eq!((tls.required, tls.client_certificates, tls.folder), (true, false, "/q".into()));
+        assert_eq!((tls.required, tls.client_certificates, tls.folder), (true, false, "/q".into()));
         assert_eq!(options.listen, ["127.0.0.1:5403".parse().unwrap()]);
         for (line, text) in [
             ("-p 0", "corosync-qnetd: host port must be in range 1-65535\n"),

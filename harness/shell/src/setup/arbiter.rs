@@ -30,7 +30,8 @@ fn settings(cluster: &Cluster) -> Option<NetSettings> {
 /// Whether this machine is the cluster's arbiter.
 pub(super) fn is(cluster: &Cluster, machine: &Machine) -> bool {
     let word = machine.given.first().unwrap_or(&machine.name);
-    settings(cluster).is_some_and(|net| net.host == *word || look_up(&net.host).iter().any(|one| look_up(word).contains(one)))
+    settings(cluster)
+        .is_some_and(|net| net.host == *word || look_up(&net.host).iter().any(|one| look_up(word).contains(one)))
 }
 
 /// Makes a machine the arbiter, in place of the present one if there is one.
@@ -50,7 +51,11 @@ pub(super) fn add(cluster: &mut Cluster, machine: &Machine) -> Result<(), Proble
     }
     if !within(VOTED, || without_vote().is_some_and(|nodes| nodes.is_empty())) {
         let nodes = without_vote().unwrap_or_default().join(" ");
-        return Err(format!("the arbiter does not vote for {nodes}: is its TCP port {} open for them? Their logs say more", port(cluster)).into());
+        return Err(format!(
+            "the arbiter does not vote for {nodes}: is its TCP port {} open for them? Their logs say more",
+            port(cluster)
+        )
+        .into());
     }
     println!("The arbiter votes for all nodes.");
     Ok(())
@@ -71,14 +76,16 @@ fn certify(cluster: &Cluster, arbiter: &Located) -> Result<(), Problem> {
     cluster.all_online()?;
     let name = cluster.config.totem.cluster_name.as_deref().ok_or("an arbiter needs totem.cluster_name")?;
     let address = *arbiter.addresses.first().ok_or_else(|| format!("the address of {} is not known", arbiter.name))?;
-    let secrets = Secrets { remote_key: None, ..cluster.way.order(arbiter, &Task::Arbitrate { cluster: name.to_owned() })? };
+    let secrets =
+        Secrets { remote_key: None, ..cluster.way.order(arbiter, &Task::Arbitrate { cluster: name.to_owned() })? };
     let trial = tempfile::tempdir()?;
     for (path, content) in secrets.files() {
         save(&trial.path().join(path.file_name().unwrap_or_default()), content, 0o400)?;
     }
     let socket = firewall::reach(&arbiter.name, (address, port(cluster)).into())?;
-    let certificates = try_arbiter(socket, name, trial.path())
-        .map_err(|error| format!("{} does not work with the new certificates, so the nodes keep theirs: {error}", arbiter.name))?;
+    let certificates = try_arbiter(socket, name, trial.path()).map_err(|error| {
+        format!("{} does not work with the new certificates, so the nodes keep theirs: {error}", arbiter.name)
+    })?;
     cluster.share(&secrets)?;
     if let Some(first) = certificates.iter().min_by_key(|certificate| certificate.end) {
         println!("All nodes have the new certificates, which last until {}.", first.last_day());
@@ -99,7 +106,9 @@ pub(super) fn remove(cluster: &mut Cluster, machines: &[Machine]) -> Result<(), 
     }
     cluster.all_online()?;
     cluster.change(text::without_arbiter(&cluster.text, cluster.nodes.len()), false)?;
-    println!("The cluster has no arbiter. If no other one uses {host}: `systemctl disable --now metronome-arbiter` there.");
+    println!(
+        "The cluster has no arbiter. If no other one uses {host}: `systemctl disable --now metronome-arbiter` there."
+    );
     Ok(())
 }
 
@@ -109,6 +118,10 @@ pub(super) fn arbitrate(cluster: &str) -> Result<(String, Secrets), Problem> {
     authority.renew_arbiter(USUAL_DAYS)?;
     let certificate = Some(authority.for_cluster(cluster, USUAL_DAYS)?.into_bytes());
     let secrets = Secrets { authority: Some(authority.certificate()?), certificate, remote_key: None };
-    let runs = if service::is_active("corosync-qnetd.service") { "corosync-qnetd runs".to_owned() } else { ARBITER.start()? };
+    let runs = if service::is_active("corosync-qnetd.service") {
+        "corosync-qnetd runs".to_owned()
+    } else {
+        ARBITER.start()?
+    };
     Ok((format!("the certificates are made; {runs}"), secrets))
 }

@@ -43,7 +43,9 @@ pub fn test_fencing(node: &str) -> Result<(), Problem> {
         return Err(format!("without {node} the cluster has no quorum: start the other nodes first").into());
     }
     let options = before.path(before.root(), &["configuration", "crm_config"]);
-    if is_true(cib::value(&before, entry, "maintenance")) || is_true(options.and_then(|all| cib::value(&before, all, "maintenance-mode"))) {
+    if is_true(cib::value(&before, entry, "maintenance"))
+        || is_true(options.and_then(|all| cib::value(&before, all, "maintenance-mode")))
+    {
         return Err(format!("{node} is in maintenance, so its services would not move away").into());
     }
     let in_standby = is_true(cib::value(&before, entry, "standby"));
@@ -56,8 +58,10 @@ pub fn test_fencing(node: &str) -> Result<(), Problem> {
     tested?;
     crm(&format!("node attribute {node} set {TESTED} {}", jiff::Zoned::now().date()))?;
     println!("{node} is back: fencing works for it.");
-    let untested = |name: &&str| cib::entry(&before, "node", name).is_none_or(|it| cib::value(&before, it, TESTED).is_none());
-    let left: Vec<&str> = report.online.iter().map(String::as_str).filter(|name| *name != node).filter(untested).collect();
+    let untested =
+        |name: &&str| cib::entry(&before, "node", name).is_none_or(|it| cib::value(&before, it, TESTED).is_none());
+    let left: Vec<&str> =
+        report.online.iter().map(String::as_str).filter(|name| *name != node).filter(untested).collect();
     if !left.is_empty() {
         println!("Not tested yet: {}", left.join(" "));
     }
@@ -68,23 +72,31 @@ fn can_spare(id: Option<&str>) -> Result<bool, Problem> {
     let control::Answer::Quorum(report) = Client::connect(&socket_path())?.ask(control::Request::Quorum)? else {
         return Err("the node does not show its votes".into());
     };
-    let own = report.members.iter().find(|member| id == Some(&member.node.to_string())).map_or(0, |member| member.votes);
+    let own =
+        report.members.iter().find(|member| id == Some(&member.node.to_string())).map_or(0, |member| member.votes);
     Ok(report.votes.is_none_or(|votes| votes.total >= votes.quorum + own))
 }
 
 /// The nodes that have the mark.
 fn marked(live: &Live) -> Result<Vec<String>, Problem> {
     match live.ask(Request::Attributes { name: Some(MARK.to_owned()), node: None })? {
-        Answer::Attributes(rows) => Ok(rows.into_iter().filter(|row| row.value.is_some()).map(|row| row.node).collect()),
+        Answer::Attributes(rows) => {
+            Ok(rows.into_iter().filter(|row| row.value.is_some()).map(|row| row.node).collect())
+        }
         _ => Err("the node does not show its attributes".into()),
     }
 }
 
 fn reboot(live: &Live, node: &str, online: &[String]) -> Result<(), Problem> {
     for name in online {
-        live.inquire(Question::SetPrivateAttribute { node: Some(name.clone()), name: MARK.to_owned(), value: Some("1".to_owned()) })?;
+        live.inquire(Question::SetPrivateAttribute {
+            node: Some(name.clone()),
+            name: MARK.to_owned(),
+            value: Some("1".to_owned()),
+        })?;
     }
-    let lost = || marked(live).map(|marked| online.iter().filter(|name| !marked.contains(name)).cloned().collect::<Vec<_>>());
+    let lost =
+        || marked(live).map(|marked| online.iter().filter(|name| !marked.contains(name)).cloned().collect::<Vec<_>>());
     if !within(MISSED, || lost().is_ok_and(|lost| lost.is_empty())) {
         return Err("nodes are coming and going: try again when the cluster is at rest".into());
     }
@@ -99,14 +111,23 @@ fn reboot(live: &Live, node: &str, online: &[String]) -> Result<(), Problem> {
         _ => return Err("an answer to another question".into()),
     }
     if !within(MISSED, || lost().is_ok_and(|lost| !lost.is_empty())) {
-        return Err(format!("the device reports success, but {node} has not stopped: it switches nothing, or another machine").into());
+        return Err(format!(
+            "the device reports success, but {node} has not stopped: it switches nothing, or another machine"
+        )
+        .into());
     }
     println!("{node} is fenced. Waiting up to {} minutes for it to boot and join.", BOOTED.as_secs() / 60);
     let other = || lost().ok()?.into_iter().find(|name| name != node);
-    let joined = || live.status().is_ok_and(|report| report.online.iter().any(|name| name == node)) && cib::is_online_now(node);
+    let joined =
+        || live.status().is_ok_and(|report| report.online.iter().any(|name| name == node)) && cib::is_online_now(node);
     match (within(BOOTED, || other().is_some() || joined()), other()) {
-        (_, Some(other)) => Err(format!("{other} went down when {node} was fenced: are their devices mixed up?").into()),
-        (false, _) => Err(format!("{node} is not back: is it off, was it never switched at all, or does its node not start at boot?").into()),
+        (_, Some(other)) => {
+            Err(format!("{other} went down when {node} was fenced: are their devices mixed up?").into())
+        }
+        (false, _) => Err(format!(
+            "{node} is not back: is it off, was it never switched at all, or does its node not start at boot?"
+        )
+        .into()),
         (true, _) => Ok(()),
     }
 }

@@ -36,7 +36,11 @@ struct Device {
 impl Device {
     fn new(machine: &str, agent: &'static str, parameters: &[(&str, &str)]) -> Device {
         let all = parameters.iter().copied().chain([("pcmk_host_list", machine)]);
-        Device { machine: machine.to_owned(), agent, parameters: all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect() }
+        Device {
+            machine: machine.to_owned(),
+            agent,
+            parameters: all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+        }
     }
 
     /// Asks whether the machine is on, which switches nothing.
@@ -90,9 +94,18 @@ impl Device {
             add(parameters, "nvpair", &[("id", &format!("{set}-{name}")), ("name", name), ("value", value)])?;
         }
         let operations = add(device, "operations", &[])?;
-        add(operations, "op", &[("id", &format!("{id}-monitor-10min")), ("name", "monitor"), ("interval", "10min"), ("timeout", "60s")])?;
+        add(
+            operations,
+            "op",
+            &[("id", &format!("{id}-monitor-10min")), ("name", "monitor"), ("interval", "10min"), ("timeout", "60s")],
+        )?;
         // It is the others that need it, so one of them watches it.
-        add(constraints, "rsc_location", &[("id", &away), ("rsc", &id), ("node", &self.machine), ("score", "-INFINITY")]).map(drop)
+        add(
+            constraints,
+            "rsc_location",
+            &[("id", &away), ("rsc", &id), ("node", &self.machine), ("score", "-INFINITY")],
+        )
+        .map(drop)
     }
 }
 
@@ -100,7 +113,11 @@ fn boards(machines: &[String]) -> Result<Vec<Device>, Problem> {
     let (user, password) = (ask("User of the boards", "")?, ask_password("Password")?);
     let board = |machine: &String| {
         let address = ask(&format!("Address of the board of {machine}"), "")?;
-        Ok(Device::new(machine, "fence_ipmilan", &[("ip", &address), ("username", &user), ("password", &password), ("lanplus", "1")]))
+        Ok(Device::new(
+            machine,
+            "fence_ipmilan",
+            &[("ip", &address), ("username", &user), ("password", &password), ("lanplus", "1")],
+        ))
     };
     machines.iter().map(board).collect()
 }
@@ -111,7 +128,11 @@ fn guests(machines: &[String]) -> Result<Vec<Device>, Problem> {
     let guest = |machine: &String| {
         host = ask(&format!("Host of {machine}"), &host)?;
         let domain = ask("Its name in `virsh list` there", machine)?;
-        Ok(Device::new(machine, "fence_virsh", &[("ip", &host), ("username", &user), ("identity_file", &key), ("plug", &domain)]))
+        Ok(Device::new(
+            machine,
+            "fence_virsh",
+            &[("ip", &host), ("username", &user), ("identity_file", &key), ("plug", &domain)],
+        ))
     };
     machines.iter().map(guest).collect()
 }
@@ -120,21 +141,37 @@ fn slots(machines: &[String]) -> Result<Vec<Device>, Problem> {
     let disk = ask("The shared disk", "")?;
     let sbd = |words: &[&str]| match Command::new("sbd").args(["-d", &disk]).args(words).output() {
         Ok(done) if done.status.success() => Ok(String::from_utf8_lossy(&done.stdout).into_owned()),
-        Ok(done) => Err(format!("`sbd -d {disk} {}`: {}", words.join(" "), String::from_utf8_lossy(&done.stderr).trim())),
+        Ok(done) => {
+            Err(format!("`sbd -d {disk} {}`: {}", words.join(" "), String::from_utf8_lossy(&done.stderr).trim()))
+        }
         Err(error) => Err(format!("sbd: {error}")),
     };
     // A message counts as delivered after `msgwait` seconds (sbd(8)), so everybody has to wait longer.
-    let seconds = |line: &str| line.strip_prefix("Timeout (msgwait)")?.trim_start_matches([' ', '\t', ':']).trim().parse::<u64>().ok();
+    let seconds = |line: &str| {
+        line.strip_prefix("Timeout (msgwait)")?.trim_start_matches([' ', '\t', ':']).trim().parse::<u64>().ok()
+    };
     let wait = sbd(&["dump"])?.lines().find_map(seconds).ok_or_else(|| format!("{disk} has no header of sbd"))?;
     let (agent, cluster) = ((wait + 10).to_string(), format!("{}s", wait + 30));
     let slot = |machine: &String| {
         // Fencing would succeed although nobody reads the message.
-        let clear = || sbd(&["list"]).is_ok_and(|list| list.lines().any(|line| line.split_whitespace().skip(1).take(2).eq([machine, "clear"])));
+        let clear = || {
+            sbd(&["list"]).is_ok_and(|list| {
+                list.lines().any(|line| line.split_whitespace().skip(1).take(2).eq([machine, "clear"]))
+            })
+        };
         if !(clear() && sbd(&["message", machine, "test"]).is_ok() && within(Duration::from_secs(wait + 10), clear)) {
-            return Err(format!("{machine} does not read its messages on {disk}: does sbd run there? See `sbd -d {disk} list`").into());
+            return Err(format!(
+                "{machine} does not read its messages on {disk}: does sbd run there? See `sbd -d {disk} list`"
+            )
+            .into());
         }
-        let timeouts = [("power_timeout", agent.as_str()), ("pcmk_reboot_timeout", &cluster), ("pcmk_off_timeout", &cluster)];
-        Ok(Device::new(machine, "fence_sbd", &[&[("devices", disk.as_str()), ("plug", machine)], &timeouts[..]].concat()))
+        let timeouts =
+            [("power_timeout", agent.as_str()), ("pcmk_reboot_timeout", &cluster), ("pcmk_off_timeout", &cluster)];
+        Ok(Device::new(
+            machine,
+            "fence_sbd",
+            &[&[("devices", disk.as_str()), ("plug", machine)], &timeouts[..]].concat(),
+        ))
     };
     machines.iter().map(slot).collect()
 }
@@ -149,7 +186,7 @@ pub(super) fn set_up(cluster: &Cluster, kind: Kind, named: &[String]) -> Result<
     if let Some(unknown) = named.iter().find(|name| !all.contains(name)) {
         return Err(format!("{unknown} is not a machine of this cluster").into());
     }
-    let machines = if named.is_empty() { &all } else { named };
+    let machines = &if named.is_empty() { all.clone() } else { named.to_vec() };
     let mut devices = match kind {
         Kind::Ipmi => boards(machines),
         Kind::Libvirt => guests(machines),
@@ -164,7 +201,9 @@ pub(super) fn set_up(cluster: &Cluster, kind: Kind, named: &[String]) -> Result<
             Err(error) => return Err(format!("{error}. Nothing has changed").into()),
         }
         // Two nodes that lose sight of each other would switch each other off at the same moment.
-        if cluster.config.quorum.two_node && all.iter().find(|name| cluster.node(name).is_some()) == Some(&device.machine) {
+        if cluster.config.quorum.two_node
+            && all.iter().find(|name| cluster.node(name).is_some()) == Some(&device.machine)
+        {
             device.parameters.insert("pcmk_delay_base".to_owned(), "10s".to_owned());
         }
     }

@@ -29,7 +29,9 @@ pub(super) fn reach(name: &str, address: SocketAddr) -> Result<TcpStream, String
         reached.is_ok()
     });
     let (port, ip) = (address.port(), address.ip());
-    reached.map_err(|error| format!("TCP port {port} of {name} ({ip}) is closed: {error}. Open it for all nodes, and run this again"))
+    reached.map_err(|error| {
+        format!("TCP port {port} of {name} ({ip}) is closed: {error}. Open it for all nodes, and run this again")
+    })
 }
 
 /// One link from this node to another one.
@@ -50,7 +52,9 @@ impl Stretch {
 
 fn stretches() -> Result<Vec<Stretch>, Problem> {
     let config = Cluster::here(false)?.config;
-    let Answer::Links(LinkReport { node: own, nodes, transport, .. }) = Client::connect(&socket_path())?.ask(Request::Links)? else {
+    let Answer::Links(LinkReport { node: own, nodes, transport, .. }) =
+        Client::connect(&socket_path())?.ask(Request::Links)?
+    else {
         return Err("the node does not show its links".into());
     };
     let mut all = Vec::new();
@@ -73,7 +77,12 @@ fn stretches() -> Result<Vec<Stretch>, Problem> {
 pub(super) fn closed_lifelines() -> Result<Vec<String>, Problem> {
     let closed = stretches()?.into_iter().filter(|it| it.has_lifeline && it.connected && knock(it.lifeline()).is_err());
     let line = |it: Stretch| {
-        format!("TCP port {} of {} ({}) is closed. The cluster works, but notices later when that node ends", it.lifeline().port(), it.node, it.to.ip())
+        format!(
+            "TCP port {} of {} ({}) is closed. The cluster works, but notices later when that node ends",
+            it.lifeline().port(),
+            it.node,
+            it.to.ip()
+        )
     };
     Ok(closed.map(line).collect())
 }
@@ -83,19 +92,31 @@ pub(super) fn explain_absence(own: &str, name: &str) {
     for stretch in stretches().unwrap_or_default().iter().filter(|stretch| stretch.node == name) {
         let (port, ip) = (stretch.to.port(), stretch.to.ip());
         match knock(stretch.lifeline()) {
-            Ok(_) if stretch.connected => println!("{name} runs and answers, but has not joined: `crm status` and its log say why"),
-            Ok(_) => println!("{name} ({ip}) runs, but UDP port {port} is closed between it and {own}: open it on both"),
-            Err(_) => println!("{own} does not see {name} ({ip}) yet: is the node started there, and do firewalls let UDP port {port} through?"),
+            Ok(_) if stretch.connected => {
+                println!("{name} runs and answers, but has not joined: `crm status` and its log say why")
+            }
+            Ok(_) => {
+                println!("{name} ({ip}) runs, but UDP port {port} is closed between it and {own}: open it on both")
+            }
+            Err(_) => println!(
+                "{own} does not see {name} ({ip}) yet: is the node started there, and do firewalls let UDP port {port} through?"
+            ),
         }
     }
 }
 
 /// Says what is closed between nodes that have found each other. `others` look from their side, too, if `ssh` reaches them.
 pub(super) fn survey(own: &Located, others: &[Located], way: Way) {
-    let down = || stretches().unwrap_or_default().into_iter().filter(|it| it.has_lifeline && it.reachable && !it.connected);
+    let down =
+        || stretches().unwrap_or_default().into_iter().filter(|it| it.has_lifeline && it.reachable && !it.connected);
     within(STARTED, || down().next().is_none());
     for Stretch { node, to, .. } in down() {
-        println!("{}: UDP port {} to {node} ({}) is closed, or that network is down. The cluster works without this link", own.name, to.port(), to.ip());
+        println!(
+            "{}: UDP port {} to {node} ({}) is closed, or that network is down. The cluster works without this link",
+            own.name,
+            to.port(),
+            to.ip()
+        );
     }
     closed_lifelines().unwrap_or_default().iter().for_each(|line| println!("{}: {line}", own.name));
     for other in others.iter().filter(|_| way == Way::Ssh) {

@@ -55,7 +55,12 @@ pub(super) fn add(cluster: &Cluster, machine: &Machine, replace: bool) -> Result
     let key = match secrets::read(REMOTE_KEY)? {
         Some(key) => key,
         None if hosts.is_empty() && !has_bundles(&cib) => new_key()?,
-        None => return Err(format!("{REMOTE_KEY} is missing here: use a node that has it, or `metronome setup --renew --remote`").into()),
+        None => {
+            return Err(format!(
+                "{REMOTE_KEY} is missing here: use a node that has it, or `metronome setup --renew --remote`"
+            )
+            .into());
+        }
     };
     cluster.share(&Secrets { remote_key: Some(key.clone()), ..Secrets::default() })?;
     cluster.way.order(&located, &Task::BecomeHost { key, replace })?;
@@ -63,7 +68,9 @@ pub(super) fn add(cluster: &Cluster, machine: &Machine, replace: bool) -> Result
     let port = resource.and_then(|it| cib::value(&cib, it, "port")?.parse().ok()).unwrap_or(PORT);
     firewall::reach(name, (address, port).into())?;
     if resource.is_none() {
-        crm(&format!("--force configure primitive {name} ocf:pacemaker:remote params server={address} op monitor interval=30s"))?;
+        crm(&format!(
+            "--force configure primitive {name} ocf:pacemaker:remote params server={address} op monitor interval=30s"
+        ))?;
     } else {
         if known.is_none_or(|known| !known.addresses.contains(&address)) {
             crm(&format!("resource param {name} set server {address}"))?;
@@ -139,7 +146,9 @@ pub(super) fn become_host(key: &[u8], replace: bool) -> Result<String, String> {
 pub(super) fn expect_key(key: &[u8]) -> Result<&'static str, String> {
     // A renewal that another node began may have given the nodes that key already.
     if secrets::read(NEXT_KEY)?.is_some_and(|next| next != key) {
-        return Err(format!("another node has begun a renewal: run the command there, or else delete {NEXT_KEY} on this host"));
+        return Err(format!(
+            "another node has begun a renewal: run the command there, or else delete {NEXT_KEY} on this host"
+        ));
     }
     secrets::write(NEXT_KEY, key).map(|()| "accepts the old key and the new one")
 }

@@ -35,7 +35,9 @@ use ways::Way;
 
 pub use certificates::certificates;
 #[doc(hidden)]
-pub use {certificates::Arguments as CertificatesArguments, drill::test_fencing, reminders::reminders, service::Service};
+pub use {
+    certificates::Arguments as CertificatesArguments, drill::test_fencing, reminders::reminders, service::Service,
+};
 
 type Problem = Box<dyn std::error::Error>;
 
@@ -151,9 +153,13 @@ fn run(arguments: &Arguments) -> Result<bool, Problem> {
     }
     let needs_no_machines = arguments.renew || arguments.fencing.is_some() || (arguments.remove && arguments.arbiter);
     match &arguments.name {
-        _ if arguments.machines.is_empty() && !needs_no_machines => Err("no machines given: `metronome setup --help` has examples".into()),
+        _ if arguments.machines.is_empty() && !needs_no_machines => {
+            Err("no machines given: `metronome setup --help` has examples".into())
+        }
         Some(name) => create(arguments, &place, name),
-        None if arguments.add || arguments.remove || needs_no_machines => change(arguments, &mut Cluster::here(arguments.code)?),
+        None if arguments.add || arguments.remove || needs_no_machines => {
+            change(arguments, &mut Cluster::here(arguments.code)?)
+        }
         None => Err("--name CLUSTER creates a new cluster, --add adds machines to the present one".into()),
     }
 }
@@ -179,7 +185,11 @@ fn part(arguments: &Arguments, cluster: &Cluster) -> Result<Part, Problem> {
     for machine in &arguments.machines {
         let (part, words) = known(machine).unwrap_or(unknown);
         if *wanted.get_or_insert(part) != part {
-            return Err(format!("{} is {words} in this cluster, and the command is about machines of another kind", machine.name).into());
+            return Err(format!(
+                "{} is {words} in this cluster, and the command is about machines of another kind",
+                machine.name
+            )
+            .into());
         }
     }
     Ok(wanted.unwrap_or(Part::Node))
@@ -196,7 +206,9 @@ fn change(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, Problem>
         (Part::Node, _) if arguments.add => return nodes::add(arguments, cluster),
         (Part::Node, _) => nodes::remove(machines, cluster),
         (Part::Remote, _) if arguments.renew => hosts::renew(cluster),
-        (Part::Remote, _) if arguments.add => machines.iter().try_for_each(|host| hosts::add(cluster, host, arguments.replace)),
+        (Part::Remote, _) if arguments.add => {
+            machines.iter().try_for_each(|host| hosts::add(cluster, host, arguments.replace))
+        }
         (Part::Remote, _) => machines.iter().try_for_each(|host| hosts::remove(cluster, &host.name)),
         (Part::Arbiter, _) if arguments.renew => arbiter::renew(cluster),
         (Part::Arbiter, _) if arguments.remove => arbiter::remove(cluster, machines),

@@ -103,7 +103,9 @@ pub(super) fn remove(machines: &[Machine], cluster: &mut Cluster) -> Result<(), 
             return Err(UNUSUAL.into());
         }
         let stopped = match cluster.way {
-            Way::Ssh => ways::ssh(&ways::target(&node), name, &["--leave"], b"", &mut |line| ways::say(name, line)).is_ok(),
+            Way::Ssh => {
+                ways::ssh(&ways::target(&node), name, &["--leave"], b"", &mut |line| ways::say(name, line)).is_ok()
+            }
             Way::Code(_) => false,
         };
         if !within(MISSED, || !runs(&node)) {
@@ -125,7 +127,9 @@ mod tests {
 
     #[test]
     fn a_machine_inherits_only_from_its_own_name() {
-        let cib = Document::parse("<nodes><node id='1' uname='a'/><node id='3' uname='c'/><node id='r' uname='r'/></nodes>").unwrap();
+        let cib =
+            Document::parse("<nodes><node id='1' uname='a'/><node id='3' uname='c'/><node id='r' uname='r'/></nodes>")
+                .unwrap();
         assert_eq!([id_for("C", &[1, 2], &cib), id_for("d", &[1, 2], &cib), id_for("c", &[1, 3, 5], &cib)], [3, 4, 6]);
     }
 }

@@ -2,10 +2,10 @@
 
 use super::secrets::Secrets;
 use super::text;
+use crate::ring::conf;
 use harness_drive::names::{resolve, with_accounts};
 use harness_drive::transport::{host, random};
 use harness_tool::file;
-use harness_tool::reading;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, DirBuilder, Permissions};
 use std::io::{self, ErrorKind, Write};
@@ -132,7 +132,7 @@ fn nodes(config: &Config) -> Vec<(Option<&str>, Vec<String>)> {
 impl Place {
     /// The text of `corosync.conf`.
     pub(super) fn text(&self) -> Result<Option<String>, String> {
-        there(reading::text(&self.configuration), &self.configuration)
+        there(fs::read(&self.configuration).and_then(|bytes| conf::text(&bytes)), &self.configuration)
     }
 
     /// The key file of a configuration, if it has one.

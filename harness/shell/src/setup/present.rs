@@ -44,7 +44,8 @@ impl Cluster {
         if online.len() >= self.nodes.len() {
             return Ok(());
         }
-        Err(format!("this needs all nodes, and only {} run: start the others, or --remove them", online.join(" ")).into())
+        Err(format!("this needs all nodes, and only {} run: start the others, or --remove them", online.join(" "))
+            .into())
     }
 
     /// The files of a node.
@@ -57,12 +58,15 @@ impl Cluster {
     pub(super) fn change(&mut self, text: String, force: bool) -> Result<(), Problem> {
         let config = check(&text, &host())?;
         let nodes = machines_of(&config);
-        let stay: Vec<Located> = self.nodes.iter().filter(|old| nodes.iter().any(|new| new.name == old.name)).cloned().collect();
+        let stay: Vec<Located> =
+            self.nodes.iter().filter(|old| nodes.iter().any(|new| new.name == old.name)).cloned().collect();
         match Members::reach(&socket_path()).and_then(|mut members| members.push(text.as_bytes(), force)) {
             Ok(spread) => {
                 for Located { name, .. } in stay.iter().rev() {
                     match spread.absent.contains(name) {
-                        true => println!("{name} does not run and keeps its old corosync.conf: `metronome setup --add --replace {name}` when it is back"),
+                        true => println!(
+                            "{name} does not run and keeps its old corosync.conf: `metronome setup --add --replace {name}` when it is back"
+                        ),
                         false => println!("{name}: corosync.conf is the new one"),
                     }
                 }

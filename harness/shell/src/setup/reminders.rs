@@ -46,6 +46,10 @@ mod tests {
             is_untested(&Document::parse(&text).unwrap())
         };
         assert!(untested("stonith", "yes", "room"));
-        assert!(!untested("stonith", "yes", TESTED) && !untested("stonith", "off", "room") && !untested("ocf", "yes", "room"));
+        assert!(
+            !untested("stonith", "yes", TESTED)
+                && !untested("stonith", "off", "room")
+                && !untested("ocf", "yes", "room")
+        );
     }
 }

@@ -10,8 +10,13 @@ use std::time::{Duration, Instant};
 
 pub(super) const UNIT: &str = NODE.name;
 const NODE: Unit = Unit { name: "metronome.service", command: "node", text: include_str!("metronome.service") };
-pub(super) const REMOTE: Unit = Unit { name: "metronome-remote.service", command: "remote", text: include_str!("metronome-remote.service") };
-pub(super) const ARBITER: Unit = Unit { name: "metronome-arbiter.service", command: "corosync-qnetd -s req", text: include_str!("metronome-arbiter.service") };
+pub(super) const REMOTE: Unit =
+    Unit { name: "metronome-remote.service", command: "remote", text: include_str!("metronome-remote.service") };
+pub(super) const ARBITER: Unit = Unit {
+    name: "metronome-arbiter.service",
+    command: "corosync-qnetd -s req",
+    text: include_str!("metronome-arbiter.service"),
+};
 /// The path of the packaged program.
 const PACKAGED: &str = "/usr/sbin/metronome";
 /// How long a node may need to move its resources away: the default of `shutdown-escalation`.
@@ -66,7 +71,10 @@ impl Unit {
     /// Starts it, now and whenever the machine starts. Returns a message for the administrator.
     pub(super) fn start(&self) -> Result<String, String> {
         if !is_there() {
-            return Ok(format!("this machine has no systemd: start `metronome {}`, now and whenever the machine starts", self.command));
+            return Ok(format!(
+                "this machine has no systemd: start `metronome {}`, now and whenever the machine starts",
+                self.command
+            ));
         }
         self.enable()?;
         systemctl(&["start", self.name]).map(|()| format!("{} runs", self.name))
@@ -147,7 +155,10 @@ pub(super) fn runs() -> bool {
 pub(super) fn reload() -> Result<(), String> {
     let ask = || Client::connect(&socket_path())?.ask(Request::Reload);
     if runs() && ask().map_err(|error| error.to_string())? != Answer::Ok {
-        return Err("the nodes have refused the new corosync.conf. Their logs show why; `crm corosync reload` tries again".to_owned());
+        return Err(
+            "the nodes have refused the new corosync.conf. Their logs show why; `crm corosync reload` tries again"
+                .to_owned(),
+        );
     }
     Ok(())
 }

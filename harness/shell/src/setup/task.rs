@@ -8,14 +8,19 @@ use serde::{Deserialize, Serialize};
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Task {
-    BecomeHost { key: Vec<u8>, replace: bool },
+    BecomeHost {
+        key: Vec<u8>,
+        replace: bool,
+    },
     /// Let in nodes with this key, too.
     ExpectKey(Vec<u8>),
     /// Let in only nodes with this key.
     SwitchKey(Vec<u8>),
     LeaveAsHost,
     /// Run an arbiter, and answer with new certificates for this cluster.
-    Arbitrate { cluster: String },
+    Arbitrate {
+        cluster: String,
+    },
     /// Say which ports of the other nodes are closed.
     Knock,
 }

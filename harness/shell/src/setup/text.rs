@@ -111,7 +111,8 @@ pub(super) fn without_node(text: &str, name: &str, nodes: usize) -> String {
 pub(super) fn with_addresses(text: &str, machine: &Located) -> String {
     let lines = placed(text);
     let block = block(&lines, &machine.name);
-    let places = (0..LINKS).filter_map(|link| block.clone().find(|&at| lines[at].value(&format!("ring{link}_addr")).is_some()));
+    let places =
+        (0..LINKS).filter_map(|link| block.clone().find(|&at| lines[at].value(&format!("ring{link}_addr")).is_some()));
     with_values(text, places.zip(machine.addresses.iter().copied()))
 }
 
@@ -128,7 +129,9 @@ fn with_values(text: &str, values: impl IntoIterator<Item = (usize, IpAddr)>) ->
 /// there it lets the last node go on (corosync-qdevice(8)).
 pub(super) fn with_arbiter(text: &str, host: IpAddr, nodes: usize) -> String {
     let mut lines = placed(text);
-    if let Some(at) = lines.iter().position(|line| line.around == ["quorum", "device", "net"] && line.value("host").is_some()) {
+    if let Some(at) =
+        lines.iter().position(|line| line.around == ["quorum", "device", "net"] && line.value("host").is_some())
+    {
         return with_values(text, [(at, host)]);
     }
     let (votes, algorithm) = if nodes.is_multiple_of(2) { ("        votes: 1\n", "ffsplit") } else { ("", "lms") };
@@ -217,7 +220,9 @@ mod tests {
 
     #[test]
     fn a_node_moves_on_the_links_that_it_has() {
-        let text = |n2: &Located| fresh("web", &[machine("n1", &["10.0.0.1", "fd00::1"]), n2.clone()]).replace("ring1", "ring3");
+        let text = |n2: &Located| {
+            fresh("web", &[machine("n1", &["10.0.0.1", "fd00::1"]), n2.clone()]).replace("ring1", "ring3")
+        };
         let (old, new) = (machine("n2", &["10.0.0.2", "fd00::2"]), machine("n2", &["10.0.0.9", "fd00::9"]));
         assert_eq!(with_addresses(&text(&old), &new), text(&new));
     }

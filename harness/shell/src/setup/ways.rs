@@ -54,7 +54,9 @@ impl Way {
         let word = match self {
             Way::Ssh => {
                 let mut word = None;
-                let done = ssh_to(machine, "--task", &task, &mut |line| word = serde_json::from_str(line).ok().or(word.take()));
+                let done = ssh_to(machine, "--task", &task, &mut |line| {
+                    word = serde_json::from_str(line).ok().or(word.take())
+                });
                 done.and_then(|()| word.ok_or_else(|| "no answer came".to_owned()))
             }
             Way::Code(own) => hand_out(own, machine, &task),

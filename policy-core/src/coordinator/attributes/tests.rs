@@ -387,3 +387,16 @@ fn a_node_without_a_name_gets_no_attribute() {
     let update = Update::new("x", Some("1"), "");
     assert_eq!(net.managers[0].request(Request::Update(vec![update])), Err(AttributeError::Nameless));
 }
+
+/// [CT-1.6]: under the old id the value would bring back the `node_state` of the old machine.
+#[test]
+fn a_machine_that_takes_over_a_name_is_written_under_its_own_id() {
+    let mut net = Net::new(2);
+    net.managers.pop();
+    net.managers[0].handle_group(net.now, &[], &[2]);
+    net.settle();
+    net.managers[0].handle_group(net.now, &[(7, "n2".to_owned())], &[]);
+    net.ask(0, Request::update("load", Some("1"), "n2"));
+    let written = format!("{:?}", net.writes.last());
+    assert!(written.contains("status-7-load"), "{written}");
+}

@@ -1,7 +1,8 @@
 //! Reactions to changes of the CIB, above all for the present transition ([CT-5.12]).
 
 use super::coordinate::Abort;
-use super::{Controller, Generation, State};
+use super::{Controller, Generation, Membership, NodeId, Output, Peer, State};
+use crate::coordinator::attributes::Request;
 use crate::coordinator::transition::{Completion, INFINITY};
 use cib_core::xml::{Document, XmlNode};
 use std::time::Duration;
@@ -49,6 +50,14 @@ fn is_urgent(change: &CibChange, patch: &Document) -> bool {
     let Some(object) = change.object else { return true };
     let mut names = std::iter::once(object).chain(patch.descendants(object)).filter_map(|n| patch.attr(n, "name"));
     names.any(|name| URGENT.contains(&name) || name.starts_with("fail-count-"))
+}
+
+/// The entries of cluster nodes in `nodes` and in `status`.
+fn entries(doc: &Document) -> impl Iterator<Item = XmlNode> {
+    let sections = [doc.path(doc.root(), &["configuration", "nodes"]), doc.child(doc.root(), "status")];
+    let is_remote = |entry| doc.attr(entry, "type") == Some("remote") || doc.attr(entry, "remote_node").is_some();
+    let of_member = move |&entry: &XmlNode| matches!(doc.name(entry), "node" | "node_state") && !is_remote(entry);
+    sections.into_iter().flatten().flat_map(|section| doc.children(section)).filter(of_member)
 }
 
 impl Controller {
@@ -115,12 +124,44 @@ impl Controller {
             let known = id == self.me.id || self.peers.get(id).is_some() || self.peers.named(name).is_some();
             let gone = away("in_ccm") && away("crmd");
             if !known && !gone {
-                self.peers.learn(id, name).state = Some(super::Membership::Lost);
+                self.peers.learn(id, name).state = Some(Membership::Lost);
             }
         }
         // At the end of a join, all nodes are written anyway.
         if self.is_dc && self.peers.len() > before && !matches!(self.state, State::Integration | State::FinalizeJoin) {
             self.write_all_nodes(now, super::status::Fields::ALL);
+        }
+    }
+
+    /// Records entries with the name of a known node, but an id that no node has ([CT-4.7]).
+    pub(super) fn note_stale_nodes(&mut self, doc: &Document) {
+        let stale = |entry| {
+            let id = doc.id(entry)?;
+            self.peers.named(doc.attr(entry, "uname")?)?;
+            let known = id.parse().is_ok_and(|id| self.peers.get(id).is_some());
+            (!known).then(|| id.to_owned())
+        };
+        self.stale_nodes = entries(doc).filter_map(stale).collect();
+    }
+
+    /// Forgets lost nodes that an administrator has deleted. Otherwise the next change of the membership would write them again.
+    pub(super) fn forget_deleted_nodes(&mut self, doc: &Document, changes: &[CibChange]) {
+        let recorded = |id: NodeId| entries(doc).any(|entry| doc.id(entry).is_some_and(|text| text.parse() == Ok(id)));
+        let deleted = |id: NodeId| {
+            let paths =
+                ["configuration/nodes/node", "status/node_state"].map(|entry| format!("/cib/{entry}[@id='{id}']"));
+            changes.iter().any(|change| change.kind == ChangeKind::Delete && paths.contains(&change.path))
+        };
+        // Whoever erases all nodes does not mean this one, which may have yet to be fenced.
+        let is_gone = |peer: &&Peer| {
+            peer.state == Some(Membership::Lost) && deleted(peer.id) && !recorded(peer.id) && recorded(self.me.id)
+        };
+        let gone: Vec<NodeId> = self.peers.iter().filter(is_gone).map(|peer| peer.id).collect();
+        for node in gone.into_iter().flat_map(|id| self.peers.forget(Some(id), None)) {
+            self.fencing.failures.remove(&node);
+            if self.is_dc {
+                self.outputs.push_back(Output::Attribute(Request::PeerRemove { node, reap: true }));
+            }
         }
     }
 
@@ -132,7 +173,7 @@ impl Controller {
         }
         let path = change.path.as_str();
         let entry = ENTRIES.iter().find_map(|top| path.strip_prefix(top)).and_then(|rest| rest.strip_prefix('/'));
-        let of_active = |id: &str| id.parse().is_ok_and(|id| self.peers.get(id).is_some_and(super::Peer::is_active));
+        let of_active = |id: &str| id.parse().is_ok_and(|id| self.peers.get(id).is_some_and(Peer::is_active));
         ENTRIES.contains(&path) || entry.is_some_and(|e| !e.contains('/') && last_id(e).is_some_and(of_active))
     }
 
@@ -149,7 +190,7 @@ impl Controller {
     /// Writes nodes and their states again, and starts an election ([CT-3.1]).
     fn repair_status(&mut self, now: Duration) {
         self.write_all_nodes(now, super::status::Fields::ALL);
-        self.outputs.push_back(super::Output::Attribute(crate::coordinator::attributes::Request::Refresh));
+        self.outputs.push_back(Output::Attribute(Request::Refresh));
         self.append(super::fsa::Input::Election);
     }
 
