@@ -29,8 +29,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
-use totem_core::config::Config;
-use totem_core::link::Settings;
+use totem_core::config::{Config, CryptoModel};
+use totem_core::link::{Secret, Settings};
 use totem_core::services::State;
 
 /// Seconds since the epoch at the beginning of every simulation: 2026-01-01 00:00:00 UTC.
@@ -116,6 +116,9 @@ pub struct Builder {
     commands: Vec<Command>,
     always: Vec<Rule>,
     pub(super) finally: Vec<Rule>,
+    pub(super) single_losses: bool,
+    /// The longest limit of [`back_within`](Self::back_within).
+    pub(super) allowed_outage: Duration,
     pub(super) seeds: u64,
     pub(super) until: Option<Duration>,
 }
@@ -153,6 +156,8 @@ impl Builder {
             commands: Vec::new(),
             always: Vec::new(),
             finally: Vec::new(),
+            single_losses: false,
+            allowed_outage: Duration::ZERO,
             seeds: 1,
             until: None,
         }
@@ -421,7 +426,7 @@ impl Builder {
 
     /// The same with another seed, and with these events instead of random faults.
     pub(super) fn of_seed(&self, seed: u64, drawn: &[At<Event>]) -> Self {
-        Builder { seed, faults: None, ..self.clone() }.events(drawn.iter().cloned())
+        Builder { seed, faults: None, single_losses: false, ..self.clone() }.events(drawn.iter().cloned())
     }
 
     /// The names of nodes, resources and states.
@@ -453,7 +458,8 @@ impl Builder {
     ///
     /// # Errors
     /// Nodes or configuration are wrong.
-    pub fn build(self) -> Result<Simulation, BuildError> {
+    pub fn build(mut self) -> Result<Simulation, BuildError> {
+        self.events.extend(self.losses(self.seed).concat());
         if self.nodes.is_empty() {
             return Err(BuildError::Nodes("at least one is needed".to_owned()));
         }
@@ -510,6 +516,7 @@ impl Builder {
                 boot: 0,
                 life: None,
                 installing: false,
+                reverted: false,
                 own: OwnAgents::default(),
                 copies: Copies::default(),
                 observed: None,
@@ -525,6 +532,7 @@ impl Builder {
             check.spare(*from, &self.nodes, spared);
         }
         let mut simulation = Simulation {
+            past: super::snapshots::Past::of(self.clone()),
             now: Duration::ZERO,
             rng,
             hosts,
@@ -566,7 +574,7 @@ impl Builder {
         }
         let (mut events, mut steps) = (self.events, self.steps);
         if let Some(kinds) = &self.ordinary {
-            let day = kinds.day(self.seed, &self.nodes, &check::primitives(&doc));
+            let day = kinds.within(&self.totem).day(self.seed, &self.nodes, &check::primitives(&doc));
             events.extend(day.events);
             steps.extend(day.steps);
             if !day.spared.is_empty() {
@@ -613,7 +621,10 @@ const INTERFACE_MTU: u32 = 1500;
 /// The redundant links of a node. Each start has another seed for them.
 fn knet(config: &Config) -> Settings {
     let interface_mtu = config.links.iter().map(|link| (link.number, INTERFACE_MTU)).collect();
-    Settings { config: config.clone(), protection: None, interface_mtu, seed: [0; 32] }
+    // Corosync's own ciphers change nothing that a simulation could show.
+    let sealed = config.totem.crypto_model == CryptoModel::Metronome;
+    let protection = sealed.then(|| Secret::new("metronome", &[1; 128]).expect("long enough").into());
+    Settings { config: config.clone(), protection, interface_mtu, seed: [0; 32] }
 }
 
 impl Builder {

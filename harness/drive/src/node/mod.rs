@@ -314,6 +314,11 @@ impl<'g> Driver<'g> {
                         unwritten.push(step);
                     }
                 }
+                Output::Member(said) => {
+                    // The first keys of the votes are among these, and the ring's loop does not see them.
+                    io.desk.note(&said);
+                    first.push(Output::Member(said));
+                }
                 other => first.push(other),
             }
         }
@@ -530,7 +535,10 @@ impl<'g> Driver<'g> {
                 self.runner.kill(run, scope);
             }
             Output::Remote { remote, output } => self.remotes.carry_out(&remote, output),
-            Output::Event(event) => self.note_event(&event),
+            Output::Event(event) => {
+                self.answers.end_attributes(&event);
+                self.note_event(&event);
+            }
             Output::Member(output) => self.member_said(output),
             Output::Reply { number, reply } => self.answers.end(number, reply),
             Output::Exit { code } => {
