@@ -631,6 +631,8 @@ impl Builder {
     fn corosync(&self) -> Corosync {
         Corosync {
             nodes: self.nodes.clone(),
+            ids: (1..).take(self.nodes.len()).collect(),
+            removed: Default::default(),
             links: self.links,
             totem: self.totem.clone(),
             interfaces: self.interfaces.clone(),

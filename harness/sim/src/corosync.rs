@@ -1,11 +1,17 @@
 //! The `corosync.conf` of a simulated cluster.
 
+use super::NodeIx;
 use super::build::address_of;
+use std::collections::BTreeSet;
 
 /// What it is made of.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Corosync {
     pub(super) nodes: Vec<String>,
+    /// Their ids.
+    pub(super) ids: Vec<u32>,
+    /// Those that were taken out of the cluster.
+    pub(super) removed: BTreeSet<NodeIx>,
     /// Redundant links; 0: one network of plain datagrams.
     pub(super) links: u8,
     pub(super) totem: Vec<(String, String)>,
@@ -43,7 +49,7 @@ impl Corosync {
             for (_, votes) in self.votes.iter().filter(|(node, _)| node == name) {
                 text.push_str(&format!("    quorum_votes: {votes}\n"));
             }
-            text.push_str(&format!("    name: {name}\n    nodeid: {}\n  }}\n", i + 1));
+            text.push_str(&format!("    name: {name}\n    nodeid: {}\n  }}\n", self.ids[i]));
         }
         text.push_str("}\n");
         text

@@ -121,8 +121,8 @@ impl Simulation {
             }
             Output::Event(event) => self.note_event(at, &event),
             Output::Member(member::Output::Link { host, link, up }) => {
-                let other = host.0 as usize - 1;
-                let name = self.hosts.get(other).map_or("?", |h| h.name.as_str());
+                let other = self.hosts.iter().find(|other| other.config.id == host.0);
+                let name = other.map_or("?", |h| h.name.as_str());
                 let text = format!("link {link} to {name} is {}", if up { "up" } else { "down" });
                 self.note(Some(at), Kind::Ring, text);
             }

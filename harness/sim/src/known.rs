@@ -124,7 +124,7 @@ impl Known {
     /// It refers to a node that does not exist.
     pub(super) fn step(&self, step: &Step) -> Result<(), BuildError> {
         match step {
-            Step::Upgrade(node) | Step::Downgrade(node) => self.node(node),
+            Step::Upgrade(node) | Step::Downgrade(node) | Step::Remove(node) | Step::Add(node) => self.node(node),
             Step::Unreachable(node) | Step::Revert(node, _) => self.node(node),
             Step::Confirm(nodes) | Step::Suspend(nodes, _) => nodes.iter().try_for_each(|node| self.node(node)),
             Step::List(node, listed) => std::iter::once(node).chain(listed).try_for_each(|node| self.node(node)),

@@ -157,6 +157,7 @@ mod plans;
 mod programs;
 mod releases;
 mod remote;
+mod replacing;
 mod replicated;
 pub mod report;
 mod rules;

@@ -41,7 +41,7 @@ impl Simulation {
             Event::Order(order) => return self.check.ordered(self.now, at, order),
             // If less than a majority may continue, changes that only they have can be lost.
             Event::Acknowledged { number, ok: true } if self.hears_majority(at) => self.check.acknowledged(*number),
-            Event::Group { joined, .. } if joined.contains(&(at as u32 + 1)) => self.check.order.joined(at),
+            Event::Group { joined, .. } if joined.contains(&self.hosts[at].config.id) => self.check.order.joined(at),
             _ => {}
         }
         if let Event::Ring { id, members } = event {
@@ -165,7 +165,7 @@ impl Simulation {
 
     /// The status of the links from one node to another.
     fn links_between(&self, from: &str, to: &str) -> impl Iterator<Item = LinkStatus> {
-        let to = self.index(to).map(|at| NodeId(at as u32 + 1));
+        let to = self.index(to).map(|at| NodeId(self.hosts[at].config.id));
         let links = self.node(from).and_then(|n| n.member().status().links);
         links.into_iter().flat_map(|links| links.links()).filter(move |l| Some(l.host) == to)
     }
@@ -184,7 +184,7 @@ impl Simulation {
 
     fn joined(&self, name: &str) -> bool {
         let Some(at) = self.index(name) else { return self.connected(name) };
-        let id = at as u32 + 1;
+        let id = self.hosts[at].config.id;
         self.hosts.iter().filter_map(|h| h.node()).any(|n| n.is_dc() && n.status().controller.confirmed.contains(&id))
     }
 

@@ -58,6 +58,8 @@ impl Simulation {
                 self.note(Some(at), Kind::Fault, format!("{text}: {answer}"));
             }
             Step::Unreachable(name) => self.on_node(&name, &text, Self::unreachable),
+            Step::Remove(name) => self.on_node(&name, &text, Self::remove_machine),
+            Step::Add(name) => self.on_node(&name, &text, Self::add_machine),
             Step::List(name, listed) => self.on_node(&name, &text, |s, at| s.list(at, &listed)),
             Step::Revert(name, age) => self.on_node(&name, &text, |s, at| s.revert(at, age)),
             Step::Suspend(guests, span) => {

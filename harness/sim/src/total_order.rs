@@ -11,28 +11,35 @@ use totem_core::wire::NodeId;
 pub(super) struct TotalOrder {
     evs: Evs,
     lives: BTreeMap<(u32, u32), u32>,
-}
-
-fn id(node: NodeIx) -> u32 {
-    node as u32 + 1
+    /// The ids of new machines. The others count from 1.
+    ids: BTreeMap<NodeIx, u32>,
 }
 
 impl TotalOrder {
+    fn id(&self, node: NodeIx) -> u32 {
+        self.ids.get(&node).copied().unwrap_or(node as u32 + 1)
+    }
+
+    /// A new machine takes the place of a node.
+    pub(super) fn renumber(&mut self, node: NodeIx, id: u32) {
+        self.ids.insert(node, id);
+    }
+
     /// A node starts. `life` is its own number for this start.
     pub(super) fn started(&mut self, node: NodeIx, life: u32) {
-        let as_told = self.evs.life(NodeId(id(node)));
-        self.lives.insert((id(node), life), as_told);
+        let as_told = self.evs.life(NodeId(self.id(node)));
+        self.lives.insert((self.id(node), life), as_told);
     }
 
     /// A node has ended. `forgot`: its stored ring sequence is lost, too.
     pub(super) fn gone(&mut self, node: NodeIx, forgot: bool) {
         // A crash by itself breaks no invariant.
-        let _ = self.evs.observe(NodeId(id(node)), Event::Crashed { forgot });
+        let _ = self.evs.observe(NodeId(self.id(node)), Event::Crashed { forgot });
     }
 
     /// A node has joined the group.
     pub(super) fn joined(&mut self, node: NodeIx) {
-        let _ = self.evs.observe(NodeId(id(node)), Event::Joined);
+        let _ = self.evs.observe(NodeId(self.id(node)), Event::Joined);
     }
 
     fn token(&self, node: u32, life: u32, count: u32) -> Token {
@@ -42,7 +49,7 @@ impl TotalOrder {
 
     /// Takes what a node has submitted or seen.
     pub(super) fn observe(&mut self, node: NodeIx, order: &Order) -> Result<(), Violation> {
-        let at = NodeId(id(node));
+        let at = NodeId(self.id(node));
         match *order {
             Order::Submitted { life, count } => {
                 let token = self.token(at.0, life, count);
@@ -58,7 +65,7 @@ impl TotalOrder {
 
     /// Call this when the cluster is at rest. Finds gaps, and messages that never came back. `alive` are the nodes that run.
     pub(super) fn finish(&self, alive: impl Iterator<Item = NodeIx>) -> Result<(), Violation> {
-        let alive: Vec<NodeId> = alive.map(|node| NodeId(id(node))).collect();
+        let alive: Vec<NodeId> = alive.map(|node| NodeId(self.id(node))).collect();
         self.evs.finish(&alive)
     }
 

@@ -47,7 +47,10 @@ pub(super) fn add(cluster: &mut Cluster, machine: &Machine) -> Result<(), Proble
     println!("{arbiter}");
     certify(cluster, &arbiter)?;
     if !is(cluster, machine) {
+        let old = DeviceSettings::read(&cluster.config)?;
         cluster.change(text::with_arbiter(&cluster.text, address, cluster.nodes.len()), false)?;
+        // The last vote of the old arbiter counts for this long, and would pass for that of the new one.
+        std::thread::sleep(old.map_or(Duration::ZERO, |old| old.timeout));
     }
     if !within(VOTED, || without_vote().is_some_and(|nodes| nodes.is_empty())) {
         let nodes = without_vote().unwrap_or_default().join(" ");

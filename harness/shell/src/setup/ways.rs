@@ -37,7 +37,7 @@ impl Way {
         let mut all = true;
         for machine @ Located { name, .. } in machines {
             let done = match self {
-                Way::Ssh => ssh_to(machine, "--receive", &bundle, &mut |line| say(name, line)),
+                Way::Ssh => send(machine, &bundle),
                 Way::Code(own) => hand_out(own, machine, &bundle).and_then(|word| heard(name, word)).map(drop),
             };
             all &= done.inspect_err(|error| eprintln!("{name}: {error}")).is_ok();
@@ -50,13 +50,15 @@ impl Way {
     /// # Errors
     /// What went wrong, on the other machine or on the way.
     pub(super) fn order(self, machine: &Located, task: &Task) -> Result<Secrets, String> {
+        let of_node = matches!(task, Task::Knock);
         let task = serde_json::to_vec(task).expect("text can be written");
         let word = match self {
             Way::Ssh => {
+                // The name of a remote host or an arbiter is only a label, and may mean another machine.
+                let address = elsewhere(machine).filter(|_| !of_node);
                 let mut word = None;
-                let done = ssh_to(machine, "--task", &task, &mut |line| {
-                    word = serde_json::from_str(line).ok().or(word.take())
-                });
+                let hear = &mut |line: &str| word = serde_json::from_str(line).ok().or(word.take());
+                let done = ssh(&address.unwrap_or_else(|| target(machine)), &machine.name, &["--task"], &task, hear);
                 done.and_then(|()| word.ok_or_else(|| "no answer came".to_owned()))
             }
             Way::Code(own) => hand_out(own, machine, &task),
@@ -73,12 +75,18 @@ fn heard(name: &str, word: Word) -> Result<Secrets, String> {
     Ok(word.secrets)
 }
 
-/// Like [`ssh`]. The name of a machine that has moved may still mean its old address, so the new one is tried, too.
-fn ssh_to(machine: &Located, option: &str, input: &[u8], hear: &mut dyn FnMut(&str)) -> Result<(), String> {
+/// The address of a machine, if its name means another one.
+fn elsewhere(machine: &Located) -> Option<String> {
+    let named = super::look_up(&target(machine));
+    machine.addresses.first().filter(|address| !named.contains(address)).map(ToString::to_string)
+}
+
+/// Sends a bundle. The name of a node that has moved may still mean its old address, so the new one is tried, too.
+fn send(machine: &Located, bundle: &[u8]) -> Result<(), String> {
+    let to = |target: &str| ssh(target, &machine.name, &["--receive"], bundle, &mut |line| say(&machine.name, line));
     let first = target(machine);
-    let moved = || machine.addresses.first().filter(|address| !super::look_up(&first).contains(address));
-    ssh(&first, &machine.name, &[option], input, hear).or_else(|error| match moved() {
-        Some(address) if error == unreached(&first) => ssh(&address.to_string(), &machine.name, &[option], input, hear),
+    to(&first).or_else(|error| match elsewhere(machine) {
+        Some(address) if error == unreached(&first) => to(&address),
         _ => Err(error),
     })
 }

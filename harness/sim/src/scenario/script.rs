@@ -8,7 +8,8 @@ use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 /// The words that begin a [`Step`].
-pub(super) const VERBS: [&str; 7] = ["upgrade", "downgrade", "confirm", "unreachable", "list", "suspend", "revert"];
+pub(super) const VERBS: [&str; 9] =
+    ["upgrade", "downgrade", "confirm", "unreachable", "list", "suspend", "revert", "remove", "add"];
 
 /// Everything that a scenario file can say: a [`Scenario`], which can get no new fields, and the statements that came later.
 #[derive(Clone, Debug, PartialEq, Default)]
@@ -45,6 +46,10 @@ pub enum Step {
     /// `revert NODE by D`: a guest is set back to a snapshot of this age: its node's memory, its disk and its clock. Its services stay as they are. Nothing happens
     /// unless the node ran then and runs now.
     Revert(String, Duration),
+    /// `remove NODE`: all other nodes take it out of their `corosync.conf`, while they run.
+    Remove(String),
+    /// `add NODE`: a new machine with this name, an empty disk and a new id is listed by all, and boots. The old one is switched off.
+    Add(String),
 }
 
 impl fmt::Display for Step {
@@ -55,6 +60,8 @@ impl fmt::Display for Step {
             Step::Confirm(without) if without.is_empty() => f.write_str("confirm upgrade"),
             Step::Confirm(without) => write!(f, "confirm upgrade without {}", without.join(" ")),
             Step::Unreachable(node) => write!(f, "unreachable {node}"),
+            Step::Remove(node) => write!(f, "remove {node}"),
+            Step::Add(node) => write!(f, "add {node}"),
             Step::List(node, listed) => write!(f, "list {node} {}", listed.join(" ")),
             Step::Suspend(guests, time) => write!(f, "suspend {} for {}", guests.join(" "), span(*time)),
             Step::Revert(node, age) => write!(f, "revert {node} by {}", span(*age)),
@@ -128,6 +135,8 @@ impl Script {
                     "upgrade" => Step::Upgrade(node(&self.scenario, words)?),
                     "downgrade" => Step::Downgrade(node(&self.scenario, words)?),
                     "unreachable" => Step::Unreachable(node(&self.scenario, words)?),
+                    "remove" => Step::Remove(node(&self.scenario, words)?),
+                    "add" => Step::Add(node(&self.scenario, words)?),
                     "list" => Step::List(node(&self.scenario, words)?, nodes(&self.scenario, words)?),
                     "revert" => {
                         let guest = node(&self.scenario, words)?;

@@ -1,0 +1,44 @@
+//! Machines that are taken out of a simulated cluster, and new ones that take their names.
+
+use super::scenario::Event;
+use super::{Kind, NodeIx, Simulation};
+
+impl Simulation {
+    /// All other nodes take a node out of their lists. Its own list stays as it is.
+    pub(super) fn remove_machine(&mut self, at: NodeIx) {
+        self.corosync.removed.insert(at);
+        self.spread_list();
+    }
+
+    /// A new machine boots in place of this one: with its name and address, an empty disk, and an id that no node has had.
+    pub(super) fn add_machine(&mut self, at: NodeIx) {
+        let name = self.hosts[at].name.clone();
+        self.event(Event::Crash(name.clone()));
+        self.event(Event::Erase(name));
+        let id = self.corosync.ids.iter().max().map_or(1, |last| last + 1);
+        self.corosync.ids[at] = id;
+        self.corosync.removed.remove(&at);
+        self.hosts[at].config.id = id;
+        self.check.order.renumber(at, id);
+        self.spread_list();
+        self.boot(at);
+    }
+
+    /// Gives all listed nodes the present list. Those that run reload it.
+    fn spread_list(&mut self) {
+        let listed: Vec<NodeIx> = (0..self.hosts.len()).filter(|at| !self.corosync.removed.contains(at)).collect();
+        let names: Vec<String> = listed.iter().map(|&at| self.hosts[at].name.clone()).collect();
+        for at in listed {
+            self.list(at, &names);
+            let config = self.hosts[at].config.totem.clone();
+            let mut refusal = None;
+            self.with_ring(at, |ring, now| refusal = ring.member().reconfigure(now, &config).err());
+            match refusal {
+                Some(error) => {
+                    self.note(Some(at), Kind::Fault, format!("cannot read its configuration again: {error}"))
+                }
+                None => self.with_services(at, |services, _| services.reconfigure(&config)),
+            }
+        }
+    }
+}
