@@ -278,7 +278,8 @@ impl Simulation {
     pub(super) fn unreachable(&mut self, at: NodeIx) {
         for other in (0..self.hosts.len()).filter(|other| *other != at) {
             if self.hosts[other].paused.is_none() {
-                self.with_ring(other, |ring, now| ring.member().handle_hang_up(now, NodeId(at as u32 + 1)));
+                let id = NodeId(self.hosts[at].config.id);
+                self.with_ring(other, |ring, now| ring.member().handle_hang_up(now, id));
                 for link in 0..self.network.links() {
                     let to = super::build::address_of(at, link);
                     self.with_ring(other, |ring, now| ring.member().handle_refused(now, LinkIx(link as u8), to));

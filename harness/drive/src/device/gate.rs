@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::server_name::{PROVIDER, next_record};
 use crate::certificates::{self, AUTHORITY, Credentials, DAY, OF_ARBITER, SERVER, Summary, Watched};
-use rustls::crypto::ring;
-use rustls::server::WebPkiClientVerifier;
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{ServerConfig, ServerConnection};
 use totem_core::quorum::arbiter::{ArbiterError, Framing, Kind, Message};
 
@@ -42,7 +42,7 @@ fn load(folder: &Path, client_certificates: bool) -> io::Result<(Arc<ServerConfi
     let Credentials { roots, own, summaries } = Credentials::read(folder, SERVER)?;
     let wrong = |why: &dyn std::fmt::Display| io::Error::other(format!("{}: {why}", folder.join(SERVER).display()));
     let (chain, key) = own.ok_or_else(|| wrong(&"there is no such file"))?;
-    let provider = Arc::new(ring::default_provider());
+    let provider = PROVIDER.clone();
     let clients = match client_certificates {
         true => WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone())
             .build()
@@ -51,7 +51,10 @@ fn load(folder: &Path, client_certificates: bool) -> io::Result<(Arc<ServerConfi
     };
     let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = config.and_then(|config| config.with_client_cert_verifier(clients).with_single_cert(chain, key));
-    Ok((config.map_err(|error| wrong(&error))?.into(), summaries))
+    let mut config = config.map_err(|error| wrong(&error))?;
+    // Every connection shows its certificates anew.
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    Ok((config.into(), summaries))
 }
 
 impl Offer {
@@ -84,6 +87,7 @@ impl Offer {
             options: self.options.clone(),
             config: self.config.clone(),
             tls: None,
+            records: Vec::new(),
             cluster: None,
             framing: Framing::default(),
             begun: Vec::new(),
@@ -96,6 +100,8 @@ pub(super) struct Gate {
     options: ArbiterTls,
     config: Arc<ServerConfig>,
     tls: Option<ServerConnection>,
+    /// What has come of the next record of TLS.
+    records: Vec<u8>,
     /// The cluster that the node has named.
     cluster: Option<String>,
     framing: Framing,
@@ -113,13 +119,10 @@ impl Gate {
                 // One at a time, because the next one may be encrypted.
                 None => clear.extend(bytes.split_off_first()),
                 Some(tls) => {
-                    if tls.read_tls(&mut bytes)? == 0 {
-                        break;
+                    self.records.extend(std::mem::take(&mut bytes));
+                    while let Some(record) = next_record(&mut self.records) {
+                        clear.extend(decrypt(tls, &record, unsent)?);
                     }
-                    let state = tls.process_new_packets();
-                    drain(tls, unsent)?;
-                    clear.resize(state.map_err(io::Error::other)?.plaintext_bytes_to_read(), 0);
-                    tls.reader().read_exact(&mut clear)?;
                 }
             }
             for byte in clear {
@@ -181,6 +184,17 @@ impl Gate {
         }
         Ok(())
     }
+}
+
+fn decrypt(tls: &mut ServerConnection, mut record: &[u8], unsent: &mut Vec<u8>) -> io::Result<Vec<u8>> {
+    let mut clear = Vec::new();
+    while !record.is_empty() && tls.read_tls(&mut record)? > 0 {
+        let state = tls.process_new_packets();
+        drain(tls, unsent)?;
+        let length = state.map_err(io::Error::other)?.plaintext_bytes_to_read();
+        tls.reader().take(length as u64).read_to_end(&mut clear)?;
+    }
+    Ok(clear)
 }
 
 fn check_name(tls: &ServerConnection, cluster: &str) -> io::Result<()> {

@@ -6,6 +6,7 @@ mod checks;
 mod disk;
 mod gate;
 mod ping;
+mod server_name;
 #[cfg(test)]
 mod tests;
 mod tls;

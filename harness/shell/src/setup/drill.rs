@@ -52,10 +52,11 @@ pub fn test_fencing(node: &str) -> Result<(), Problem> {
     println!("{node} goes into standby, and its services move away.");
     crm(&format!("--wait node standby {node}"))?;
     let tested = reboot(&live, node, &report.online);
-    if !in_standby {
-        crm(&format!("node online {node}"))?;
+    let restored = if in_standby { Ok(()) } else { crm(&format!("node online {node}")) };
+    if restored.is_err() {
+        println!("{node} is still in standby: `crm node online {node}` ends that.");
     }
-    tested?;
+    tested.and(restored)?;
     crm(&format!("node attribute {node} set {TESTED} {}", jiff::Zoned::now().date()))?;
     println!("{node} is back: fencing works for it.");
     let untested =
@@ -100,34 +101,35 @@ fn reboot(live: &Live, node: &str, online: &[String]) -> Result<(), Problem> {
     if !within(MISSED, || lost().is_ok_and(|lost| lost.is_empty())) {
         return Err("nodes are coming and going: try again when the cluster is at rest".into());
     }
-    let mut order = FencingOrder::new(node, "reboot", DEVICE_S);
-    "test-fencing".clone_into(&mut order.client);
-    match live.inquire_for(BOOTED, Question::Fencing(FencingQuestion::Fence(order)))? {
-        Reply::Fencing(FencingReply::Ended(result)) if result.is_ok() => {}
-        Reply::Fencing(FencingReply::Ended(result)) => {
-            let why = result.reason.unwrap_or_else(|| "no device has succeeded".to_owned());
-            return Err(format!("{node} was not fenced: {why}. `crm history node {node}` says more").into());
-        }
-        _ => return Err("an answer to another question".into()),
-    }
-    if !within(MISSED, || lost().is_ok_and(|lost| !lost.is_empty())) {
-        return Err(format!(
-            "the device reports success, but {node} has not stopped: it switches nothing, or another machine"
-        )
-        .into());
-    }
-    println!("{node} is fenced. Waiting up to {} minutes for it to boot and join.", BOOTED.as_secs() / 60);
     let other = || lost().ok()?.into_iter().find(|name| name != node);
     let joined =
         || live.status().is_ok_and(|report| report.online.iter().any(|name| name == node)) && cib::is_online_now(node);
-    match (within(BOOTED, || other().is_some() || joined()), other()) {
-        (_, Some(other)) => {
-            Err(format!("{other} went down when {node} was fenced: are their devices mixed up?").into())
+    let returned = fence(live, node).and_then(|()| {
+        if !within(MISSED, || lost().is_ok_and(|lost| !lost.is_empty())) {
+            return Err(format!("the device reports success, but {node} has not stopped").into());
         }
-        (false, _) => Err(format!(
-            "{node} is not back: is it off, was it never switched at all, or does its node not start at boot?"
+        println!("{node} is fenced. Waiting up to {} minutes for it to boot and join.", BOOTED.as_secs() / 60);
+        Ok(within(BOOTED, || other().is_some() || joined()))
+    });
+    match other() {
+        Some(other) => Err(format!("{other} went down when {node} was fenced: are their devices mixed up?").into()),
+        None if returned? => Ok(()),
+        None => Err(format!(
+            "{node} is not back: is it off, was it not switched at all, or does its node not start at boot?"
         )
         .into()),
-        (true, _) => Ok(()),
+    }
+}
+
+fn fence(live: &Live, node: &str) -> Result<(), Problem> {
+    let mut order = FencingOrder::new(node, "reboot", DEVICE_S);
+    "test-fencing".clone_into(&mut order.client);
+    match live.inquire_for(BOOTED, Question::Fencing(FencingQuestion::Fence(order)))? {
+        Reply::Fencing(FencingReply::Ended(result)) if result.is_ok() => Ok(()),
+        Reply::Fencing(FencingReply::Ended(result)) => {
+            let why = result.reason.unwrap_or_else(|| "no device has succeeded".to_owned());
+            Err(format!("{node} was not fenced: {why}. `crm history node {node}` says more").into())
+        }
+        _ => Err("an answer to another question".into()),
     }
 }

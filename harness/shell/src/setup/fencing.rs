@@ -61,7 +61,11 @@ impl Device {
             Exit::Exited { code: 2, .. } => "says that the machine is off: is it that of another one?".to_owned(),
             Exit::Exited { stderr, .. } => {
                 let last = |word| stderr.lines().rfind(|line| !line.trim().is_empty() && line.contains(word));
-                format!("fails: {}", last("Failed").or(last("")).unwrap_or("it does not say why"))
+                let line = last("Failed").or(last("")).unwrap_or("it does not say why");
+                format!(
+                    "fails: {}. Check your answers, and the firewalls",
+                    line.rsplit("Failed: ").next().unwrap_or(line)
+                )
             }
             Exit::NotStarted(_) => "is missing: install the package fence-agents on all nodes".to_owned(),
             _ => format!("gets no answer within {} s", PATIENCE.as_secs()),

@@ -62,8 +62,10 @@ impl Cluster {
             self.nodes.iter().filter(|old| nodes.iter().any(|new| new.name == old.name)).cloned().collect();
         match Members::reach(&socket_path()).and_then(|mut members| members.push(text.as_bytes(), force)) {
             Ok(spread) => {
-                for Located { name, .. } in stay.iter().rev() {
+                for node @ Located { name, .. } in stay.iter().rev() {
                     match spread.absent.contains(name) {
+                        // One that moves gets its files next.
+                        true if !nodes.contains(node) => {}
                         true => println!(
                             "{name} does not run and keeps its old corosync.conf: `metronome setup --add --replace {name}` when it is back"
                         ),
