@@ -195,9 +195,9 @@ fn an_agent_without_meta_data_is_asked_to_reboot_before_it_switches_off() {
     for (behaves, asked) in [(Agent::Pass, &["reboot"][..]), (Agent::Fail, &["reboot", "off"])] {
         let mut c = Cluster::new(&["n1", "n2"]);
         c.device("n1", "a", "fence_broken", behaves, &[]);
-        c.run(seconds(1));
+        c.run(Duration::from_secs(1));
         c.request("n1", Request::new("x", "n3", "reboot", 60));
-        c.run(seconds(60));
+        c.run(Duration::from_secs(60));
         assert_eq!(c.ran.iter().map(|run| run.action.as_str()).collect::<Vec<_>>(), asked);
     }
 }

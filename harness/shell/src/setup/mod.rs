@@ -378,6 +378,13 @@ pub fn join_host(other: &str, machine: &str) -> Result<(), String> {
         Err(_) => ways::say(other, line),
     })?;
     println!("{}", ways::take(&Place::default(), &bundle.ok_or_else(|| format!("{other} has sent nothing"))?)?);
+    let nodes = Cluster::here(false).map_err(|error| error.to_string())?.nodes;
+    let is_other =
+        |node: &&Located| node.name == other || look_up(other).iter().any(|one| node.addresses.contains(one));
+    if !arrived(&nodes.iter().filter(is_other).cloned().collect::<Vec<_>>()) {
+        return Err("this machine is set up, but has not joined".to_owned());
+    }
+    conclude(&nodes, &[], Way::Ssh);
     Ok(())
 }
 
