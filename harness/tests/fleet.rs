@@ -2,11 +2,14 @@
 
 #![cfg(feature = "drive")]
 
+#[path = "fleet/production.rs"]
+mod production;
+
 use agents::native::{Agent, Context, Progress};
 use agents::standard::ExitStatus;
 use harness::fleet::{self, Bytes, Config, Fleet, Outcome, Placement, Refusal, Snapshot, State, Token};
 use std::io::{BufRead, BufReader};
-use std::net::UdpSocket;
+use std::net::{TcpListener, UdpSocket};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -23,7 +26,7 @@ const SECRET: [u8; 32] = [7; 32];
 /// Three ports after each other that nobody uses, without the number before them. No two tests get the same.
 fn port() -> u16 {
     static ASKED: AtomicU16 = AtomicU16::new(0);
-    let free = |port: u16| UdpSocket::bind(("127.0.0.1", port)).is_ok();
+    let free = |port: u16| UdpSocket::bind(("127.0.0.1", port)).is_ok() && TcpListener::bind(("127.0.0.1", port)).is_ok();
     let from = 20_000 + u16::try_from(std::process::id() % 20_000).expect("small");
     let mut own = std::iter::repeat_with(|| from + 4 * ASKED.fetch_add(1, Ordering::Relaxed));
     own.find(|port| (1..=3).all(|n| free(port + n))).expect("a free port")
@@ -354,6 +357,8 @@ async fn two_of_three_begin_although_the_third_is_not_there_yet() {
     let mut seat = one.exactly_one("billing");
     timeout(PATIENCE, seat.turn()).await.expect("a turn").expect("a member");
     assert!(one.view().awaited == ["n3"] && one.view().to_string().contains("go_on_without_majority"));
+    // Events do not wait for the third, as the first change does for ten seconds.
+    timeout(Duration::from_secs(9), one.publish("news", "early")).await.expect("at once").done().unwrap();
     let refused = timeout(PATIENCE, one.map("test").put("key", "early")).await.expect("an outcome");
     assert_eq!(refused, Outcome::Refused(Refusal::Unfounded));
     let _three = start(2).await.unwrap();

@@ -3,7 +3,8 @@
 use super::engine::Log;
 use super::plan::Endpoint;
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +23,12 @@ const SECRET: usize = 16;
 const SILENCE: std::ops::RangeInclusive<Duration> = Duration::from_millis(200)..=Duration::from_secs(60);
 /// Limits of [`Config::clock_drift`].
 const DRIFT: std::ops::RangeInclusive<f64> = 0.0..=0.25;
+
+/// Watchers that a member serves where the way to name the members implies some.
+const WATCHERS: u16 = 256;
+
+/// Finds the addresses of a host name.
+type Resolver = Arc<dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync>;
 
 /// Where a member can be reached: one address for each link. An address is an IP address or a host name, with a port where it is not the
 /// usual one: `10.0.0.1`, `db1.example.org`, `127.0.0.1:7001`, `[fd00::1]:7001`.
@@ -53,14 +60,14 @@ impl<T: ToString> From<Vec<T>> for Addresses {
 }
 
 /// Why a fleet cannot be as it was described.
-#[derive(Clone, Debug, PartialEq, Error)]
+#[derive(Clone, PartialEq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
     /// Nobody is named.
     #[error("the fleet has no members: name all its processes with .members([(\"n1\", \"10.0.0.1\"), ...])")]
     NoMembers,
     /// More than a ring can have.
-    #[error("{0} members are too many: {max} is the most. Let a few of them hold the state, and the others ask them", max = MEMBERS)]
+    #[error("{0} members are too many: {max} is the most. Let three or five decide, and make the others read_only", max = MEMBERS)]
     TooManyMembers(usize),
     /// This process is not in the list.
     #[error(
@@ -150,6 +157,11 @@ pub enum ConfigError {
     /// The engine refused what came out; its words say why.
     #[error("{0}")]
     Engine(String),
+    /// A read-only process has the name of one that votes.
+    #[error(
+        "'{0}' is read_only, and one of the members that vote: give it a name of its own, or take it out of .members(...)"
+    )]
+    Votes(String),
 }
 
 /// A fleet as one of its processes describes it. All processes say the same, but for their own name and directory.
@@ -177,6 +189,13 @@ pub struct Config {
     pub(super) silence: Duration,
     pub(super) drift: f64,
     pub(super) log: Log,
+    pub(super) patience: Duration,
+    pub(super) resolver: Resolver,
+    /// All members go by one host name.
+    pub(super) pooled: bool,
+    pub(super) read_only: bool,
+    /// `None`: no TCP port is opened.
+    pub(super) watchers: Option<u16>,
 }
 
 impl std::fmt::Debug for Config {
@@ -190,6 +209,9 @@ impl std::fmt::Debug for Config {
             .field("port", &self.port)
             .field("suspect_after", &self.silence)
             .field("clock_drift", &self.drift)
+            .field("patience", &self.patience)
+            .field("read_only", &self.read_only)
+            .field("watchers", &self.watchers)
             .finish_non_exhaustive()
     }
 }
@@ -207,15 +229,79 @@ impl Config {
             silence: Duration::from_millis(500),
             drift: 1.0 / 12.0,
             log: Arc::new(|_| {}),
+            patience: Duration::from_secs(30),
+            resolver: Arc::new(|host| Ok((host, 0).to_socket_addrs()?.map(|address| address.ip()).collect())),
+            pooled: false,
+            read_only: false,
+            watchers: None,
         }
     }
 
     /// All processes of the fleet, this one included, with their addresses; several addresses for one are several links, which stand in for
     /// each other. More than half of the members must reach each other for anything to be granted or changed: with three, one may be missing;
     /// with two, none.
+    ///
+    /// Host names need not resolve yet. That of a member which is missing is looked up twice a second, so it may come back at another address.
     #[must_use]
     pub fn members<N: Into<String>, A: Into<Addresses>>(mut self, members: impl IntoIterator<Item = (N, A)>) -> Self {
         self.members = members.into_iter().map(|(name, at)| (name.into(), at.into())).collect();
+        self.pooled = false;
+        self
+    }
+
+    /// The members are the first pods of a `StatefulSet` of Kubernetes, and this process is named after its pod. With the name `billing-1`, the headless
+    /// service `billing` and 3 voters they are `billing-0` at `billing-0.billing`, and so on. Pods with higher numbers are [read-only](Self::read_only), so
+    /// the set may be scaled to any size from `voters` up.
+    ///
+    /// The service needs `publishNotReadyAddresses: true`, and the set `podManagementPolicy: Parallel`: no member is ready before it has found others.
+    #[must_use]
+    pub fn stateful_set(mut self, service: &str, voters: u8) -> Self {
+        let pod =
+            self.name.rsplit_once('-').and_then(|(set, number)| Some((set.to_owned(), number.parse::<u32>().ok()?)));
+        let (set, number) = pod.unwrap_or_else(|| (self.name.clone(), 0));
+        self.read_only = number >= voters.into();
+        self.watchers.get_or_insert(WATCHERS);
+        self.members((0..voters).map(|n| (format!("{set}-{n}"), format!("{set}-{n}.{service}"))))
+    }
+
+    /// The members are somewhere among the addresses of one host name. Each takes the one of its own machine, and asks at the others who is there, over TCP at
+    /// the fleet's [`port`](Self::port). Their names are still needed: a majority of whatever a name server says at the moment could exist twice.
+    #[must_use]
+    pub fn members_at<N: Into<String>>(mut self, host: &str, names: impl IntoIterator<Item = N>) -> Self {
+        self.watchers.get_or_insert(WATCHERS);
+        Config { pooled: true, ..self.members(names.into_iter().map(|name| (name, host))) }
+    }
+
+    /// Finds the addresses of host names in the place of the system, for a registry of your own. It may block.
+    #[must_use]
+    pub fn resolver(mut self, resolver: impl Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync + 'static) -> Self {
+        self.resolver = Arc::new(resolver);
+        self
+    }
+
+    /// This process only watches. It is none of the [`members`](Self::members), needs no address and no directory, and may come, go or hang without
+    /// anybody waiting for it. It follows one of the members that serve [`watchers`](Self::watchers), and another when that one fails.
+    ///
+    /// It reads maps and states, [current](super::Fleet::current) ones too, and hears changes, events and views. Changes and locks are refused with
+    /// [`Refusal::ReadOnly`](super::Refusal::ReadOnly); its turn and its next message never come. It knows the secret, so this is no protection against it.
+    #[must_use]
+    pub fn read_only(mut self) -> Self {
+        self.read_only = true;
+        self
+    }
+
+    /// This member feeds up to so many [read-only](Self::read_only) ones, over TCP at its first address and port. None unless set, or 256 with
+    /// [`stateful_set`](Self::stateful_set) and [`members_at`](Self::members_at).
+    #[must_use]
+    pub fn watchers(mut self, most: u16) -> Self {
+        self.watchers = Some(most);
+        self
+    }
+
+    /// How long a change waits for its outcome, and a [lock](super::Fleet::lock) for a fleet that cannot act; 30 seconds unless set.
+    #[must_use]
+    pub fn patience(mut self, patience: Duration) -> Self {
+        self.patience = patience;
         self
     }
 
@@ -266,8 +352,8 @@ impl Config {
         self
     }
 
-    /// Takes what an administrator may want to know: links that go down, a directory that cannot be written. It is called from the thread that serves
-    /// the ring, and must not block.
+    /// Takes what whoever runs the program wants to know, a sentence at a time: who is here and who is missing, who has a turn, why this member waits or
+    /// is refused. It is called from the member's own threads, and must not block. The feature `tracing` makes events of the same lines.
     #[must_use]
     pub fn log(mut self, log: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.log = Arc::new(log);
@@ -287,6 +373,10 @@ impl Config {
         // FNV-1a, folded to the 16 bits that the links have for it.
         let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
         NodeId(((hash >> 16) ^ (hash & 0xffff)).max(1))
+    }
+
+    pub(super) fn voters(&self) -> impl Iterator<Item = NodeId> {
+        self.members.iter().map(|(name, _)| Self::number(name))
     }
 
     /// Everybody's addresses, read and compared.
@@ -314,7 +404,8 @@ impl Config {
             for (link, text) in (0..).zip(&addresses.0) {
                 let wrong = || ConfigError::Address { member: name.clone(), text: text.clone() };
                 let endpoint = Endpoint::read(text, self.port.saturating_add(link)).ok_or_else(wrong)?;
-                if let Some(first) = taken.insert(endpoint.clone(), name.clone()) {
+                let shared = self.pooled && endpoint.address().is_none();
+                if let Some(first) = taken.insert(endpoint.clone(), name.clone()).filter(|_| !shared) {
                     let address = endpoint.to_string();
                     return Err(ConfigError::SameAddress { first, second: name.clone(), address });
                 }
@@ -322,7 +413,15 @@ impl Config {
             }
             all.insert(name.clone(), own);
         }
-        if !all.contains_key(&self.name) {
+        self.check_settings(&all)?;
+        Ok(all)
+    }
+
+    fn check_settings(&self, all: &BTreeMap<String, Vec<Endpoint>>) -> Result<(), ConfigError> {
+        if self.read_only && all.contains_key(&self.name) {
+            return Err(ConfigError::Votes(self.name.clone()));
+        }
+        if !self.read_only && !all.contains_key(&self.name) {
             let members = self.members.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ");
             return Err(ConfigError::NotListed { name: self.name.clone(), members });
         }
@@ -340,7 +439,7 @@ impl Config {
         if !DRIFT.contains(&self.drift) {
             return Err(ConfigError::Drift(self.drift));
         }
-        Ok(all)
+        Ok(())
     }
 }
 

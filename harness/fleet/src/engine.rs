@@ -2,16 +2,23 @@
 //! that takes long keeps no token waiting.
 
 use super::clock::Clock;
+use super::errands::{Errand, Errands};
 use super::guest::{Calendar, Guest};
+use super::lane::Work;
+use super::review::Review;
 use super::ring::{Bell, Order, Parts, Ring};
 use super::roster::{Changing, Roster};
 use super::store::{Job, Stored, Writer};
-use super::view::awaited;
-use std::collections::HashMap;
+use super::tell::Level;
+use super::view::Seen;
+use super::watcher::Asker;
+use super::{Config, Refusal, Trouble, door, names};
+use std::collections::BTreeMap;
 use std::io;
+use std::net::TcpListener;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc as to_runtime, oneshot, watch};
@@ -38,7 +45,7 @@ pub(super) enum Claim {
     Waiting,
     Granted { token: Token, poisoned: Option<Token> },
     Lost,
-    Refused(totem_core::services::Refusal),
+    Refused(Refusal),
 }
 
 /// A change of an entry that is watched.
@@ -49,6 +56,16 @@ pub(super) type Change = (bytes::Bytes, Option<Entry>, Position);
 pub(super) enum Published {
     Event { topic: String, payload: bytes::Bytes, from: Session, at: Position },
     Gap { from: Position, to: Position },
+}
+
+/// How far a fleet has come.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Begun {
+    Not,
+    /// Turns and events work.
+    Acting,
+    /// Everything does.
+    Keeping,
 }
 
 /// What handles look at without asking the loop.
@@ -69,13 +86,23 @@ pub(super) struct Shared {
     pub(super) view: watch::Receiver<Option<View>>,
     /// What members were told differently.
     pub(super) differences: watch::Receiver<Vec<Difference>>,
-    /// Enough members have found each other since this one started.
-    pub(super) begun: watch::Receiver<bool>,
+    pub(super) troubles: watch::Receiver<Vec<Trouble>>,
+    seen: Mutex<Seen>,
+    /// The last change that this member knows, if it serves watchers.
+    pub(super) position: watch::Receiver<Position>,
+    /// How far the fleet has come since this member started.
+    pub(super) begun: watch::Receiver<Begun>,
+    /// When the first request began to wait for that.
+    pub(super) first_asked: OnceLock<Duration>,
     /// Who belongs to the fleet.
     pub(super) roster: watch::Receiver<Arc<Roster>>,
 }
 
 impl Shared {
+    pub(super) fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Until when this member may act under its locks.
     pub(super) fn lease(&self) -> Duration {
         if self.guest.is_disturbed() {
@@ -131,8 +158,8 @@ pub(super) enum Input {
     Wish(Wish),
     /// In the order in which it happened.
     News(Vec<News>),
-    /// The state up to this ticket is on disk.
-    Stored(u64),
+    /// Something is on disk: the state up to this ticket, if there is one. Or why nothing is.
+    Stored(Result<Option<u64>, String>),
     /// What became of another secret.
     Secret(Result<(), String>),
     /// There are no handles any more.
@@ -141,28 +168,55 @@ pub(super) enum Input {
     Ended,
 }
 
-/// The handles' end of the loop. When the last one is dropped, the member gives up what it holds, and leaves.
-pub(super) struct Line {
+/// A way into the loop that does not keep the member in its fleet.
+#[derive(Clone)]
+pub(super) struct Post {
     inputs: mpsc::Sender<Input>,
     pub(super) shared: Arc<Shared>,
+}
+
+impl Post {
+    pub(super) fn new(inputs: mpsc::Sender<Input>, shared: Arc<Shared>) -> Post {
+        Post { inputs, shared }
+    }
+
+    /// Has something done; `false` if the loop has ended.
+    pub(super) fn order(&self, wish: impl FnOnce(&mut Core) + Send + 'static) -> bool {
+        self.inputs.send(Input::Wish(Box::new(wish))).is_ok()
+    }
+
+    /// The same with an answer.
+    pub(super) async fn ask<T: Send + 'static>(&self, ask: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
+        let (tell, told) = oneshot::channel();
+        // Whoever asked may have gone.
+        self.order(move |core| _ = tell.send(ask(core)));
+        told.await.ok()
+    }
+
+    pub(super) fn roster(&self) -> Arc<Roster> {
+        self.shared.roster.borrow().clone()
+    }
+}
+
+/// The handles' end of the loop. When the last one is dropped, the member gives up what it holds, and leaves.
+pub(super) struct Line {
+    post: Post,
     /// Disconnected when the loop has ended.
     ended: Mutex<mpsc::Receiver<()>>,
     thread: ThreadId,
 }
 
 impl Line {
-    /// Has something done; `false` if the loop has ended.
-    pub(super) fn order(&self, wish: impl FnOnce(&mut Core) + Send + 'static) -> bool {
-        self.inputs.send(Input::Wish(Box::new(wish))).is_ok()
+    pub(super) fn new(post: Post, ended: mpsc::Receiver<()>, thread: ThreadId) -> Line {
+        Line { post, ended: Mutex::new(ended), thread }
     }
 }
 
-#[cfg(feature = "sim")]
-impl Line {
-    /// To a member that is no thread, so that nobody waits for its end.
-    pub(super) fn to_stepped(inputs: mpsc::Sender<Input>, shared: Arc<Shared>) -> Line {
-        let (_, ended) = mpsc::channel();
-        Line { inputs, shared, ended: Mutex::new(ended), thread: thread::current().id() }
+impl std::ops::Deref for Line {
+    type Target = Post;
+
+    fn deref(&self) -> &Post {
+        &self.post
     }
 }
 
@@ -179,18 +233,35 @@ impl Drop for Line {
     }
 }
 
+/// A request that somebody waits for.
+struct Asked {
+    asker: Asker,
+    since: Duration,
+    /// The state whose lane has the reply.
+    lane: Option<String>,
+}
+
 /// The machine with all who wait for something of it.
 pub(super) struct Core {
-    services: Services,
+    pub(super) services: Services,
     pub(super) clock: Clock,
-    answers: HashMap<RequestId, oneshot::Sender<Outcome>>,
-    claims: HashMap<RequestId, watch::Sender<Claim>>,
-    takers: HashMap<RequestId, oneshot::Sender<Taken>>,
+    /// As the member was started.
+    pub(super) config: Config,
+    pub(super) shared: Arc<Shared>,
+    pub(super) review: Review,
+    pub(super) lanes: BTreeMap<String, to_runtime::UnboundedSender<Work>>,
+    /// Where a read-only member asks whether it is current.
+    pub(super) upstream: Option<to_runtime::UnboundedSender<Asker>>,
+    pub(super) troubles: watch::Sender<Vec<Trouble>>,
+    position: watch::Sender<Position>,
+    answers: BTreeMap<RequestId, Asked>,
+    claims: BTreeMap<RequestId, watch::Sender<Claim>>,
+    takers: BTreeMap<RequestId, oneshot::Sender<Taken>>,
     watches: Vec<(bytes::Bytes, to_runtime::UnboundedSender<Change>)>,
     subscriptions: Vec<(String, to_runtime::UnboundedSender<Published>)>,
     view: watch::Sender<Option<View>>,
     pub(super) differences: watch::Sender<Vec<Difference>>,
-    begun: watch::Sender<bool>,
+    begun: watch::Sender<Begun>,
     pub(super) roster: watch::Sender<Arc<Roster>>,
     pub(super) changing: Changing,
     /// What the members were started with.
@@ -199,16 +270,19 @@ pub(super) struct Core {
     pub(super) orders: Vec<Order>,
     /// When it gives up waiting for what it has released; set while it leaves.
     pub(super) leaves: Option<Duration>,
-    pub(super) left: Vec<oneshot::Sender<()>>,
+    left: Vec<oneshot::Sender<()>>,
+    /// Takes warnings.
     pub(super) log: Log,
 }
 
 impl Core {
     /// The machine, and what its handles look at.
-    pub(super) fn new(services: Services, roster: Roster, clock: Clock, log: Log) -> (Core, Arc<Shared>) {
+    pub(super) fn new(services: Services, roster: Roster, clock: Clock) -> (Core, Arc<Shared>) {
         let (view, seen) = watch::channel(None);
         let (differences, differ) = watch::channel(Vec::new());
-        let (begin, begun) = watch::channel(false);
+        let (begin, begun) = watch::channel(Begun::Not);
+        let (troubles, position) = (watch::Sender::default(), watch::Sender::default());
+        let config = roster.config.clone();
         let (roster, members) = watch::channel(Arc::new(roster));
         let shared = Arc::new(Shared {
             guest: if matches!(clock, Clock::Machine) { Guest::here() } else { Guest::default() },
@@ -221,14 +295,18 @@ impl Core {
             view: seen,
             differences: differ,
             begun,
+            first_asked: OnceLock::new(),
+            troubles: troubles.subscribe(),
+            position: position.subscribe(),
+            seen: Mutex::new(Seen { voters: services.voters(), waits: Vec::new() }),
             roster: members,
         });
         let core = Core {
             services,
             clock,
-            answers: HashMap::new(),
-            claims: HashMap::new(),
-            takers: HashMap::new(),
+            answers: BTreeMap::new(),
+            claims: BTreeMap::new(),
+            takers: BTreeMap::new(),
             watches: Vec::new(),
             subscriptions: Vec::new(),
             view,
@@ -240,7 +318,14 @@ impl Core {
             orders: Vec::new(),
             leaves: None,
             left: Vec::new(),
-            log,
+            log: config.warnings(),
+            config,
+            shared: shared.clone(),
+            review: Review::default(),
+            lanes: BTreeMap::new(),
+            upstream: None,
+            troubles,
+            position,
         };
         (core, shared)
     }
@@ -256,19 +341,31 @@ impl Core {
     }
 
     /// Sends a request, and its outcome to whoever asks.
-    pub(super) fn request(&mut self, request: Request, answer: oneshot::Sender<Outcome>) -> RequestId {
-        let id = self.services.request(self.clock.now(), request);
-        self.answers.insert(id, answer);
-        id
+    pub(super) fn request(&mut self, request: Request, asker: Asker) {
+        if let Some(upstream) = &self.upstream
+            && request == Request::current()
+        {
+            return drop(upstream.send(asker));
+        }
+        let lane = request.state_name().and_then(|name| self.lanes.get_key_value(name));
+        if let Some((name, _)) = lane.filter(|(_, lane)| lane.is_closed()) {
+            let what =
+                format!("state {name:?} at this member: it has panicked, refused a snapshot or lost its runtime");
+            return drop(asker.send(Outcome::Refused(Refusal::Missing { what })));
+        }
+        let asked = Asked { asker, since: self.clock.now(), lane: lane.map(|(name, _)| name.clone()) };
+        self.answers.insert(self.services.request(asked.since, request), asked);
     }
 
-    /// Asks for a lock, and tells how the claim stands; `None` for a member that leaves.
-    pub(super) fn claim(&mut self, request: Request, stands: watch::Sender<Claim>) -> Option<RequestId> {
+    /// Asks for a lock or a turn, and tells how the claim stands; `None` for a member that leaves.
+    pub(super) fn claim(&mut self, request: Request, turn: bool, stands: watch::Sender<Claim>) -> Option<RequestId> {
         if self.leaves.is_some() {
             return None;
         }
+        let names = request.lock_names().to_vec();
         let id = self.services.request(self.clock.now(), request);
         self.claims.insert(id, stands);
+        self.note_claim(id, names, turn);
         Some(id)
     }
 
@@ -277,6 +374,7 @@ impl Core {
         if let Some(stands) = self.claims.remove(&claim) {
             stands.send_replace(Claim::Lost);
         }
+        self.note_end(claim, Level::Info, "hands over");
         self.takers.remove(&claim);
         self.request(Request::release(claim), answer);
     }
@@ -316,7 +414,8 @@ impl Core {
             .as_ref()
             .is_some_and(|view| matches!(view.standing, Primary::Yes | Primary::Transferring));
         self.leaves = Some(self.clock.now() + if heard { FAREWELL } else { Duration::ZERO });
-        for (_, stands) in self.claims.drain() {
+        for (claim, stands) in std::mem::take(&mut self.claims) {
+            self.note_end(claim, Level::Info, "hands over");
             stands.send_replace(Claim::Lost);
         }
         self.takers.clear();
@@ -328,6 +427,37 @@ impl Core {
     /// Whether everybody knows what a member that leaves has given up, or it has waited for long enough.
     pub(super) fn is_gone(&self) -> bool {
         self.leaves.is_some_and(|until| self.answers.is_empty() || self.clock.now() >= until)
+    }
+
+    /// Tells those who wait that the member has left.
+    pub(super) fn end(mut self) {
+        self.config.tell(Level::Info, &format!("{} has left the fleet", self.config.name));
+        self.config.measure("fleet_can_act", None, super::tell::Reading::Gauge(0));
+        self.left.drain(..).for_each(|left| _ = left.send(()));
+    }
+
+    /// After all outputs: handles, lanes and watchers learn how things stand. `true` if a lane has got work.
+    pub(super) fn publish(&mut self, now: Duration) -> bool {
+        self.shared.tell_lease(&self.services);
+        if self.config.watchers.is_some() {
+            let at = self.services.position();
+            self.position.send_if_modified(|before| std::mem::replace(before, at) != at);
+        }
+        if now >= self.review.due {
+            self.review(now);
+        }
+        !self.lanes.is_empty() && self.fill_lanes()
+    }
+
+    /// What the disk has done, or why it does nothing.
+    pub(super) fn stored(&mut self, done: Result<Option<u64>, String>) {
+        if let Ok(Some(ticket)) = done {
+            self.services.handle_stored(self.clock.now(), ticket);
+        }
+        self.set_troubles(
+            |trouble| matches!(trouble, Trouble::Disk { .. }),
+            done.err().map(|reason| Trouble::Disk { reason }),
+        );
     }
 
     pub(super) fn told(&mut self, output: Output) -> Option<Job> {
@@ -344,26 +474,45 @@ impl Core {
         if self.voted(request, &outcome) {
             return;
         }
-        if let Some(asker) = self.answers.remove(&request) {
-            // Whoever asked may have gone.
-            let _ = asker.send(outcome);
+        if let Some(Asked { asker, since, lane }) = self.answers.remove(&request) {
+            self.note_outcome(&outcome, since);
+            match (outcome, lane) {
+                (Outcome::Done { at, .. }, Some(lane)) => self.in_lane(&lane, Work::Answer(at, asker)),
+                // Whoever asked may have gone.
+                (outcome, _) => _ = asker.send(outcome),
+            }
         } else if let Outcome::Refused(refusal) = outcome {
+            self.note_refusal(&refusal);
+            self.note_end(request, Level::Warn, "is refused");
             self.takers.remove(&request);
             if let Some(stands) = self.claims.remove(&request) {
                 stands.send_replace(Claim::Refused(refusal));
             }
+        } else if outcome == Outcome::Unknown {
+            // A lock that was to come at once has been given up.
+            self.look_again(request);
         }
     }
 
     fn happened(&mut self, event: Event) {
         match event {
             Event::View(view) => {
-                self.tell_awaited(&view);
-                if view.standing == Primary::Yes && view.awaited.is_empty() {
-                    self.begun.send_if_modified(|begun| !std::mem::replace(begun, true));
-                }
+                let begun = match view.standing {
+                    Primary::Yes if view.awaited.is_empty() => Begun::Keeping,
+                    Primary::Yes => Begun::Acting,
+                    _ => Begun::Not,
+                };
                 self.vote();
+                *self.shared.seen() = Seen { voters: self.services.voters(), waits: Vec::new() };
                 self.view.send_replace(Some(view));
+                self.begun.send_modify(|before| *before = begun.max(*before));
+                self.review(self.clock.now());
+            }
+            Event::Malformed { from, error } => self.complain("malformed", |core| {
+                format!("what {} sends cannot be used: {error}", core.roster.borrow().name(from))
+            }),
+            Event::Unregistered { state } => {
+                (self.log)(&format!("commands for '{state}' pile up: this member has not called replicated for it"))
             }
             Event::Standing(request) => self.look_again(request),
             // Who has just come has the state now, and may ask for its vote.
@@ -414,20 +563,6 @@ impl Core {
         }
     }
 
-    /// Nothing is kept before others have been here: says so once, and when that is over.
-    fn tell_awaited(&mut self, view: &View) {
-        let before = self.view.borrow().as_ref().map(|view| view.awaited.clone()).unwrap_or_default();
-        if view.awaited == before {
-            return;
-        }
-        let names: Vec<_> = view.awaited.iter().map(|node| self.roster.borrow().name(*node)).collect();
-        if names.is_empty() && view.standing == Primary::Yes {
-            (self.log)("everything is kept from here on");
-        } else if !names.is_empty() {
-            (self.log)(&awaited(&names));
-        }
-    }
-
     fn look_again(&mut self, request: RequestId) {
         let standing = self.services().standing(self.clock.now(), request);
         let Some(stands) = self.claims.get(&request) else { return };
@@ -435,13 +570,16 @@ impl Core {
             Standing::Waiting => {}
             Standing::Held { token, poisoned, .. } => {
                 stands.send_replace(Claim::Granted { token, poisoned });
+                self.note_grant(request, token);
             }
             Standing::Doubtful { token } => {
                 stands.send_replace(Claim::Granted { token, poisoned: None });
+                self.note_grant(request, token);
             }
             _ => {
                 stands.send_replace(Claim::Lost);
                 self.claims.remove(&request);
+                self.note_end(request, Level::Warn, "has lost");
             }
         }
     }
@@ -453,9 +591,9 @@ pub(super) type Log = Arc<dyn Fn(&str) + Send + Sync>;
 /// What the loop is made of.
 pub(super) struct Engine {
     pub(super) member: Member,
-    pub(super) services: Services,
+    pub(super) core: Core,
     pub(super) ring: (Ring, Parts),
-    pub(super) roster: Roster,
+    pub(super) door: Option<TcpListener>,
 }
 
 struct Loop {
@@ -465,6 +603,7 @@ struct Loop {
     shared: Arc<Shared>,
     disk: Option<Writer>,
     calendar: Calendar,
+    errands: Errands,
 }
 
 impl Engine {
@@ -474,23 +613,33 @@ impl Engine {
         disk: impl FnOnce(Box<dyn Fn(Stored) + Send>) -> io::Result<Option<Writer>>,
     ) -> io::Result<Line> {
         let (tell, inputs) = mpsc::channel();
-        let (core, shared) = Core::new(self.services, self.roster, Clock::Machine, self.ring.1.log.clone());
+        let (shared, core) = (self.core.shared.clone(), self.core);
+        let post = Post::new(tell.clone(), shared.clone());
         let (mut ring, parts) = self.ring;
-        let (bell, log, told): (Bell, Log, _) = (ring.bell(), parts.log.clone(), tell.clone());
-        let disk = disk(Box::new(move |stored| match stored {
-            Stored::Ring(number) => bell.stored(number),
-            // The loop has ended: nobody asks any more.
-            Stored::State(ticket) => _ = told.send(Input::Stored(ticket)),
-            Stored::Failed(reason) => {
-                log(&format!("the state directory cannot be written, changes wait until it can: {reason}"));
-            }
+        let (bell, told): (Bell, _) = (ring.bell(), tell.clone());
+        let disk = disk(Box::new(move |stored| {
+            let done = match stored {
+                Stored::Ring(number) => {
+                    bell.stored(number);
+                    Ok(None)
+                }
+                Stored::State(ticket) => Ok(Some(ticket)),
+                Stored::Failed(reason) => Err(reason),
+            };
+            // If the loop has ended, nobody asks any more.
+            let _ = told.send(Input::Stored(done));
         }))?;
+        let mut errands: Vec<Errand> = vec![Box::pin(names::follow(post.clone()))];
+        if let Some((door, watchers)) = self.door.zip(core.config.watchers) {
+            errands.push(Box::pin(door::serve(door, watchers.into(), post.clone())));
+        }
+        let errands = Errands::start(errands)?;
         let connection = core.services().connection();
         ring.start(parts, self.member, connection, tell.clone(), disk.as_ref().and_then(Writer::jobs))?;
         let (end, ended) = mpsc::channel();
-        let serve = Loop { core, inputs, ring, shared: shared.clone(), disk, calendar: Calendar::read() };
+        let serve = Loop { core, inputs, ring, shared, disk, errands, calendar: Calendar::read() };
         let thread = thread::Builder::new().name("fleet-state".to_owned()).spawn(move || serve.run(end))?;
-        Ok(Line { inputs: tell, shared, ended: Mutex::new(ended), thread: thread.thread().id() })
+        Ok(Line::new(post, ended, thread.thread().id()))
     }
 }
 
@@ -502,12 +651,10 @@ impl Loop {
                 break;
             }
             let due = [self.core.services.poll_timeout(), self.core.leaves, self.core.changing.again];
-            let due = due.into_iter().flatten().min();
+            let due = due.into_iter().flatten().fold(self.core.review.due, Duration::min);
             self.ring.busy(None);
-            let first = match due {
-                Some(at) => self.inputs.recv_timeout(at.saturating_sub(self.core.clock.now())),
-                None => self.inputs.recv().map_err(|_| RecvTimeoutError::Disconnected),
-            };
+            let first = self.inputs.recv_timeout(due.saturating_sub(self.core.clock.now()));
+            let begun = self.core.clock.now();
             let goes_on = match first {
                 Ok(input) => self.take(input) && self.take_more(),
                 Err(RecvTimeoutError::Timeout) => true,
@@ -517,6 +664,7 @@ impl Loop {
                 break;
             }
             let now = self.core.clock.now();
+            self.core.note_busy(now.saturating_sub(begun));
             if self.core.services.poll_timeout().is_some_and(|at| at <= now) {
                 self.ring.busy(Some(now));
                 self.core.services.handle_timeout(now);
@@ -532,11 +680,9 @@ impl Loop {
     /// Whoever waits may join again at once: the address and the directory are free.
     fn end(mut self) {
         self.ring.end();
-        let Loop { core, disk, .. } = self;
-        drop(disk);
-        for left in core.left {
-            let _ = left.send(());
-        }
+        let Loop { core, disk, errands, .. } = self;
+        drop((disk, errands));
+        core.end();
     }
 
     /// What came with it is taken with it, and then carried out together.
@@ -558,7 +704,7 @@ impl Loop {
         match input {
             Input::Wish(wish) => wish(&mut self.core),
             Input::News(news) => news.into_iter().for_each(|news| self.hear(news)),
-            Input::Stored(ticket) => self.core.services.handle_stored(now, ticket),
+            Input::Stored(done) => self.core.stored(done),
             Input::Secret(changed) => self.core.secret_changed(changed),
             Input::Alone => self.core.leave(None),
             Input::Ended => return false,
@@ -589,7 +735,10 @@ impl Loop {
                 self.core.services.handle_output(now, &output);
                 self.ring.took(&output);
             }
-            News::Visit(visit) => self.core.services.handle_visit(now, visit),
+            News::Visit(visit) => {
+                self.core.note_visit(visit);
+                self.core.services.handle_visit(now, visit);
+            }
             News::Lapse(lapse) => self.core.services.handle_lapse(now, lapse),
             News::Lists(lists) => self.core.compare(*lists),
         }
@@ -609,6 +758,6 @@ impl Loop {
             }
         }
         self.core.orders.drain(..).for_each(|order| self.ring.order(order));
-        self.shared.tell_lease(self.core.services());
+        self.core.publish(self.core.clock.now());
     }
 }

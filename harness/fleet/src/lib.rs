@@ -43,28 +43,41 @@
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
 
+mod channel;
 mod clock;
 mod config;
+mod door;
 mod engine;
+mod errands;
 mod events;
 mod guest;
+mod health;
+mod lane;
+mod limits;
 mod lock;
 mod map;
+mod names;
 #[cfg(feature = "placement")]
 mod placement;
 mod plan;
 mod queue;
 mod replicated;
+mod review;
 mod ring;
 mod roster;
 #[cfg(feature = "sim")]
 mod stepped;
 mod store;
+mod tell;
 mod view;
+mod watcher;
+mod why;
 
 pub use bytes::Bytes;
 pub use config::{Addresses, Config, ConfigError, PORT};
 pub use events::{News, Subscription};
+pub use health::Health;
+pub use lane::AsyncState;
 pub use lock::{ExactlyOne, Lock, Turn, UntilLost};
 pub use map::{Change, Map, Watch};
 #[cfg(feature = "placement")]
@@ -78,23 +91,28 @@ pub use stepped::{Start, Stepped, Told};
 pub use store::StoreError;
 pub use totem_core::member::Difference;
 pub use totem_core::services::{
-    Batch, Context, Entry, NotDone, Outcome, Position, Primary, Refusal, Request, Services, Snapshot, State, Token,
+    Batch, Context, Entry, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Services, Snapshot, State,
+    Token,
 };
-pub use view::{View, Views};
+pub use view::{Trouble, View, Views};
+pub use why::Why;
 
-use engine::{Core, Engine, Line};
+use engine::{Begun, Core, Engine, Line};
 #[cfg(feature = "placement")]
 use harness_drive::node::StartError;
 use harness_drive::ring::RingError;
 use harness_drive::transport::Transport;
+use names::Home;
 use plan::Plan;
 use ring::Ring;
 use roster::Roster;
 use std::fmt;
 use std::io;
+use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use store::{Found, Store};
+use tell::spanned;
 use thiserror::Error;
 use tokio::sync::oneshot;
 use totem_core::link::{Knet, Settings};
@@ -106,7 +124,7 @@ use totem_core::wire::NodeId;
 const BEGINNING: Duration = Duration::from_secs(10);
 
 /// Why a process could not join.
-#[derive(Debug, Error)]
+#[derive(Error)]
 #[non_exhaustive]
 pub enum JoinError {
     /// The fleet cannot be as it was described.
@@ -116,7 +134,7 @@ pub enum JoinError {
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The member's own address cannot be used.
-    #[error("{0}")]
+    #[error("{}", match .0 { RingError::Sockets(error) => error.to_string(), other => other.to_string() })]
     Sockets(#[from] RingError),
     /// The node that is to run placed services cannot start.
     #[cfg(feature = "placement")]
@@ -129,6 +147,19 @@ pub enum JoinError {
     #[error("{0}")]
     State(String),
 }
+
+/// A `main` that returns an error prints it with `Debug`, so that is its sentence, too.
+macro_rules! debug_as_sentence {
+    ($($error:ty),*) => {$(
+        impl fmt::Debug for $error {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                fmt::Display::fmt(self, f)
+            }
+        }
+    )*};
+}
+
+debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, Why);
 
 /// A fleet as one of its members sees it: cheap to clone, and free to move between threads and runtimes. The member leaves when the last clone and the
 /// last handle that was made from one are dropped; [`leave`](Fleet::leave) waits for it.
@@ -146,14 +177,17 @@ impl fmt::Debug for Fleet {
 
 impl Fleet {
     /// Opens the member's sockets and begins to look for the others. Nobody is waited for: handles made from the fleet do that.
+    /// Only this member's own host name, if it has one, must lead to this machine first; that may take two minutes.
     ///
     /// # Errors
     /// The configuration is wrong, or the system refuses the address or the directory.
     pub async fn join(config: Config) -> Result<Fleet, JoinError> {
-        let plan = Plan::of(&config).await?;
+        config.check()?;
+        let home = if config.read_only { None } else { Some(Home::find(&config).await?) };
         let name = Arc::from(config.name.as_str());
         // Files are read and sockets opened, which may take a moment.
-        let line = tokio::task::spawn_blocking(move || open(&config, plan)).await.map_err(io::Error::other)??;
+        let start = move || home.map_or_else(|| watcher::open(&config), |home| open(&config, home));
+        let line = tokio::task::spawn_blocking(start).await.map_err(io::Error::other)??;
         Ok(Fleet { line: Arc::new(line), name })
     }
 
@@ -163,19 +197,24 @@ impl Fleet {
     }
 
     /// Sends a request to the services below these handles, and waits for its end. Until the members have found each other for the first time it waits
-    /// for that, ten seconds at most; later, a member that does not reach enough others refuses at once.
+    /// for that, up to ten seconds after the first request; later, a member that does not reach enough others refuses at once.
     pub async fn request(&self, request: Request) -> Outcome {
-        if !*self.line.shared.begun.borrow() {
-            let mut begun = self.line.shared.begun.clone();
+        let shared = &self.line.shared;
+        let needed = if request.needs_memory() { Begun::Keeping } else { Begun::Acting };
+        if *shared.begun.borrow() < needed {
+            let now = shared.clock.now();
+            let left = (*shared.first_asked.get_or_init(|| now) + BEGINNING)
+                .saturating_sub(now)
+                .min(self.line.roster().config.patience);
             // If they do not, the services say so.
-            let _ = tokio::time::timeout(BEGINNING, begun.wait_for(|begun| *begun)).await;
+            let _ = tokio::time::timeout(left, shared.begun.clone().wait_for(|begun| *begun >= needed)).await;
         }
         let (answer, answered) = oneshot::channel();
-        if !self.line.order(move |core| _ = core.request(request, answer)) {
+        if !self.line.order(move |core| core.request(request, answer)) {
             return Outcome::Refused(Refusal::Withdrawn);
         }
         // If the loop ends in between, nobody can say.
-        answered.await.unwrap_or(Outcome::Unknown)
+        spanned!(answered, DEBUG, "request", member = self.name()).await.unwrap_or(Outcome::Unknown)
     }
 
     /// Looks at the services below these handles; `None` if the member has left. It must not block.
@@ -184,12 +223,7 @@ impl Fleet {
     }
 
     async fn ask<T: Send + 'static>(&self, ask: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
-        let (tell, told) = oneshot::channel();
-        self.line.order(move |core| {
-            // Whoever asked may have gone.
-            let _ = tell.send(ask(core));
-        });
-        told.await.ok()
+        self.line.ask(ask).await
     }
 
     /// Gives up everything that this member holds, tells the others, and leaves. Stop acting first. [SV-12.14]
@@ -200,7 +234,8 @@ impl Fleet {
     }
 }
 
-fn open(config: &Config, mut plan: Plan) -> Result<Line, JoinError> {
+fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
+    let mut plan = Plan::at(config, home.addresses)?;
     let node = NodeId(plan.engine.local_node().id);
     let start = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let run = u64::try_from(start.as_nanos()).unwrap_or(u64::MAX);
@@ -220,15 +255,33 @@ fn open(config: &Config, mut plan: Plan) -> Result<Line, JoinError> {
     let identity = services::Identity::new(node, run).with_stored(found.state.into());
     let (mut services, roster) = remember(config, &mut plan, identity, store.is_some(), now)?;
 
-    let (transport, links) = Transport::open(&plan.engine)?;
+    let unusable = |error: io::Error| {
+        let at: Vec<_> = roster.own().iter().map(ToString::to_string).collect();
+        RingError::Sockets(io::Error::new(
+            error.kind(),
+            format!("{} cannot listen at {}: {error}", config.name, at.join(", ")),
+        ))
+    };
+    let (transport, links) = Transport::open(&plan.engine)
+        .map_err(|error| if let RingError::Sockets(error) = error { unusable(error) } else { error })?;
+    let door = config
+        .watchers
+        .map(|_| home.door.map_or_else(|| TcpListener::bind(roster.own()), Ok))
+        .transpose()
+        .map_err(unusable)?;
     let identity = member::Identity {
         ring_sequence: found.ring,
         process_id: std::process::id(),
         ..member::Identity::new(node, run)
     };
     let member = enter(plan, links, transport.receive_room(), identity, &mut services, now)?;
-    let ring = Ring::new(transport, stored, config.log.clone())?;
-    let engine = Engine { member, services, ring, roster };
+    let (core, shared) = Core::new(services, roster, clock::Clock::Machine);
+    let log = move |line: &str| {
+        let roster = shared.roster.borrow().clone();
+        roster.tell_of_ring(line);
+    };
+    let ring = Ring::new(transport, stored, Arc::new(log))?;
+    let engine = Engine { member, core, ring, door };
     Ok(engine.start(|done| store.map(|store| store.serve(done)).transpose())?)
 }
 
@@ -240,14 +293,15 @@ fn remember(
     durable: bool,
     now: Duration,
 ) -> Result<(Services, Roster), JoinError> {
-    let mut wants = services::Config::new(plan.addresses.keys().map(|name| Config::number(name)));
+    let mut wants = services::Config::new(config.voters());
     wants.timing = Timing::brief(&member::Config::of(&plan.engine, None).ring.timers);
     // Between 0 and a quarter, as the configuration was checked.
     wants.timing.drift_ppm = (config.drift * 1e6).ceil() as u32;
+    wants.patience = config.patience;
     wants.durable = durable;
     wants.recovery = if durable { Recovery::Remember } else { Recovery::Present };
     let mut services = Services::new(wants, identity, now).map_err(|error| JoinError::State(error.to_string()))?;
-    let roster = Roster::new(config, plan, &services);
+    let roster = Roster::new(config, plan.addresses.clone(), &services)?;
     services.watch(Roster::prefix(), None);
     if let Ok(remembered) = roster.plan() {
         *plan = remembered;

@@ -1,7 +1,8 @@
 //! Exactly one: locks with a lease and a token.
 
 use super::engine::{Claim, Line};
-use super::{Fleet, Refusal, Request, Token};
+use super::tell::spanned;
+use super::{Fleet, Primary, Refusal, Request, Token, Why};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
-use totem_core::services::RequestId;
+use totem_core::services::{RequestId, View};
 
 /// How soon a lock is asked for again that was refused for want of room.
 const AGAIN: Duration = Duration::from_millis(200);
@@ -18,6 +19,9 @@ const AGAIN: Duration = Duration::from_millis(200);
 struct Hold {
     line: Arc<Line>,
     request: RequestId,
+    /// What spans call it.
+    #[cfg_attr(not(feature = "tracing"), expect(dead_code))]
+    name: String,
     stands: watch::Receiver<Claim>,
     released: AtomicBool,
 }
@@ -32,11 +36,14 @@ enum End {
 }
 
 impl Hold {
-    async fn ask(fleet: &Fleet, request: Request) -> Option<Hold> {
+    async fn ask(fleet: &Fleet, request: Request, turn: bool) -> Option<Hold> {
+        let name = request.lock_names().join(", ");
         let (tell, stands) = watch::channel(Claim::Waiting);
         let (line, released) = (fleet.line.clone(), AtomicBool::new(false));
         // If nobody waits any more when the claim has been made, the hold is dropped, and gives it up.
-        fleet.ask(move |core| Some(Hold { line, request: core.claim(request, tell)?, stands, released })).await?
+        fleet
+            .ask(move |core| Some(Hold { line, request: core.claim(request, turn, tell)?, name, stands, released }))
+            .await?
     }
 
     /// Waits until this member may act, or never will under this claim.
@@ -205,6 +212,7 @@ impl Turn<'_> {
 
     /// Does some work, and stops it in the middle when this member must not act any more: then it gives `None`.
     pub async fn run<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let work = spanned!(work, INFO, "turn", member = self.hold().line.roster().config.name, turn = self.hold().name, token = %self.token);
         tokio::select! {
             biased;
             () = self.until_lost() => None,
@@ -238,7 +246,7 @@ impl ExactlyOne {
     pub async fn turn(&mut self) -> Option<Turn<'_>> {
         let (token, poisoned) = loop {
             if self.hold.is_none() {
-                self.hold = Some(Hold::ask(&self.fleet, Request::lock(self.name.clone())).await?);
+                self.hold = Some(Hold::ask(&self.fleet, Request::lock(self.name.clone()), true).await?);
             }
             match self.hold.as_mut()?.held().await {
                 End::Held(token, poisoned) => break (token, poisoned),
@@ -252,6 +260,11 @@ impl ExactlyOne {
         };
         let hold = self.hold.as_ref()?;
         Some(Turn { hold: Held::Lent(hold), token, poisoned })
+    }
+
+    /// Why the turn does not come: [`Fleet::why`].
+    pub async fn why(&self) -> Why {
+        self.fleet.why(&self.name).await
     }
 
     /// Hands over to the next one at once, and is back in the queue with the next [`turn`](ExactlyOne::turn). Stop acting first. Returns when the others
@@ -275,10 +288,21 @@ impl Fleet {
 
     /// Waits for a lock. It is given up when the [`Turn`] is dropped, and lost with the connection to the others.
     ///
+    /// It waits for its holders as long as they take; [`lock_within`](Fleet::lock_within) does not. For a fleet that cannot act it waits as long as a change
+    /// does: [`Config::patience`](super::Config::patience), 30 seconds.
+    ///
     /// # Errors
-    /// The member has left, or too many wait already.
+    /// [`Refusal::Overdue`] after that time, with who is missing. Or the member has left, or is over a [limit](Fleet::limits).
     pub async fn lock(&self, name: impl Into<String>) -> Result<Lock, Refusal> {
         self.claim(Request::lock(name)).await
+    }
+
+    /// Waits for a lock, for this time at most.
+    ///
+    /// # Errors
+    /// [`Refusal::Overdue`] after that time, with who holds it or who is missing. Or the member has left, or is over a [limit](Fleet::limits).
+    pub async fn lock_within(&self, name: impl Into<String>, time: Duration) -> Result<Lock, Refusal> {
+        self.claim_until(Request::lock(name), tokio::time::sleep(time), time).await
     }
 
     /// Takes a lock if it is free.
@@ -294,9 +318,40 @@ impl Fleet {
     /// # Errors
     /// As [`lock`](Fleet::lock) and [`try_lock`](Fleet::try_lock).
     pub async fn claim(&self, request: Request) -> Result<Lock, Refusal> {
+        let patience = self.line.roster().config.patience;
+        self.claim_until(request, self.helpless_for(patience), patience).await
+    }
+
+    /// Ends when the fleet has not been able to act for this long.
+    async fn helpless_for(&self, time: Duration) {
+        let mut view = self.line.shared.view.clone();
+        let acts = |view: &Option<View>| view.as_ref().is_some_and(|view| view.standing == Primary::Yes);
+        // Other executors than tokio's have no timers that could be used here.
+        while view.wait_for(|view| !acts(view)).await.is_ok() && tokio::runtime::Handle::try_current().is_ok() {
+            if tokio::time::timeout(time, view.wait_for(acts)).await.is_err() {
+                return;
+            }
+        }
+        std::future::pending().await
+    }
+
+    async fn claim_until(
+        &self,
+        request: Request,
+        deadline: impl Future<Output = ()>,
+        time: Duration,
+    ) -> Result<Lock, Refusal> {
+        tokio::pin!(deadline);
         loop {
-            let mut hold = Hold::ask(self, request.clone()).await.ok_or(Refusal::Withdrawn)?;
-            match hold.held().await {
+            let mut hold = Hold::ask(self, request.clone(), false).await.ok_or(Refusal::Withdrawn)?;
+            let end = tokio::select! {
+                biased;
+                end = hold.held() => end,
+                () = &mut deadline => {
+                    End::Refused(Refusal::overdue(time, self.why_not(request.lock_names().to_vec()).await))
+                }
+            };
+            match end {
                 End::Held(token, poisoned) => return Ok(Turn { hold: Held::Own(hold), token, poisoned }),
                 End::Lost => {}
                 End::Refused(refusal) => return Err(refusal),

@@ -15,7 +15,7 @@ const NAMES: Duration = Duration::from_secs(30);
 /// An address as it was written.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Endpoint {
-    host: String,
+    pub(super) host: String,
     port: u16,
 }
 
@@ -59,22 +59,37 @@ impl Endpoint {
         self.host == "localhost" || self.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     }
 
-    async fn resolve(&self, member: &str, until: tokio::time::Instant) -> Result<SocketAddr, ConfigError> {
-        if let Ok(ip) = self.host.parse() {
-            return Ok(SocketAddr::new(ip, self.port));
+    /// The address, if it needs no name service.
+    pub(super) fn address(&self) -> Option<SocketAddr> {
+        Some(SocketAddr::new(self.host.parse().ok()?, self.port))
+    }
+
+    /// Its addresses, one at least, or what the name service says. IPv4 comes first: that is most likely what all members have in common.
+    pub(super) async fn look_up(&self, config: &Config) -> Result<Vec<SocketAddr>, String> {
+        if let Some(address) = self.address() {
+            return Ok(vec![address]);
         }
+        let (resolver, host) = (config.resolver.clone(), self.host.clone());
+        let found = tokio::task::spawn_blocking(move || resolver(&host)).await.map_err(|panic| panic.to_string())?;
+        let mut found = found.map_err(|error| error.to_string())?;
+        found.sort();
+        found.dedup();
+        if found.is_empty() {
+            return Err("it has no address".to_owned());
+        }
+        Ok(found.into_iter().map(|ip| SocketAddr::new(ip, self.port)).collect())
+    }
+
+    async fn resolve(
+        &self,
+        config: &Config,
+        member: &str,
+        until: tokio::time::Instant,
+    ) -> Result<SocketAddr, ConfigError> {
         loop {
-            let reason = match tokio::net::lookup_host((self.host.as_str(), self.port)).await {
-                Ok(found) => {
-                    let mut found: Vec<SocketAddr> = found.collect();
-                    // What all members find in common is most likely IPv4.
-                    found.sort_by_key(SocketAddr::is_ipv6);
-                    match found.first() {
-                        Some(address) => return Ok(*address),
-                        None => "it has no address".to_owned(),
-                    }
-                }
-                Err(error) => error.to_string(),
+            let reason = match self.look_up(config).await {
+                Ok(found) => return Ok(found[0]),
+                Err(reason) => reason,
             };
             if tokio::time::Instant::now() >= until {
                 return Err(ConfigError::Resolve { member: member.to_owned(), host: self.host.clone(), reason });
@@ -97,12 +112,17 @@ pub(super) struct Plan {
 impl Plan {
     /// Checks, and asks the name service where that is needed.
     pub(super) async fn of(config: &Config) -> Result<Plan, ConfigError> {
+        if config.pooled || config.read_only {
+            return Err(ConfigError::Engine(
+                "this needs an address for each member, and a process that is not read_only".to_owned(),
+            ));
+        }
         let until = tokio::time::Instant::now() + NAMES;
         let mut addresses = BTreeMap::new();
         for (name, endpoints) in config.endpoints()? {
             let mut found = Vec::new();
             for endpoint in &endpoints {
-                found.push(endpoint.resolve(&name, until).await?);
+                found.push(endpoint.resolve(config, &name, until).await?);
             }
             addresses.insert(name, found);
         }

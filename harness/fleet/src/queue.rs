@@ -48,7 +48,7 @@ impl Drop for Job {
         if !self.settled {
             let request = Request::give_back(self.taken.queue.clone(), self.taken.message);
             let (answer, _) = oneshot::channel();
-            self.fleet.line.order(move |core| _ = core.request(request, answer));
+            self.fleet.line.order(move |core| core.request(request, answer));
         }
     }
 }

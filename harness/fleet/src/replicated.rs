@@ -1,9 +1,19 @@
 //! State of the program's own, the same at all members.
 
-use super::{Fleet, JoinError, Outcome, Refusal, Request, State};
+use super::clock::Clock;
+use super::engine::Post;
+use super::errands::Errand;
+use super::lane::{Blocking, Lane, Work};
+use super::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State};
 use bytes::Bytes;
+use std::any::Any;
 use std::fmt;
+use std::io;
 use std::marker::PhantomData;
+use std::sync::Arc;
+use std::task::{Context, Wake};
+use std::thread::{self, Thread};
+use tokio::sync::{mpsc, oneshot};
 
 /// A copy of some state that all members keep equal. Commands change it everywhere in the same order; reads look at the copy of this member.
 pub struct Replicated<S> {
@@ -24,17 +34,27 @@ impl<S> fmt::Debug for Replicated<S> {
     }
 }
 
-impl<S: State> Replicated<S> {
+impl<S: Any> Replicated<S> {
     /// Changes the state at all members. [`Outcome::Done`] has what the state answered, and its place in the order of all changes.
     pub async fn command(&self, command: impl Into<Bytes>) -> Outcome {
         self.fleet.request(Request::command(self.name.clone(), command)).await
     }
 
     /// Looks at this member's copy, which may be older than what others have read, by as long as a message takes; on a member that is cut off, by as
-    /// long as it has been. `None` when the member has left. It must not block.
+    /// long as it has been. `None` when the member has left. It runs where `apply` does, and may take as long.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
-        let name = self.name.clone();
-        self.fleet.look(move |services| services.state::<S>(&name).map(read)).await.flatten()
+        let (name, (tell, told)) = (self.name.clone(), oneshot::channel());
+        let read = move |state: Option<&S>| _ = tell.send(state.map(read));
+        self.fleet.line.order(move |core| {
+            if !core.lanes.contains_key(&name) {
+                return read(core.services().state(&name));
+            }
+            let read = |state: &dyn Any| {
+                read(state.downcast_ref().or_else(|| state.downcast_ref().map(|Blocking(state)| state)))
+            };
+            core.in_lane(&name, Work::Read(Box::new(read)));
+        });
+        told.await.ok().flatten()
     }
 
     /// The same, with every change that was done before the question.
@@ -54,19 +74,76 @@ impl Fleet {
     /// Replicates a state under a name that is the same at all members, beginning with the same value everywhere. A member that comes later, or back,
     /// receives the state of the others in its place.
     ///
+    /// Its `apply` shares a thread with this member's maps, locks and leases, which is fastest. One that takes more than milliseconds belongs in
+    /// [`replicated_slow`](Fleet::replicated_slow) or [`replicated_async`](Fleet::replicated_async). Members may differ in which of the three they use.
+    ///
     /// # Errors
     /// The state does not take the snapshot that others made of it: the members run different versions of it.
     pub async fn replicated<S: State>(&self, name: impl Into<String>, state: S) -> Result<Replicated<S>, JoinError> {
         let name = name.into();
         let registered = {
             let name = name.clone();
-            self.ask(move |core| core.with_services(|services| services.register(&name, state))).await
+            self.ask(move |core| {
+                core.lanes.remove(&name);
+                core.with_services(|services| services.register(&name, state))
+            })
+            .await
         };
         match registered {
             Some(Ok(())) => Ok(Replicated { fleet: self.clone(), name, state: PhantomData }),
             Some(Err(error)) => Err(JoinError::State(format!("the state '{name}': {error}"))),
             None => Err(JoinError::State(format!("the state '{name}': this member has left"))),
         }
+    }
+
+    /// As [`replicated`](Fleet::replicated), for a state that may block for any time. It has a thread of its own, and only its own commands and reads at this
+    /// member wait for it: no turn, no map, no other state, no other member. Commands that it has not come to yet wait in memory, and so does its last
+    /// snapshot.
+    ///
+    /// # Errors
+    /// As `replicated`, or the name is in use at this member.
+    pub async fn replicated_slow<S: State>(
+        &self,
+        name: impl Into<String>,
+        state: S,
+    ) -> Result<Replicated<S>, JoinError> {
+        // A simulation has no threads.
+        let start = if matches!(self.line.shared.clock, Clock::Machine) { in_thread } else { in_task };
+        self.in_lane(name.into(), Blocking(state), start).await
+    }
+
+    /// As [`replicated_slow`](Fleet::replicated_slow), for a state that awaits. It is a task of the tokio runtime in which this is called.
+    ///
+    /// # Errors
+    /// As `replicated_slow`.
+    pub async fn replicated_async<S: AsyncState>(
+        &self,
+        name: impl Into<String>,
+        state: S,
+    ) -> Result<Replicated<S>, JoinError> {
+        self.in_lane(name.into(), state, in_task).await
+    }
+
+    async fn in_lane<S: Any>(
+        &self,
+        name: String,
+        state: impl AsyncState,
+        start: fn(Errand) -> io::Result<()>,
+    ) -> Result<Replicated<S>, JoinError> {
+        let replicated = Replicated { fleet: self.clone(), name: name.clone(), state: PhantomData };
+        let ((give, work), (failed, failure)) = (mpsc::unbounded_channel(), oneshot::channel());
+        let lane =
+            Lane { name: name.clone(), me: Config::number(self.name()), state, work, post: Post::clone(&self.line) };
+        start(Box::pin(lane.run(failed)))?;
+        let registered =
+            self.ask(move |core| core.services.register_apart(&name) && core.lanes.insert(name, give).is_none());
+        let reason = match registered.await {
+            Some(true) if replicated.read(|_| ()).await.is_some() => return Ok(replicated),
+            Some(true) => failure.await.unwrap_or_else(|_| "it has panicked".to_owned()),
+            Some(false) => "this member has one of that name already".to_owned(),
+            None => "this member has left".to_owned(),
+        };
+        Err(JoinError::State(format!("the state '{}': {reason}", replicated.name)))
     }
 
     /// Waits until this member's copies hold every change that was done before the question.
@@ -81,4 +158,28 @@ impl Fleet {
             _ => Err(Refusal::TimedOut),
         }
     }
+}
+
+fn in_task(lane: Errand) -> io::Result<()> {
+    tokio::runtime::Handle::try_current().map_err(io::Error::other)?.spawn(lane);
+    Ok(())
+}
+
+/// Without a runtime around it, so that the state may block on one of its own.
+fn in_thread(mut lane: Errand) -> io::Result<()> {
+    struct Unpark(Thread);
+
+    impl Wake for Unpark {
+        fn wake(self: Arc<Self>) {
+            self.0.unpark();
+        }
+    }
+
+    let work = move || {
+        let waker = Arc::new(Unpark(thread::current())).into();
+        while lane.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
+            thread::park();
+        }
+    };
+    thread::Builder::new().name("fleet-slow".to_owned()).spawn(work).map(drop)
 }

@@ -4,8 +4,9 @@
 //! included that are away for a moment; each loop hears of them and tells its ring.
 
 use super::engine::Core;
-use super::plan::Plan;
+use super::plan::{Endpoint, Plan};
 use super::ring::Order;
+use super::tell::Level;
 use super::{Addresses, Config, ConfigError, Fleet, Outcome, Refusal, Request};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -27,7 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const PREFIX: &[u8] = b"\0member\0";
 
 /// Why the fleet stays as it is.
-#[derive(Clone, Debug, PartialEq, Error)]
+#[derive(Clone, PartialEq, Error)]
 #[non_exhaustive]
 pub enum ChangeError {
     /// It cannot be as it was wished.
@@ -68,8 +69,11 @@ fn done(outcome: Outcome) -> Result<(), ChangeError> {
 /// The members, as one process knows them.
 #[derive(Clone, Debug)]
 pub(super) struct Roster {
-    config: Config,
-    addresses: BTreeMap<String, Vec<SocketAddr>>,
+    pub(super) config: Config,
+    /// All members, as their addresses were written.
+    pub(super) written: BTreeMap<String, Vec<Endpoint>>,
+    /// Where they are, as far as that is known.
+    pub(super) addresses: BTreeMap<String, Vec<SocketAddr>>,
     /// Members that only others were started with.
     guests: BTreeMap<String, Vec<SocketAddr>>,
     /// How long a member may be silent, if most others were told something else.
@@ -78,16 +82,25 @@ pub(super) struct Roster {
 
 impl Roster {
     /// As this process was started, with those that joined a fleet which it remembers.
-    pub(super) fn new(config: &Config, plan: &Plan, services: &Services) -> Roster {
+    pub(super) fn new(
+        config: &Config,
+        addresses: BTreeMap<String, Vec<SocketAddr>>,
+        services: &Services,
+    ) -> Result<Roster, ConfigError> {
         let (guests, silence) = (BTreeMap::new(), None);
-        let mut roster = Roster { config: config.clone(), addresses: plan.addresses.clone(), guests, silence };
+        let mut roster = Roster { config: config.clone(), written: config.endpoints()?, addresses, guests, silence };
         for (key, entry) in services.entries(PREFIX) {
             let name = name_in(key);
-            if !roster.addresses.contains_key(&name) {
+            if !roster.written.contains_key(&name) {
                 roster.note(name, &entry.value);
             }
         }
-        roster
+        Ok(roster)
+    }
+
+    /// This member's addresses.
+    pub(super) fn own(&self) -> &[SocketAddr] {
+        self.addresses.get(&self.config.name).map_or(&[], Vec::as_slice)
     }
 
     /// Whether an entry is about members.
@@ -99,12 +112,20 @@ impl Roster {
         Bytes::from_static(PREFIX)
     }
 
+    /// An entry has the addresses, then each as it was written behind an `@`, which earlier releases pass over.
     fn note(&mut self, name: String, addresses: &[u8]) {
         let text = String::from_utf8_lossy(addresses);
         let addresses: Vec<SocketAddr> = text.split_whitespace().filter_map(|one| one.parse().ok()).collect();
         if addresses.is_empty() {
             self.addresses.remove(&name);
-        } else {
+            self.written.remove(&name);
+            return;
+        }
+        let all: Vec<_> =
+            text.split_whitespace().filter_map(|one| Endpoint::read(one.trim_start_matches('@'), 0)).collect();
+        let Some(written) = all.rchunks_exact(addresses.len()).next() else { return };
+        // What a name has led to since then is newer.
+        if self.written.insert(name.clone(), written.to_vec()).is_none_or(|before| before != written) {
             self.addresses.insert(name, addresses);
         }
     }
@@ -122,12 +143,14 @@ impl Roster {
     }
 
     fn everybody(&self) -> BTreeMap<String, Vec<SocketAddr>> {
-        self.guests.clone().into_iter().chain(self.addresses.clone()).collect()
+        // Another member's list may be older than the name service's last answer.
+        let free = |(_, at): &(String, Vec<SocketAddr>)| !self.addresses.values().any(|taken| taken == at);
+        self.guests.clone().into_iter().filter(free).chain(self.addresses.clone()).collect()
     }
 
     /// Takes in members that only others were started with, unless they were removed, and the silence that most members allow. Returns whether anything is another now.
     fn fit(&mut self, lists: &Lists, removed: impl Fn(&str) -> bool) -> bool {
-        let own = self.addresses.get(&self.config.name).map_or(0, Vec::len);
+        let own = self.own().len();
         let lacking = lists.lacking().into_iter().filter(|(node, listed)| {
             Config::number(&listed.name) == *node && listed.addresses.len() == own && !removed(&listed.name)
         });
@@ -139,12 +162,16 @@ impl Roster {
 
     /// A member's name; its number if it has none here.
     pub(super) fn name(&self, node: NodeId) -> String {
-        let found = self.addresses.keys().chain(self.guests.keys()).find(|name| Config::number(name) == node);
+        let found = self.all().find(|name| Config::number(name) == node);
         found.cloned().unwrap_or_else(|| node.to_string())
     }
 
+    fn all(&self) -> impl Iterator<Item = &String> {
+        self.written.keys().chain(self.guests.keys().filter(|name| !self.written.contains_key(*name)))
+    }
+
     fn names(&self) -> String {
-        self.everybody().into_keys().collect::<Vec<_>>().join(", ")
+        self.all().cloned().collect::<Vec<_>>().join(", ")
     }
 
     /// The description of a fleet with this member too, or at another address.
@@ -193,6 +220,28 @@ impl Core {
             // Whoever was removed hears of it before nobody listens to it any more.
             (self.changing.removed, self.changing.again) = (true, Some(self.clock.now() + AGAIN * 2));
         } else {
+            self.configure();
+        }
+    }
+
+    /// The name of a member leads to these addresses.
+    pub(super) fn member_found(&mut self, name: String, at: Vec<SocketAddr>) {
+        let (mut roster, here) = ((**self.roster.borrow()).clone(), self.shared.view().members);
+        // Whoever is here is where it is, whatever an old answer says.
+        let contradicts =
+            roster.everybody().iter().any(|(other, is)| here.contains(other) && (*other == name) != (*is == at));
+        if contradicts || roster.addresses.get(&name) == Some(&at) || !roster.written.contains_key(&name) {
+            return;
+        }
+        let Roster { addresses, written, .. } = &mut roster;
+        let fixed = |other: &String| written.get(other).into_iter().flatten().all(|one| one.address().is_some());
+        // Addresses are handed on: whoever had this one is looked for anew.
+        addresses.retain(|other, was| *was != at || fixed(other));
+        let text = format!("{name} is at {}", at.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "));
+        addresses.insert(name, at);
+        if roster.plan().is_ok() {
+            self.config.tell(Level::Info, &text);
+            self.roster.send_replace(roster.into());
             self.configure();
         }
     }
@@ -252,7 +301,10 @@ impl Core {
             return;
         }
         let (me, voters) = (Config::number(&self.roster.borrow().config.name), self.services().voters());
-        let gone = |node: &&NodeId| **node != me && self.lists.is_listed(**node, voters.iter().copied()) == Some(false);
+        // One whose name does not resolve is in no list that the ring knows.
+        let written = |node: NodeId| self.roster.borrow().written.keys().any(|name| Config::number(name) == node);
+        let gone =
+            |node: &&NodeId| !written(**node) && self.lists.is_listed(**node, voters.iter().copied()) == Some(false);
         let request = match voters.iter().find(gone) {
             _ if !voters.contains(&me) => Request::add_voter(me),
             Some(gone) => Request::remove_voter(*gone),
@@ -277,6 +329,11 @@ impl Core {
             let text = "the fleet began without one. End all members, and start them with a secret";
             return drop(answer.send(Err(text.to_owned())));
         }
+        if self.upstream.is_some() {
+            // It counts from the next connection on.
+            self.roster.send_replace(roster.into());
+            return drop(answer.send(Ok(())));
+        }
         match roster.plan() {
             Ok(plan) => {
                 self.orders.push(Order::Secret(Box::new(plan.engine)));
@@ -296,7 +353,7 @@ impl Core {
 
 impl Fleet {
     fn roster(&self) -> Arc<Roster> {
-        self.line.shared.roster.borrow().clone()
+        self.line.roster()
     }
 
     /// Lets one more process into the fleet, while it runs: any member is told, and all follow. Then start the process, with a [`Config`] that names
@@ -313,7 +370,8 @@ impl Fleet {
         let wanted = self.roster().described_with(&name, at.into());
         let plan = Plan::of(&wanted).await?;
         let addresses = plan.addresses.get(&name).into_iter().flatten().map(ToString::to_string);
-        self.write_member(&name, addresses.collect::<Vec<_>>().join(" ")).await
+        let written = wanted.endpoints()?.remove(&name).into_iter().flatten().map(|endpoint| format!("@{endpoint}"));
+        self.write_member(&name, addresses.chain(written).collect::<Vec<_>>().join(" ")).await
     }
 
     /// Goes on without a member for good: it counts no more for the majority. If its process still runs, it leaves. When this returns it holds no lock,
@@ -323,7 +381,7 @@ impl Fleet {
     /// Nobody has this name, or too few of the others are here.
     pub async fn remove_member(&self, name: &str) -> Result<(), ChangeError> {
         let roster = self.roster();
-        if !roster.everybody().contains_key(name) {
+        if !roster.all().any(|other| other == name) {
             return Err(ChangeError::NoMember { name: name.to_owned(), members: roster.names() });
         }
         let node = Config::number(name);

@@ -1,9 +1,10 @@
 //! A member without threads and sockets: a simulation gives it the time and its datagrams, and its handles are those of a real one.
 
 use super::clock::Clock;
-use super::engine::{Core, Input, Line, Shared};
+use super::engine::{Core, Input, Line, Post};
 use super::plan::Plan;
 use super::ring::{Order, reconfigure};
+use super::store::Job;
 use super::{Config, Fleet, JoinError, enter, remember};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
@@ -13,13 +14,16 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::Duration;
 use totem_core::link::Settings;
 use totem_core::member::{self, LinkIx, Member, Output};
-use totem_core::services::{self, Services};
+use totem_core::services::{self, Services, Write};
 use totem_core::wire::NodeId;
 
 /// Bytes that a simulated socket holds.
 const ROOM: usize = 4 << 20;
 /// The MTU of its interface, as on Ethernet.
 const INTERFACE_MTU: u32 = 1500;
+
+/// Rounds without a message after which the token rests. Real members make 30, which shows a program nothing and would be most of a simulation's work.
+const IDLE_ROUNDS: u32 = 2;
 
 /// A start of a member's process.
 #[doc(hidden)]
@@ -39,6 +43,12 @@ pub struct Start {
     /// Other for each start.
     #[doc(hidden)]
     pub seed: [u8; 32],
+    /// What its state directory holds, if it has one.
+    #[doc(hidden)]
+    pub stored: Option<Bytes>,
+    /// Whether it has links with their pings, as real members have, or sends plain datagrams.
+    #[doc(hidden)]
+    pub links: bool,
 }
 
 /// What a member wants done.
@@ -48,6 +58,10 @@ pub enum Told {
     Transmit(SocketAddr, Bytes),
     /// Store the number of a ring.
     Ring(u64),
+    /// Change the stored state, and confirm it with this ticket.
+    Write(u64, Write),
+    /// Note a line of its log.
+    Log(String),
 }
 
 /// The member. After everything that it is told, call [`settle`](Stepped::settle).
@@ -57,12 +71,14 @@ pub struct Stepped {
     /// Until it has left.
     running: Option<Box<Running>>,
     told: VecDeque<Told>,
+    lines: Arc<Mutex<Vec<String>>>,
 }
 
 struct Running {
     member: Member,
     core: Core,
-    shared: Arc<Shared>,
+    /// When the next timer is due.
+    due: Option<Duration>,
     /// Behind a lock, because simulations are `Sync`.
     inputs: Mutex<mpsc::Receiver<Input>>,
 }
@@ -74,29 +90,38 @@ impl Stepped {
     /// As [`Fleet::join`].
     #[doc(hidden)]
     pub fn new(start: Start, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
-        let Start { name, addresses, run, ring_sequence, seed } = start;
+        let Start { name, addresses, run, ring_sequence, seed, stored, links } = start;
         let members = addresses.iter().map(|(name, at)| (name.clone(), at.clone()));
-        let config = Config::new(name.clone()).members(members);
+        let lines: Arc<Mutex<Vec<String>>> = Arc::default();
+        let log = lines.clone();
+        let config = Config::new(name.clone())
+            .members(members)
+            .log(move |line| log.lock().unwrap_or_else(PoisonError::into_inner).push(line.to_owned()));
         config.check()?;
         let mut plan = Plan::at(&config, addresses)?;
         let node = NodeId(plan.engine.local_node().id);
-        let (mut services, roster) = remember(&config, &mut plan, services::Identity::new(node, run), false, now)?;
+        let identity = services::Identity::new(node, run).with_stored(stored.clone().unwrap_or_default());
+        let (mut services, roster) = remember(&config, &mut plan, identity, stored.is_some(), now)?;
+        plan.engine.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
         let interface_mtu = plan.engine.links.iter().map(|link| (link.number, INTERFACE_MTU)).collect();
-        let links = Settings { config: plan.engine.clone(), protection: None, interface_mtu, seed };
+        let links = links.then(|| Settings { config: plan.engine.clone(), protection: None, interface_mtu, seed });
         let identity = member::Identity { ring_sequence, ..member::Identity::new(node, run) };
-        let member = enter(plan, Some(links), ROOM, identity, &mut services, now)?;
+        let member = enter(plan, links, ROOM, identity, &mut services, now)?;
 
         let clock = Arc::new(AtomicU64::new(0));
-        let (core, shared) = Core::new(services, roster, Clock::Set(clock.clone()), config.log);
+        let (core, shared) = Core::new(services, roster, Clock::Set(clock.clone()));
         let (tell, inputs) = mpsc::channel();
-        let line = Arc::new(Line::to_stepped(tell, shared.clone()));
-        let running = Running { member, core, shared, inputs: Mutex::new(inputs) };
-        let stepped = Stepped { clock, running: Some(Box::new(running)), told: VecDeque::new() };
+        // It is no thread, so nobody waits for its end.
+        let line = Arc::new(Line::new(Post::new(tell, shared), mpsc::channel().1, std::thread::current().id()));
+        let running = Running { member, core, due: Some(now), inputs: Mutex::new(inputs) };
+        let stepped = Stepped { clock, running: Some(Box::new(running)), told: VecDeque::new(), lines };
         stepped.set(now);
         Ok((stepped, Fleet { line, name: name.into() }))
     }
 
-    fn set(&self, now: Duration) {
+/// Sets the clock that its handles read.
+#[doc(hidden)]
+pub fn set(&self, now: Duration) {
         self.clock.store(u64::try_from(now.as_nanos()).unwrap_or(u64::MAX), Ordering::Release);
     }
 
@@ -113,19 +138,41 @@ impl Stepped {
         }
     }
 
+    /// Who is here; `None` when it has left.
+    #[doc(hidden)]
+    pub fn view(&self) -> Option<super::View> {
+        self.running.as_deref().map(|running| running.core.shared.view())
+    }
+
+    /// The writes up to this ticket are on disk, or why they are not.
+    #[doc(hidden)]
+    pub fn handle_stored(&mut self, now: Duration, done: Result<u64, String>) {
+        self.set(now);
+        if let Some(running) = &mut self.running {
+            running.core.stored(done.map(Some));
+        }
+    }
+
+    /// Its process ends in order.
+    #[doc(hidden)]
+    pub fn leave(&mut self) {
+        if let Some(running) = &mut self.running {
+            running.core.leave(None);
+        }
+    }
+
     /// When something is due.
     #[doc(hidden)]
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let Running { member, core, .. } = self.running.as_deref()?;
-        [member.poll_timeout(), core.services().poll_timeout(), core.leaves, core.changing.again]
-            .into_iter()
-            .flatten()
-            .min()
+        self.running.as_deref()?.due
     }
 
     #[doc(hidden)]
     pub fn poll_output(&mut self) -> Option<Told> {
-        self.told.pop_front()
+        self.told.pop_front().or_else(|| {
+            let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
+            (!lines.is_empty()).then(|| Told::Log(lines.remove(0)))
+        })
     }
 
     /// Does what is due, and what handles ask for. Returns whether they may have heard something.
@@ -139,7 +186,7 @@ impl Stepped {
         {
             running.member.shutdown(now);
             running.pass_on(now, &mut self.told);
-            running.core.left.drain(..).for_each(|left| _ = left.send(()));
+            running.core.end();
             return true;
         }
         heard
@@ -147,7 +194,7 @@ impl Stepped {
 }
 
 impl Running {
-    fn settle(&mut self, now: Duration, told: &mut VecDeque<Told>) -> bool {
+    fn handle_timeout(&mut self, now: Duration) {
         if self.member.poll_timeout().is_some_and(|at| at <= now) {
             self.member.handle_timeout(now);
         }
@@ -156,6 +203,12 @@ impl Running {
         }
         if self.core.changing.again.is_some_and(|at| at <= now) {
             self.core.follow();
+        }
+    }
+
+    fn settle(&mut self, now: Duration, told: &mut VecDeque<Told>) -> bool {
+        if self.due.is_some_and(|due| due <= now) {
+            self.handle_timeout(now);
         }
         let mut heard = false;
         loop {
@@ -168,14 +221,18 @@ impl Running {
             let sent = core.with_services(|services| services.handle_member(now, member));
             while let Some(output) = core.with_services(Services::poll_output) {
                 any = true;
-                // It has no directory, so there is nothing to write.
-                let _ = core.told(output);
+                if let Some(Job::State(ticket, write)) = core.told(output) {
+                    told.push_back(Told::Write(ticket, write));
+                }
             }
             for order in std::mem::take(&mut core.orders) {
                 any = true;
                 match order {
                     Order::Introduce(list) => member.introduce(list),
-                    Order::Configure(config, ports) => reconfigure(member, now, &config, ports, &core.log),
+                    Order::Configure(mut config, ports) => {
+                        config.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
+                        reconfigure(member, now, &config, ports, &core.log);
+                    }
                     Order::Secret(_) => core.secret_changed(Err("a simulated fleet has none".to_owned())),
                     Order::Send(..) | Order::Stored(_) | Order::End => {}
                 }
@@ -185,8 +242,12 @@ impl Running {
                 break;
             }
         }
-        self.shared.tell_lease(self.core.services());
-        heard
+        let Running { member, core, due, .. } = self;
+        *due = [member.poll_timeout(), core.services().poll_timeout(), core.leaves, core.changing.again]
+            .into_iter()
+            .flatten()
+            .min();
+        core.publish(now) || heard
     }
 
     fn take_wishes(&mut self) -> bool {

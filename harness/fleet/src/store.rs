@@ -25,7 +25,7 @@ const STATE: &str = "state-1";
 const AGAIN: Duration = Duration::from_secs(1);
 
 /// Why a state directory cannot be used.
-#[derive(Debug, Error)]
+#[derive(Error)]
 #[non_exhaustive]
 pub enum StoreError {
     /// Another process has it.
@@ -129,16 +129,20 @@ impl Store {
     /// Writes all this, with one wait for the disk where possible.
     fn write(&mut self, jobs: &[Job]) -> io::Result<()> {
         let (mut ring, mut appended) = (None, false);
-        for job in jobs {
+        // What comes before a whole state is part of it, and must not get behind it in a second attempt.
+        let whole = jobs.iter().rposition(|job| matches!(job, Job::State(_, Write::Replace(_)))).unwrap_or(0);
+        for (place, job) in jobs.iter().enumerate() {
             match job {
                 Job::Ring(number) => ring = Some(*number),
+                Job::State(..) if place < whole => {}
                 Job::State(_, Write::Append(bytes)) => {
                     self.state.write_all(bytes)?;
                     appended = true;
                 }
                 Job::State(_, Write::Replace(bytes)) => {
                     self.state = self.replace(STATE, bytes)?;
-                    appended = false;
+                    // What a later failure cuts it back to.
+                    (self.length, appended) = (bytes.len() as u64, false);
                 }
                 Job::State(..) => {}
             }
@@ -146,8 +150,11 @@ impl Store {
         if appended {
             self.state.sync_data()?;
         }
+        if let Some(number) = ring {
+            self.replace(RING, format!("{number}\n").as_bytes())?;
+        }
         self.length = self.state.metadata()?.len();
-        ring.map_or(Ok(()), |number| self.replace(RING, format!("{number}\n").as_bytes()).map(drop))
+        Ok(())
     }
 
     /// Gives the directory to a thread that carries out what comes in, and tells `done` what is on disk. What waits together is written together.
@@ -160,6 +167,14 @@ impl Store {
                 while let Err(error) = self.write(&batch) {
                     done(Stored::Failed(format!("{}: {error}", self.path.display())));
                     thread::sleep(AGAIN);
+                    loop {
+                        match waiting.try_recv() {
+                            Ok(job) => batch.push(job),
+                            Err(mpsc::TryRecvError::Empty) => break,
+                            // The member leaves, and nobody was told that this is stored.
+                            Err(mpsc::TryRecvError::Disconnected) => return,
+                        }
+                    }
                     // What was written in part would stand between whole records.
                     let _ = self.state.set_len(self.length);
                 }
@@ -176,7 +191,7 @@ impl Store {
     }
 }
 
-/// The thread that waits for the disk. Dropped, everything is written and the directory free.
+/// The thread that waits for the disk. Dropped, all that can be is written and the directory free.
 pub(super) struct Writer {
     jobs: Option<mpsc::Sender<Job>>,
     thread: Option<thread::JoinHandle<()>>,

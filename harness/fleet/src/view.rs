@@ -1,13 +1,16 @@
 //! Who is here, what they can do, and why not.
 
-use super::{Fleet, Primary};
+use super::engine::Shared;
+use super::{Fleet, Primary, Why};
+use std::collections::BTreeSet;
 use std::fmt;
+use std::net::SocketAddr;
 use tokio::sync::watch;
 use totem_core::member::Difference;
 use totem_core::services;
 use totem_core::wire::NodeId;
 
-/// Who is here. Printed, it also says why nothing can be done, and which processes were started differently.
+/// Who is here. Printed, it also says why nothing can be done, which processes were started differently, and what this one waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct View {
@@ -26,6 +29,73 @@ pub struct View {
     pub awaited: Vec<String>,
     /// What processes were told differently: each needs the same [`Config`](super::Config), but for its name and directory.
     pub differences: Vec<Difference>,
+    /// Names of the members that count for the majority and are not here; ascending.
+    pub missing: Vec<String>,
+    /// What else stands in the way.
+    pub troubles: Vec<Trouble>,
+    /// Why the turns and locks that this member has waited for longest do not come, in a fleet that can act: sixteen at most, and up to half a second old.
+    /// [`Views`] does not wake for them.
+    pub waits: Vec<Why>,
+}
+
+/// Something around a member that keeps it from its work. It is in the [`View`] as long as it lasts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Trouble {
+    /// The host name of a member does not lead to it yet.
+    #[non_exhaustive]
+    Unresolved {
+        /// The member.
+        member: String,
+        /// The host name.
+        host: String,
+        /// What the name service says.
+        reason: String,
+    },
+    /// This member's host name leads to another address of its machine than the one it listens at.
+    #[non_exhaustive]
+    Moved {
+        /// The host name.
+        host: String,
+        /// Where it listens.
+        at: SocketAddr,
+    },
+    /// This member's state directory cannot be written.
+    #[non_exhaustive]
+    Disk {
+        /// The directory, and what the system says.
+        reason: String,
+    },
+    /// This member is read-only, and one that it has tried does not feed it.
+    #[non_exhaustive]
+    Unfed {
+        /// That member.
+        member: String,
+        /// Why not.
+        reason: String,
+    },
+}
+
+impl fmt::Display for Trouble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unresolved { member, host, reason } => write!(f, "{member} is not found at '{host}' yet: {reason}"),
+            Self::Moved { host, at } => {
+                write!(f, "this member listens at {at}, and '{host}' leads elsewhere: restart it")
+            }
+            Self::Disk { reason } => {
+                write!(f, "the state_dir cannot be written, so changes need a majority of other disks: {reason}")
+            }
+            Self::Unfed { member, reason } => write!(f, "{member} cannot be followed ({reason})"),
+        }
+    }
+}
+
+/// Parts of the view that nobody is woken for.
+#[derive(Default)]
+pub(super) struct Seen {
+    pub(super) voters: BTreeSet<NodeId>,
+    pub(super) waits: Vec<Why>,
 }
 
 impl fmt::Display for View {
@@ -47,15 +117,30 @@ impl fmt::Display for View {
                 _ => f.write_str("they cannot act")?,
             }
         }
+        if !self.missing.is_empty() {
+            write!(f, "; missing: {}", self.missing.join(", "))?;
+        }
         if !self.awaited.is_empty() {
             write!(f, "; {}", awaited(&self.awaited))?;
         }
-        self.differences.iter().try_for_each(|difference| write!(f, "; {difference}"))
+        self.differences.iter().try_for_each(|difference| write!(f, "; {difference}{}", setting(difference)))?;
+        self.troubles.iter().try_for_each(|trouble| write!(f, "; {trouble}"))?;
+        self.waits.iter().try_for_each(|why| write!(f, "; {why}"))
+    }
+}
+
+/// Where in the [`Config`](super::Config) a difference comes from.
+fn setting(difference: &Difference) -> &'static str {
+    match difference {
+        Difference::Key { .. } => " (compare `secret` and `cluster`)",
+        Difference::Token { .. } => " (compare `suspect_after`)",
+        Difference::Apart { .. } => "",
+        _ => " (compare `members`)",
     }
 }
 
 /// Why nothing is kept, and what to do.
-pub(super) fn awaited(names: &[String]) -> String {
+fn awaited(names: &[String]) -> String {
     format!(
         "turns are given, but nothing is kept yet: no state directory here remembers anything, and {} may remember more. Start what is missing; if it will not come, call \
          go_on_without_majority",
@@ -66,30 +151,49 @@ pub(super) fn awaited(names: &[String]) -> String {
 impl Fleet {
     /// Who is here now; nobody before the members have found each other.
     pub fn view(&self) -> View {
-        let shared = &self.line.shared;
-        let mut view = shared.view.borrow().as_ref().map(|view| self.named(view)).unwrap_or_default();
-        view.differences = shared.differences.borrow().clone();
-        view
+        self.line.shared.view()
     }
 
     /// Follows who is here.
     pub fn views(&self) -> Views {
         let shared = &self.line.shared;
-        Views { views: shared.view.clone(), differences: shared.differences.clone(), fleet: self.clone(), fresh: true }
+        Views {
+            views: shared.view.clone(),
+            differences: shared.differences.clone(),
+            troubles: shared.troubles.clone(),
+            fleet: self.clone(),
+            fresh: true,
+        }
     }
 
     /// A member's name.
     pub(super) fn name_of(&self, node: NodeId) -> String {
         self.line.shared.roster.borrow().name(node)
     }
+}
 
-    fn named(&self, view: &services::View) -> View {
-        let roster = self.line.shared.roster.borrow().clone();
+impl Shared {
+    pub(super) fn can_act(&self) -> bool {
+        self.view.borrow().as_ref().is_some_and(|view| view.standing == Primary::Yes)
+    }
+
+    pub(super) fn view(&self) -> View {
+        let roster = self.roster.borrow().clone();
         let sorted = |nodes: &mut dyn Iterator<Item = NodeId>| {
             let mut names: Vec<String> = nodes.map(|node| roster.name(node)).collect();
             names.sort();
             names
         };
+        let view = self.view.borrow().clone();
+        let is_here = |node: &NodeId| match &view {
+            Some(view) => view.members.iter().any(|member| member.node == *node),
+            None => roster.name(*node) == roster.config.name,
+        };
+        let (differences, troubles) = (self.differences.borrow().clone(), self.troubles.borrow().clone());
+        let seen = self.seen();
+        let missing = sorted(&mut seen.voters.iter().copied().filter(|node| !is_here(node)));
+        let around = View { differences, missing, troubles, waits: seen.waits.clone(), ..View::default() };
+        let Some(view) = view else { return around };
         View {
             members: sorted(&mut view.members.iter().map(|member| member.node)),
             came: sorted(&mut view.came.iter().copied()),
@@ -97,7 +201,7 @@ impl Fleet {
             can_act: view.standing == Primary::Yes,
             standing: view.standing,
             awaited: sorted(&mut view.awaited.iter().copied()),
-            differences: Vec::new(),
+            ..around
         }
     }
 }
@@ -107,6 +211,7 @@ impl Fleet {
 pub struct Views {
     views: watch::Receiver<Option<services::View>>,
     differences: watch::Receiver<Vec<Difference>>,
+    troubles: watch::Receiver<Vec<Trouble>>,
     fleet: Fleet,
     fresh: bool,
 }
@@ -117,6 +222,8 @@ impl Views {
         if !std::mem::take(&mut self.fresh) || self.views.borrow().is_none() {
             loop {
                 tokio::select! {
+                    biased;
+                    changed = self.troubles.changed() => changed.ok()?,
                     changed = self.views.changed() => changed.ok()?,
                     changed = self.differences.changed() => changed.ok()?,
                 }
@@ -126,6 +233,7 @@ impl Views {
             }
         }
         self.differences.mark_unchanged();
+        self.troubles.mark_unchanged();
         self.views.borrow_and_update().as_ref()?;
         Some(self.fleet.view())
     }

@@ -1,31 +1,35 @@
 //! The test's own programs. Each node's process runs them, with the [`Fleet`] that all these processes form over the faulty network.
-//!
-//! A process has a tokio runtime of its own, whose clock shows the node's time. It runs after everything that its fleet hears, and every
-//! [`TICK`] for timers.
 
+mod alone;
+mod directory;
+mod tasks;
+
+pub(super) use alone::concerns_programs;
+
+use super::build::EPOCH;
+use super::host::Power;
 use super::own::Place;
-use super::{BuildError, Happening, NodeIx, Simulation};
+use super::{BuildError, Builder, Happening, Kind, NodeIx, Simulation};
 use bytes::Bytes;
+use directory::Directory;
 use harness_fleet::{Config, Fleet, Start, Stepped, Told};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::runtime::{self, Runtime};
-use tokio::task::JoinHandle;
+use tasks::{TICK, Tasks};
 use totem_core::services::Services;
 
-/// How late a timer of a program can be.
-const TICK: Duration = Duration::from_millis(10);
 /// The runtime's own timers have whole milliseconds.
 const TIMER: Duration = Duration::from_millis(1);
-/// How often a program and its fleet take turns at one moment. One that goes on asking gets its next answer a little later.
+/// How often a program and its fleet take turns at one moment. One that goes on asking gets its next answer a little later, and each time later still.
 const ROUNDS: usize = 100;
 const LATER: Duration = Duration::from_micros(100);
-/// How often the runtime looks for tasks that can go on. Each time it runs all that it finds, and those that they wake.
-const LOOKS: usize = 4;
+/// How soon a process that could not start is started again.
+const RESTART: Duration = Duration::from_secs(1);
 
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
@@ -55,12 +59,51 @@ pub(super) enum Running {
     Datagram(NodeIx, Bytes),
     /// Timers may be due.
     Wakes,
+    /// It is asked to end.
+    Stops,
+    /// It is started again.
+    Restarts,
+}
+
+/// The programs of a test, as it describes them.
+#[derive(Clone, Debug)]
+pub(super) struct Described {
+    pub(super) all: Vec<Program>,
+    state_dir: Option<PathBuf>,
+}
+
+impl Default for Described {
+    fn default() -> Self {
+        Described { all: Vec::new(), state_dir: Some("/var/lib/fleet".into()) }
+    }
+}
+
+impl Builder {
+    /// Gives the fleet of the [programs](Self::program) a state directory on each node, as [`Config::state_dir`] does; it has one unless
+    /// [`without_state_dir`](Self::without_state_dir) says otherwise. No real file is touched: the path is for messages.
+    ///
+    /// The directory outlives its process. A crash loses what was not synchronised, or leaves half of it; [`Event::Disk`](crate::scenario::Event::Disk) makes
+    /// it slow or full, and [`Event::Erase`](crate::scenario::Event::Erase) removes it. On a full disk no process starts; it is tried again each second.
+    #[must_use]
+    pub fn state_dir(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.programs.state_dir = Some(directory.into());
+        self
+    }
+
+    /// For programs whose [`Config`] has no state directory: what they share is lost when more than half of them end at once.
+    #[must_use]
+    pub fn without_state_dir(mut self) -> Self {
+        self.programs.state_dir = None;
+        self
+    }
 }
 
 /// The programs of a simulation, and their processes.
 #[derive(Default)]
 pub(super) struct Programs {
-    all: Vec<Program>,
+    described: Described,
+    /// The machines run nothing else.
+    pub(super) alone: bool,
     nodes: Vec<OfNode>,
     /// Processes that were killed. They are dropped with the simulation, because a process that dies cleans up nothing.
     graves: Vec<Process>,
@@ -70,37 +113,48 @@ pub(super) struct Programs {
 struct OfNode {
     process: Option<Process>,
     ring_sequence: u64,
+    directory: Directory,
     /// The earliest timer that is in the queue.
     wakes: Option<Duration>,
 }
 
 struct Process {
-    runtime: Runtime,
+    /// `None` while it ends in order.
+    tasks: Option<Tasks>,
     member: Stepped,
-    running: Vec<JoinHandle<()>>,
-    /// What the runtime's clock shows.
-    time: Duration,
+    /// When its programs must notice that the lease is over.
+    lapses: Duration,
+    /// How long a program has to wait that never stops asking.
+    delay: Duration,
 }
 
 impl Process {
-    /// Lets the tasks run that can.
-    fn run(&mut self, now: Duration) {
-        let passed = now.saturating_sub(self.time);
-        self.time = now;
-        self.runtime.block_on(async {
-            tokio::time::advance(passed).await;
-            for _ in 0..LOOKS {
-                tokio::task::yield_now().await;
-            }
-        });
-    }
-
-    /// What a program has panicked with.
-    fn panicked(&mut self) -> Option<String> {
-        let ended = self.running.iter().position(JoinHandle::is_finished)?;
-        let panic = self.runtime.block_on(self.running.swap_remove(ended)).err()?.try_into_panic().ok()?;
-        let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-        Some(text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "it panicked".to_owned()))
+    /// Lets the member and the programs take turns. `news`: the member was told something. Returns when they want to go on.
+    fn go_on(&mut self, now: Duration, news: bool) -> Duration {
+        let due = |member: &Stepped| member.poll_timeout().unwrap_or(now + RESTART);
+        let Some(tasks) = &mut self.tasks else {
+            self.member.settle(now);
+            return due(&self.member);
+        };
+        if self.lapses <= now {
+            tasks.due = now;
+        }
+        self.member.set(now);
+        let mut heard = (news || due(&self.member) <= now) && self.member.settle(now);
+        let mut rounds = 0;
+        while rounds < ROUNDS && tasks.run(now, heard) {
+            (heard, rounds) = (self.member.settle(now), rounds + 1);
+        }
+        if rounds == ROUNDS {
+            (tasks.due, self.delay) = (now + self.delay, TICK.min(self.delay * 2));
+        } else if rounds > 0 {
+            self.delay = LATER;
+        }
+        self.lapses = match self.member.services().and_then(Services::lease) {
+            Some(until) if until + TIMER > now => until + TIMER,
+            _ => Duration::MAX,
+        };
+        due(&self.member).min(tasks.due).min(self.lapses)
     }
 }
 
@@ -115,13 +169,14 @@ pub(super) fn check(nodes: &[String]) -> Result<(), BuildError> {
 }
 
 impl Programs {
-    pub(super) fn new(all: Vec<Program>) -> Self {
-        Programs { all, ..Programs::default() }
-    }
+pub(super) fn new(described: Described, alone: bool) -> Self { Programs { described, alone, ..Programs::default() } }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.all.is_empty()
-    }
+pub(super) fn is_empty(&self) -> bool { self.described.all.is_empty() }
+
+/// A node's disk is erased.
+pub(super) fn erase(&mut self, at: NodeIx) { if let Some(node) = self.nodes.get_mut(at) { node.directory.remove(); } }
+
+fn no_space(&self) -> Option<String> { Some(format!("{}: No space left on device", self.described.state_dir.as_ref()?.display())) }
 
     /// The services of a node's process, while it runs and its program has not left the fleet.
     pub(super) fn services(&self, at: NodeIx) -> Option<&Services> {
@@ -142,42 +197,54 @@ fn place(address: SocketAddr) -> Option<NodeIx> {
 impl Simulation {
     /// A node's process starts.
     pub(super) fn programs_start(&mut self, at: NodeIx) {
-        if self.programs.all.is_empty() {
+        if self.programs.is_empty() {
             return;
         }
         self.programs.nodes.resize_with(self.hosts.len(), OfNode::default);
         let host = &self.hosts[at];
         let now = host.clock.local(self.now);
+let started = match self.programs.no_space().filter(|_| host.disk.full) {
+Some(full) => Err(full),
+None => Stepped::new(self.start_of(at), now).map_err(|error| error.to_string()),
+};
+let host = &self.hosts[at];
+match started {
+Ok((member, fleet)) => {
+let place = Place::of_program(&host.name, &self.shared);
+let tasks = Tasks::new(self.programs.described.all.iter().map(move |program| (program.0)(fleet.clone(), &place)), now);
+self.programs.nodes[at].process = Some(Process { tasks: Some(tasks), member, lapses: Duration::MAX, delay: LATER });
+self.programs_go_on(at, true);
+}
+Err(error) if host.disk.full => {
+self.schedule(self.now + RESTART, Happening::Program { node: at, boot: host.boot, what: Running::Restarts });
+self.note(Some(at), Kind::Fault, format!("cannot join: {error}"));
+}
+Err(error) => self.check.own_rule(self.now, format!("{} cannot join: {error}", host.name)),
+}
+}
+
+fn start_of(&mut self, at: NodeIx) -> Start {
+let (host, node) = (&self.hosts[at], &mut self.programs.nodes[at]);
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&host.config.seed.wrapping_add(u64::from(host.boot) << 32).to_le_bytes());
         // A machine with an old list starts its programs with that, too.
         let listed = |name: &String| host.config.totem.nodes.iter().any(|node| node.name.as_ref() == Some(name));
         let members = self.hosts.iter().enumerate().filter(|(_, host)| listed(&host.name));
-        let start = Start {
+        Start {
             name: host.name.clone(),
             addresses: members.map(|(i, host)| (host.name.clone(), vec![address(i)])).collect(),
             run: u64::from(host.boot),
-            ring_sequence: self.programs.nodes[at].ring_sequence,
-            seed,
-        };
-        let (member, fleet) = Stepped::new(start, now).expect("the names were checked when the simulation was built");
-        let runtime = runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-        let runtime = runtime.expect("a runtime without sockets needs nothing of the system");
-        let running = {
-            // A program may begin tasks before its first await.
-            let _inside = runtime.enter();
-            let place = Place::of_program(&host.name, &self.shared);
-            self.programs.all.iter().map(|program| runtime.spawn((program.0)(fleet.clone(), &place))).collect()
-        };
-        drop(fleet);
-        self.programs.nodes[at].process = Some(Process { runtime, member, running, time: now });
-        self.programs_go_on(at, true);
-    }
+ring_sequence: node.ring_sequence.max(EPOCH * 1000 + self.now.as_millis() as u64),
+seed,
+stored: self.programs.described.state_dir.is_some().then(|| node.directory.open()),
+links: !self.programs.alone || host.config.links.is_some(),
+}}
 
     /// The process has ended.
     pub(super) fn programs_end(&mut self, at: NodeIx) {
         if let Some(node) = self.programs.nodes.get_mut(at) {
             node.wakes = None;
+node.directory.interrupt(&self.hosts[at].disk, &mut self.rng);
             self.programs.graves.extend(node.process.take());
         }
     }
@@ -185,7 +252,7 @@ impl Simulation {
     /// Something happens to the process of this start.
     pub(super) fn programs_happen(&mut self, at: NodeIx, boot: u32, what: Running) {
         let host = &self.hosts[at];
-        if host.boot != boot {
+        if host.boot != boot || host.power != Power::On {
             return;
         }
         if host.paused.is_some() {
@@ -193,50 +260,45 @@ impl Simulation {
         }
         let now = host.clock.local(self.now);
         let node = &mut self.programs.nodes[at];
-        let ticks = match what {
+        let news = match what {
             // An earlier timer was set meanwhile, which has replaced this one.
             Running::Wakes if node.wakes.is_none_or(|at| at > self.now) => return,
             Running::Datagram(from, datagram) => {
                 if let Some(process) = &mut node.process {
                     process.member.handle_datagram(now, address(from), datagram);
                 }
-                false
-            }
-            Running::Wakes => {
-                node.wakes = None;
-                true
-            }
-        };
-        self.programs_go_on(at, ticks);
-    }
+true }
+Running::Wakes => { node.wakes = None; false }
+Running::Restarts => return self.programs_start(at),
+Running::Stops => {
+let Some(process) = &mut node.process else { return self.end_software(at) };
+// As when `main` returns.
+process.member.set(now);
+process.tasks = None;
+process.member.leave();
+true
+}
+};
+self.programs_go_on(at, news);
+}
 
-    fn programs_go_on(&mut self, at: NodeIx, mut ticks: bool) {
-        let clock = self.hosts[at].clock;
-        let now = clock.local(self.now);
-        let Some(process) = &mut self.programs.nodes[at].process else { return };
-        let mut busy = true;
-        for _ in 0..ROUNDS {
-            let heard = process.member.settle(now);
-            busy = heard || std::mem::take(&mut ticks);
-            if !busy {
-                break;
-            }
-            process.run(now);
-        }
-        let lease = process.member.services().and_then(Services::lease).filter(|until| *until > now);
-        let due = [process.member.poll_timeout(), lease.map(|until| until + TIMER), busy.then_some(now + LATER)];
-        let due = due.into_iter().flatten().fold(now + TICK, Duration::min);
-        let panicked = process.panicked();
-        let mut told = Vec::new();
-        while let Some(one) = process.member.poll_output() {
-            told.push(one);
-        }
-        told.into_iter().for_each(|one| self.programs_told(at, one));
-        if let Some(text) = panicked {
-            let text = format!("the program of {} panicked: {text}", self.hosts[at].name);
-            self.check.own_rule(self.now, text);
-        }
-        let due = clock.virtual_time(due).max(self.now + Duration::from_micros(1));
+fn programs_go_on(&mut self, at: NodeIx, news: bool) {
+let clock = self.hosts[at].clock;
+let now = clock.local(self.now);
+let stored = self.programs.nodes[at].directory.poll(self.now, &self.hosts[at].disk);
+let stored = stored.map(|done| done.map_err(|_| self.programs.no_space().unwrap_or_default()));
+let Some(process) = &mut self.programs.nodes[at].process else { return };
+let news = news || stored.is_some();
+if let Some(done) = stored { process.member.handle_stored(now, done); }
+let due = process.go_on(now, news);
+let ended = process.tasks.is_none() && process.member.services().is_none();
+if let Some(text) = process.tasks.as_mut().and_then(|tasks| tasks.panic.take()) {
+self.check.own_rule(self.now, format!("the program of {} panicked: {text}", self.hosts[at].name));
+}
+while let Some(told) = self.programs.nodes[at].process.as_mut().and_then(|process| process.member.poll_output()) { self.programs_told(at, told); }
+if ended { return self.end_software(at); }
+let due = clock.virtual_time(due).min(self.programs.nodes[at].directory.due().unwrap_or(Duration::MAX));
+let due = due.max(self.now + Duration::from_micros(1));
         let wakes = &mut self.programs.nodes[at].wakes;
         // One that has passed was lost while the process hung, or is about to happen.
         if wakes.filter(|at| *at > self.now).is_none_or(|at| due < at) {
@@ -249,6 +311,8 @@ impl Simulation {
     fn programs_told(&mut self, at: NodeIx, told: Told) {
         match told {
             Told::Ring(sequence) => self.programs.nodes[at].ring_sequence = sequence,
+Told::Write(ticket, write) => self.programs.nodes[at].directory.write(self.now, &self.hosts[at].disk, ticket, write),
+Told::Log(line) => self.note(Some(at), Kind::Ring, line),
             Told::Transmit(to, datagram) => {
                 let Some(to) = place(to).filter(|&to| to < self.hosts.len()) else { return };
                 let boot = self.hosts[to].boot;
@@ -265,7 +329,8 @@ impl Simulation {
 mod tests {
     use super::*;
     use crate::scenario::Event;
-    use crate::{Builder, Faults};
+    use crate::scenario::DiskFault;
+use crate::{Faults, TestError};
     use harness_fleet::{Outcome, Token};
     use std::sync::Mutex;
 
@@ -398,6 +463,69 @@ mod tests {
                 let seen = seen.lock().unwrap();
                 assert!(seen.len() == 4 && seen[3] == "n2 sees 3", "{seen:?}");
             })
+            .test();
+    }
+
+    /// Invoice numbers, as they were printed.
+    type Numbers = Mutex<Vec<u64>>;
+
+    async fn number(fleet: Fleet, printed: Arc<Numbers>) {
+        let (mut billing, map) = (fleet.exactly_one("billing"), fleet.map("numbers"));
+        while let Some(turn) = billing.turn().await {
+            let work = async {
+                let last = map.get("last").await.map_or(0, |last| String::from_utf8_lossy(&last.value).parse().unwrap());
+                if map.put("last", (last + 1).to_string()).await.done().is_ok() {
+                    printed.lock().unwrap().push(last + 1);
+                }
+                tokio::time::sleep(Duration::from_millis(500)).await;
+            };
+            turn.run(work).await;
+        }
+    }
+
+    fn numbering() -> Builder {
+        Simulation::builder(1)
+            .nodes(&["n1", "n2", "n3"])
+            .shared(Numbers::default)
+            .program(|fleet, place| number(fleet, place.shared()))
+            .finally(|world| world.shared::<Numbers>().lock().unwrap().is_sorted_by(|a, b| a < b))
+    }
+
+    #[test]
+    fn numbers_survive_a_power_failure_if_there_are_directories() {
+        let faults = Faults { from: SECONDS(5), until: SECONDS(20), most: 3, blackout: 20, disk: 10, ..Faults::standard() };
+        let test = numbering().faults(&faults).seeds(5);
+        test.clone().finally(|world| world.shared::<Numbers>().lock().unwrap().len() > 15).test();
+
+        let Err(TestError::Failure(failure)) = test.without_state_dir().run() else { panic!("nothing was lost") };
+        assert!(failure.story.iter().all(|event| matches!(event.what, Event::Crash(_))), "{failure}");
+        let text = failure.to_string();
+        assert!(text.contains("has the turn of 'billing'") && !text.contains("heal"), "{text}");
+    }
+
+    #[test]
+    fn changes_need_a_majority_of_disks_and_wait_for_slow_ones() {
+        let mut simulation = numbering().state_dir("/var/lib/billing").build().unwrap();
+        let mut printed_after = |node: &str, fault| {
+            simulation.order_event(Event::Disk(node.to_owned(), fault));
+            simulation.run_until(simulation.now() + SECONDS(10));
+            simulation.shared.get::<Numbers>().lock().unwrap().drain(..).count()
+        };
+        assert!(printed_after("n1", DiskFault::Well) > 12);
+        assert!(printed_after("n1", DiskFault::Full) > 18);
+        assert!((3..=5).contains(&printed_after("n2", DiskFault::Slow(SECONDS(2)))));
+        assert_eq!(printed_after("n2", DiskFault::Full), 0);
+        assert!(printed_after("n1", DiskFault::Well) > 15);
+        assert!(simulation.timeline().iter().any(|line| line.text.contains("/var/lib/billing: No space left")));
+    }
+
+    #[test]
+    fn programs_also_run_beside_a_cluster() {
+        billing(1)
+            .configure("property stonith-enabled=false\n")
+            .at(SECONDS(5), Event::Crash("n1".to_owned()))
+            .until(SECONDS(60))
+            .finally(|world| world.coordinators().len() == 1 && world.shared::<Ledger>().len() > 900)
             .test();
     }
 

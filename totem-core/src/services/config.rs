@@ -37,6 +37,8 @@ pub struct Config {
     pub recall: usize,
     /// Bytes of changes after which a new snapshot replaces what is on disk.
     pub log: usize,
+    /// These services join no ring and refuse all requests: a member [feeds](super::Services::feed) their copy.
+    pub read_only: bool,
 }
 
 impl Config {
@@ -55,6 +57,7 @@ impl Config {
             backlog: 256 * 1024 * 1024,
             recall: 32 * 1024 * 1024,
             log: 64 * 1024 * 1024,
+            read_only: false,
         }
     }
 
@@ -166,7 +169,7 @@ pub struct Limits {
     pub entries: u64,
     /// Bytes of keys and values of the map; those in queues are counted apart, against the same number.
     pub bytes: u64,
-    /// Bytes of one value, message or command.
+    /// Bytes of one entry with its key, or of one message, event or command. No request has more than 16 MiB, whatever this says.
     pub value: u64,
     /// Requests that wait at one lock, and messages in one queue.
     pub waiting: u64,

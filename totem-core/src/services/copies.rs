@@ -1,5 +1,6 @@
 //! The users' own states, by name, and what is kept for those that nobody has registered here yet.
 
+use super::apart::Apart;
 use super::codec::{Malformed, wire};
 use super::ledger::Verdict;
 use super::{Context, Position, Refusal, Session, Snapshot, State};
@@ -34,6 +35,7 @@ enum Copy {
         used: bool,
     },
     Dormant(Dormant),
+    Apart(Apart),
 }
 
 /// All of them.
@@ -69,7 +71,7 @@ impl Copies {
     ) -> Result<Vec<(Kept, Verdict)>, Malformed> {
         let initial = whole(state.snapshot());
         let (mut answers, mut used) = (Vec::new(), false);
-        if let Some(Copy::Dormant(dormant)) = self.copies.get(name) {
+        if let Some(Copy::Dormant(dormant) | Copy::Apart(Apart { kept: dormant, .. })) = self.copies.get(name) {
             used = true;
             answers = wake(name, &mut *state, dormant)?;
         }
@@ -77,14 +79,39 @@ impl Copies {
         Ok(answers)
     }
 
+    pub(super) fn register_apart(&mut self, name: &str) -> bool {
+        if self.is_registered(name) {
+            return false;
+        }
+        let mut apart = Apart::default();
+        if let Some(Copy::Dormant(dormant)) = self.copies.remove(name) {
+            apart.replace(dormant);
+        }
+        self.copies.insert(name.to_owned(), Copy::Apart(apart));
+        true
+    }
+
+    pub(super) fn apart(&mut self, name: &str) -> Option<&mut Apart> {
+        if let Copy::Apart(apart) = self.copies.get_mut(name)? { Some(apart) } else { None }
+    }
+
     pub(super) fn is_registered(&self, name: &str) -> bool {
-        matches!(self.copies.get(name), Some(Copy::Live { .. }))
+        matches!(self.copies.get(name), Some(Copy::Live { .. } | Copy::Apart(_)))
+    }
+
+    /// Bytes of each state: what it says, or those of its last snapshot.
+    pub(super) fn sizes(&self) -> Vec<(String, u64)> {
+        let size = |copy: &Copy| match copy {
+            Copy::Live { state, .. } => state.size_hint(),
+            Copy::Dormant(kept) | Copy::Apart(Apart { kept, .. }) => kept.base.as_ref().map(|base| base.len() as u64),
+        };
+        self.copies.iter().filter_map(|(name, copy)| Some((name.clone(), size(copy)?))).collect()
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&dyn Any> {
         match self.copies.get(name)? {
             Copy::Live { state, .. } => Some(&**state as &dyn Any),
-            Copy::Dormant(_) => None,
+            Copy::Dormant(_) | Copy::Apart(_) => None,
         }
     }
 
@@ -95,7 +122,7 @@ impl Copies {
                 *used = true;
                 return run(&mut **state, kept.command, context);
             }
-            Some(Copy::Dormant(dormant)) => dormant.commands.push(kept),
+            Some(Copy::Dormant(dormant) | Copy::Apart(Apart { kept: dormant, .. })) => dormant.commands.push(kept),
             None => {
                 let dormant = Dormant { base: None, commands: vec![kept] };
                 self.copies.insert(name.to_owned(), Copy::Dormant(dormant));
@@ -117,8 +144,8 @@ impl Copies {
         let snapshot = |(name, copy): (&String, &Copy)| match copy {
             Copy::Live { used: false, .. } => None,
             Copy::Live { state, .. } => Some((name.clone(), Some(state.snapshot()), Vec::new())),
-            Copy::Dormant(Dormant { base, commands }) => {
-                Some((name.clone(), base.clone().map(Snapshot::from), commands.clone()))
+            Copy::Dormant(kept) | Copy::Apart(Apart { kept, .. }) => {
+                Some((name.clone(), kept.base.clone().map(Snapshot::from), kept.commands.clone()))
             }
         };
         self.copies.iter().filter_map(snapshot).collect()
@@ -126,8 +153,11 @@ impl Copies {
 
     /// Takes over what others have; what they do not have is as it was in the beginning.
     pub(super) fn replace(&mut self, mut others: BTreeMap<String, Dormant>) -> Result<(), Malformed> {
-        self.copies.retain(|_, copy| matches!(copy, Copy::Live { .. }));
+        self.copies.retain(|_, copy| !matches!(copy, Copy::Dormant(_)));
         for (name, copy) in &mut self.copies {
+            if let Copy::Apart(apart) = copy {
+                apart.replace(others.remove(name).unwrap_or_default());
+            }
             let Copy::Live { state, initial, used } = copy else { continue };
             let dormant = others.remove(name);
             if dormant.is_none() && !*used {

@@ -38,6 +38,11 @@ pub struct Ensemble {
     outputs: VecDeque<Told>,
 }
 
+impl std::fmt::Debug for Ensemble {
+fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+f.debug_struct("Ensemble").field("services", &self.services).finish_non_exhaustive()
+}}
+
 impl Ensemble {
     /// Puts services beside a member that has just been made.
     ///

@@ -180,6 +180,15 @@ impl Services {
         })
     }
 
+    /// When the lease of a session that is not here is over for certain, on this member's clock; `None` for one that is here. Without a session: the
+    /// same for holders that nobody remembers, before which no lock is granted. For showing, not for acting.
+    pub fn lease_ends(&self, session: Option<Session>) -> Option<Duration> {
+        let ledger = &self.replica.ledger;
+        let absent = |session| ledger.sessions.get(&session).is_some_and(|seat| !seat.present);
+        let end = || self.ends().find(|(other, _)| *other == session).map_or(self.now, |(_, at)| at);
+        session.map_or(ledger.past.is_some(), absent).then(end)
+    }
+
     pub(super) fn next_end(&self) -> Option<Duration> {
         self.ends().map(|(_, at)| at).min()
     }

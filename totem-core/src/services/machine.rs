@@ -7,6 +7,7 @@ use super::disk::Disk;
 use super::lease::Lease;
 use super::ledger::{Answer, Change, Effect, Laid, Verdict};
 use super::message::{Hello, Message, Messages, Parcel};
+use super::mirror::Mirror;
 use super::replica::{Arriving, Record, Replica};
 use super::requests::Requests;
 use super::transfer::{Inbound, Outbound};
@@ -19,6 +20,7 @@ use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee, Visit};
 use crate::wire::{NodeId, RingId};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt;
 use std::time::Duration;
 
 /// Transfers that failed one after the other until a member stays out instead of serving.
@@ -78,7 +80,13 @@ pub struct Services {
     pub(super) lease: Lease,
     pub(super) agenda: Agenda,
     pub(super) watches: Watches,
+    pub(super) mirror: Mirror,
 }
+
+impl fmt::Debug for Services {
+fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+f.debug_struct("Services").field("node", &self.me).field("ring", &self.ring).field("primary", &self.is_open()).field("position", &self.position()).finish_non_exhaustive()
+}}
 
 impl Services {
     /// Services of a member that has not [joined](Self::join) yet.
@@ -120,6 +128,7 @@ impl Services {
             lease: Lease::default(),
             agenda: Agenda::default(),
             watches: Watches::default(),
+            mirror: Mirror::default(),
         };
         services.read(identity.stored)?;
         Ok(services)
@@ -430,18 +439,22 @@ impl Services {
             return;
         }
         let members: Vec<_> = agreement.members.iter().map(|m| Participant { node: m.node, run: m.run }).collect();
+        let view = self.next_view(agreement.ring, members, agreement.standing, agreement.awaited());
+        self.tell(Event::View(view));
+    }
+
+    /// A view, with who came and went since the last one.
+    pub(super) fn next_view(
+        &mut self,
+        ring: RingId,
+        members: Vec<Participant>,
+        standing: Primary,
+        awaited: Vec<NodeId>,
+    ) -> View {
         let less = |a: &[Participant], b: &[Participant]| a.iter().filter(|m| !b.contains(m)).map(|m| m.node).collect();
         let (came, went) = (less(&members, &self.told), less(&self.told, &members));
-        let view = View {
-            ring: agreement.ring,
-            members: members.clone(),
-            came,
-            went,
-            standing: agreement.standing,
-            awaited: agreement.awaited(),
-        };
-        self.told = members;
-        self.tell(Event::View(view));
+        self.told.clone_from(&members);
+        View { ring, members, came, went, standing, awaited }
     }
 
     // ---- changes -----------------------------------------------------------------------------------------------

@@ -85,6 +85,8 @@
 
 mod agenda;
 mod agreement;
+mod apart;
+mod bounds;
 mod codec;
 mod config;
 mod copies;
@@ -94,6 +96,7 @@ mod lease;
 mod ledger;
 mod machine;
 mod message;
+mod mirror;
 mod names;
 mod output;
 mod replica;
@@ -101,13 +104,17 @@ mod request;
 mod requests;
 mod state;
 mod transfer;
+mod usage;
 mod watch;
 
+pub use apart::Step;
 pub use codec::Malformed;
 pub use config::{Config, ConfigError, Identity, Limits, Recovery, Timing};
 pub use ensemble::{Ensemble, StartError, Told};
 pub use machine::Services;
+pub use mirror::{Feed, Portion};
 pub use names::{Position, RequestId, Session, Token};
 pub use output::{Entry, Event, Holder, Output, Participant, Primary, Standing, Taken, View, Write};
 pub use request::{Batch, NotDone, Outcome, Refusal, Request};
 pub use state::{Context, Snapshot, State};
+pub use usage::Usage;

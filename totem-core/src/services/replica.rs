@@ -167,6 +167,14 @@ impl Replica {
         Some(std::iter::once(follow).chain(rest).chain([Record::End]).collect())
     }
 
+    /// The change that came after this place, and where it led, if it is remembered.
+    pub(super) fn change_after(&self, place: History) -> Option<(Bytes, History)> {
+        let changes = &self.recent.changes;
+        let index = usize::try_from(place.at.number.checked_sub(changes.front()?.0.at.number)?).ok()?;
+        let (_, bytes) = changes.get(index).filter(|(before, _)| *before == place)?;
+        Some((bytes.clone(), changes.get(index + 1).map_or(self.history, |(after, _)| *after)))
+    }
+
     /// As it was before anything was known. States that do not take their own beginning back stay as they are, and out of the way: what
     /// comes next replaces them.
     pub(super) fn reset(&mut self) {

@@ -4,6 +4,7 @@ use super::codec::wire;
 use super::{Limits, Position, RequestId, Token};
 use crate::wire::NodeId;
 use bytes::Bytes;
+use std::fmt;
 use std::time::Duration;
 use thiserror::Error;
 
@@ -162,6 +163,16 @@ impl Request {
         self
     }
 
+    /// The locks that it asks for; none if it asks for something else.
+    pub fn lock_names(&self) -> &[String] {
+        if let What::Operation(Operation::Lock { names, .. }) = &self.what { names } else { &[] }
+    }
+
+    /// The state that it is a command for.
+    pub fn state_name(&self) -> Option<&str> {
+        if let What::Operation(Operation::Apply { state, .. }) = &self.what { Some(state) } else { None }
+    }
+
     /// Bytes of names and contents.
     pub(super) fn size(&self) -> usize {
         let What::Operation(operation) = &self.what else { return 0 };
@@ -189,7 +200,7 @@ impl Request {
     }
 
     /// Whether it asks for what is kept, or keeps something: more than locks and events do.
-    pub(super) fn needs_memory(&self) -> bool {
+    pub fn needs_memory(&self) -> bool {
         use Operation::{Leave, Lock, Publish, Receive, Release};
         let fleeting = matches!(
             self.what,
@@ -408,7 +419,7 @@ impl Outcome {
 }
 
 /// What is to be told of a request that was not certainly done.
-#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[derive(Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum NotDone {
     /// It certainly has no effect.
@@ -420,7 +431,7 @@ pub enum NotDone {
 }
 
 /// Why a request has no effect.
-#[derive(Clone, PartialEq, Eq, Debug, Error)]
+#[derive(Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Refusal {
     /// The state that it was for refused it.
@@ -448,9 +459,9 @@ pub enum Refusal {
         name: String,
     },
     /// A bound of the replicated state.
-    #[error("over the limit: {what}")]
+    #[error("{what}")]
     Limit {
-        /// Which.
+        /// Which, and by how much, as a sentence.
         what: String,
     },
     /// There is no such thing, or it belongs to somebody else.
@@ -466,21 +477,54 @@ pub enum Refusal {
         reason: String,
     },
     /// More than half of the voters are not here, or do not remember enough.
-    #[error("no majority of the voters is present")]
+    #[error("no majority of the members is present; the view says who is missing")]
     NoMajority,
     /// Too many requests of this member wait already.
-    #[error("too many requests wait")]
+    #[error("{} requests of this member wait already, and no more may", super::requests::WAITING)]
     Busy,
     /// It was not sent within the patience of the configuration.
     #[error("no majority came together in time")]
     TimedOut,
     /// It was withdrawn before it was sent.
-    #[error("withdrawn")]
+    #[error("withdrawn: it was given up, or this member has left")]
     Withdrawn,
     /// Nobody here remembers anything, but voters that are not here may: nothing is kept before they have been here, or
     /// [`Services::found`](super::Services::found) says that they will not come. It never travels.
     #[error("nothing can be kept yet: members that have not been here since the state began may remember more")]
     Unfounded,
+    /// This member only has a copy to read. It never travels.
+    #[error("this member is read_only: it changes nothing, and gets no turns, locks or messages")]
+    ReadOnly,
+    /// A lock did not come before its deadline. It never travels.
+    #[error("gave up after {waited:?}: {why}")]
+    #[non_exhaustive]
+    Overdue {
+        /// How long it was waited for.
+        waited: Duration,
+        /// Who holds it, or who is missing.
+        why: String,
+    },
+}
+
+impl Refusal {
+    /// [`Refusal::Overdue`], for drivers that give locks a deadline.
+    pub fn overdue(waited: Duration, why: impl fmt::Display) -> Self {
+        Self::Overdue { waited, why: why.to_string() }
+    }
+}
+
+/// The sentence: this is what a `main` prints that returns it.
+impl fmt::Debug for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// The sentence, as for [`Refusal`].
+impl fmt::Debug for NotDone {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
 }
 
 wire!(enum Refusal, "refusal" {
@@ -496,6 +540,8 @@ wire!(enum Refusal, "refusal" {
     9 = TimedOut,
     10 = Withdrawn,
     11 = Unfounded,
+    12 = ReadOnly,
+    13 = Overdue { waited, why },
 });
 
 #[cfg(test)]

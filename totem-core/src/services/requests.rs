@@ -1,6 +1,7 @@
 //! The requests of this member: each is carried out once, in order, and ends in one of three ways. [SV-1.3]
 
-use super::ledger::{Change, Claim, Command, Effect, Hold};
+use super::bounds;
+use super::ledger::{Answer, Change, Claim, Command, Effect, Hold, Verdict};
 use super::message::Message;
 use super::request::{Operation, What};
 use super::{Event, Holder, Outcome, Output, Refusal, Request, RequestId, Services, Standing, Taken, Token};
@@ -10,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// Requests that wait here at most.
-const WAITING: usize = 65_536;
+pub(super) const WAITING: usize = 65_536;
 /// Bytes of names and contents in one request.
-const LARGEST: usize = 16 * 1024 * 1024;
+const LARGEST: u64 = 16 * 1024 * 1024;
 /// Requests that are under way at most.
 const UNDER_WAY: usize = 1024;
 
@@ -112,6 +113,9 @@ impl Services {
     }
 
     fn admit(&self, request: &Request) -> Result<(), Refusal> {
+        if self.config.read_only {
+            return Err(Refusal::ReadOnly);
+        }
         if !request.waits() && !self.has_future() {
             return Err(Refusal::NoMajority);
         }
@@ -121,10 +125,16 @@ impl Services {
         if self.requests.pending.len() >= WAITING {
             return Err(Refusal::Busy);
         }
-        // the limits of the state are looked at where it takes effect; this one is the ring's
-        if request.size() > LARGEST {
-            return Err(Refusal::Limit { what: format!("{LARGEST} bytes of a request") });
+        // the limits of the state count where a request takes effect, but what is too large need not travel there
+        let sets_limits = |pending: &Pending| matches!(pending.request.what, What::Operation(Operation::Limits { .. }));
+        if let What::Operation(operation) = &request.what
+            && let Err(refusal) = bounds::content(operation, &self.limits())
+            && self.is_open()
+            && !self.requests.pending.iter().any(sets_limits)
+        {
+            return Err(refusal);
         }
+        bounds::bytes(request.size() as u64, LARGEST, "one request")?;
         match &request.what {
             What::Operation(Operation::Apply { state, .. }) if !self.replica.copies.is_registered(state) => {
                 Err(Refusal::Missing { what: format!("state {state:?} at this member") })
@@ -286,9 +296,15 @@ impl Services {
             if answer.as_ref().is_some_and(|answer| !self.is_safe(answer.at)) {
                 return;
             }
-            let outcome = answer.map_or(Outcome::Unknown, Outcome::from);
             self.requests.under_way -= 1;
             let request = self.requests.pending.pop_front().map(|pending| pending.request.what);
+            let outcome = match (answer, &request) {
+                (
+                    Some(Answer { at, verdict: Verdict::Unread }),
+                    Some(What::Operation(Operation::Apply { state, .. })),
+                ) if self.replica.copies.apart(state).is_some() => Outcome::Done { at, reply: Bytes::new() },
+                (answer, _) => answer.map_or(Outcome::Unknown, Outcome::from),
+            };
             if let Some(What::Release(of)) = request {
                 self.requests.forget(of);
             }

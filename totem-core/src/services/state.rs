@@ -50,6 +50,11 @@ pub trait State: Any + Send + Sync {
     /// # Errors
     /// If the bytes are no snapshot of such a state; the reason is shown to administrators.
     fn restore(&mut self, snapshot: Bytes) -> Result<(), String>;
+
+    /// About how many bytes it has, for metrics; `None` unless it says so. It is asked often, and must be quick.
+    fn size_hint(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// Where a command stands.

@@ -157,21 +157,24 @@ impl Services {
                 return self.fail(source.0, Malformed::Digest { what: "the changes since this member was away" });
             }
             queue.iter().for_each(|next| self.advance(next));
-        } else {
-            let (from, map) = (self.replica.history.at, std::mem::take(&mut self.replica.ledger.map));
-            if let Err(error) = copy.install(&mut self.replica) {
-                self.forget();
-                return self.fail(source.0, error);
-            }
-            for next in queue {
-                self.replica.apply(&next, &mut Vec::new(), self.config.recall);
-            }
-            self.replaced();
-            let to = self.replica.history.at;
-            self.tell(Event::Replaced { from, to });
-            self.tell_differences(&map, from, to);
+        } else if let Err(error) = self.take_over(copy, queue) {
+            return self.fail(source.0, error);
         }
         self.send(&Message::Ready { serial: source.1 }, Guarantee::Safe);
         self.catch_up();
+    }
+
+    /// A whole copy and the changes since take the place of what was here.
+    pub(super) fn take_over(&mut self, copy: Arriving, since: Vec<Laid>) -> Result<(), Malformed> {
+        let (from, map) = (self.replica.history.at, std::mem::take(&mut self.replica.ledger.map));
+        copy.install(&mut self.replica).inspect_err(|_| self.forget())?;
+        for next in since {
+            self.replica.apply(&next, &mut Vec::new(), self.config.recall);
+        }
+        self.replaced();
+        let to = self.replica.history.at;
+        self.tell(Event::Replaced { from, to });
+        self.tell_differences(&map, from, to);
+        Ok(())
     }
 }

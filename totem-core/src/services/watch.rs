@@ -1,7 +1,7 @@
 //! What the users of this member look at: the map, topics, and their states.
 
 use super::ledger::Map;
-use super::{Entry, Event, Position, Services, Session, State};
+use super::{Entry, Event, Position, Services, Session};
 use crate::wire::NodeId;
 use bytes::Bytes;
 use std::any::Any;
@@ -46,7 +46,7 @@ impl Services {
     }
 
     /// A registered state, as this member knows it.
-    pub fn state<S: State>(&self, name: &str) -> Option<&S> {
+    pub fn state<S: Any>(&self, name: &str) -> Option<&S> {
         self.replica.copies.get(name).and_then(<dyn Any>::downcast_ref)
     }
 

@@ -1,6 +1,6 @@
 //! Locks: strict order of requests, neighbours that share together, fencing tokens, and a mark where a holder died. [SV-6] [SV-13]
 
-use super::{Claim, Effect, Seat, over_limit};
+use super::{Claim, Effect, Seat, bounds};
 use crate::services::codec::wire;
 use crate::services::{Limits, Position, Refusal, Session, Token};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -49,6 +49,14 @@ impl Locks {
         claims.filter_map(|claim| Some((*claim, self.holds.get(claim)?)))
     }
 
+    pub(in crate::services) fn waiters(&self, name: &str) -> impl Iterator<Item = Session> {
+        self.locks.get(name).into_iter().flat_map(|lock| &lock.queue).map(|claim| claim.session)
+    }
+
+    pub(in crate::services) fn len(&self) -> u64 {
+        self.locks.len() as u64
+    }
+
     /// Whether somebody waits for one of the locks that a claim holds.
     pub(in crate::services) fn is_wanted(&self, claim: Claim) -> bool {
         let wanted = |name: &String| self.locks.get(name).is_some_and(|lock| !lock.queue.is_empty());
@@ -69,14 +77,10 @@ impl Locks {
             return Err(Refusal::Missing { what: "lock without a name".to_owned() });
         }
         let fresh = names.iter().filter(|name| !self.locks.contains_key(*name)).count() as u64;
-        if self.locks.len() as u64 + fresh > limits.entries || names.iter().any(|n| n.len() as u64 > limits.value) {
-            return Err(over_limit("locks"));
-        }
+        bounds::count(self.len() + fresh, limits.entries, "locks", "all members together")?;
         for name in names {
             let Some(lock) = self.locks.get(name) else { continue };
-            if lock.queue.len() as u64 >= limits.waiting {
-                return Err(over_limit("requests that wait for a lock"));
-            }
+            bounds::count(lock.queue.len() as u64 + 1, limits.waiting, "waiting requests", "one lock")?;
             if !(wait || lock.queue.is_empty() && self.admits(lock, shared)) {
                 return Err(Refusal::Taken { name: name.clone() });
             }

@@ -1,6 +1,6 @@
 //! The map: entries with versions, written together or not at all. [SV-4]
 
-use super::{Due, Effect, over_limit, own};
+use super::{Due, Effect, bounds, own};
 use crate::services::codec::{Malformed, Wire, wire};
 use crate::services::request::{Batch, Expected};
 use crate::services::{Entry, Limits, Position, Refusal, Session};
@@ -34,6 +34,10 @@ impl Wire for Map {
 impl Map {
     pub(in crate::services) fn entries(&self) -> &BTreeMap<Bytes, Entry> {
         &self.entries
+    }
+
+    pub(in crate::services) fn bytes(&self) -> u64 {
+        self.bytes
     }
 
     pub(in crate::services) fn into_entries(self) -> BTreeMap<Bytes, Entry> {
@@ -110,9 +114,6 @@ impl Map {
     fn check_room(&self, batch: &Batch, limits: &Limits) -> Result<(), Refusal> {
         let written = || batch.changes.iter().filter_map(|(key, content)| Some((key, content.as_ref()?)));
         let size = |key: &Bytes, value: &Bytes| (key.len() + value.len()) as u64;
-        if written().any(|(key, content)| size(key, &content.value) > limits.value) {
-            return Err(over_limit("bytes of an entry"));
-        }
         let more: u64 = written().map(|(key, content)| size(key, &content.value)).sum();
         let (mut entries, mut bytes) = (self.entries.len() as u64 + written().count() as u64, self.bytes + more);
         if entries > limits.entries || bytes > limits.bytes {
@@ -121,10 +122,8 @@ impl Map {
             entries -= replaced.clone().count() as u64;
             bytes -= replaced.sum::<u64>();
         }
-        if entries > limits.entries {
-            return Err(over_limit("entries"));
-        }
-        if bytes > limits.bytes { Err(over_limit("bytes of all entries")) } else { Ok(()) }
+        bounds::count(entries, limits.entries, "entries", "all maps together")?;
+        bounds::bytes(bytes, limits.bytes, "all maps together")
     }
 
     pub(super) fn expire(&mut self, key: &Bytes, version: Position, effects: &mut Vec<Effect>) {

@@ -18,6 +18,7 @@ pub(super) use queues::Queues;
 pub(super) use sessions::{Answer, Arrival, Ending, Seat, Verdict};
 pub(super) use timers::{Due, Timers};
 
+use super::bounds;
 use super::codec::wire;
 use super::copies::Copies;
 use super::request::Operation;
@@ -251,7 +252,7 @@ impl Ledger {
         }
         seat.last = command.number;
         seat.answers.settle(command.settled);
-        let verdict = match self.guarded(command) {
+        let verdict = match self.guarded(command).and_then(|()| bounds::content(&command.operation, &self.limits)) {
             Err(refusal) => Verdict::Refused { refusal },
             Ok(()) => self.operate(at, command, copies, effects),
         };
@@ -272,9 +273,6 @@ impl Ledger {
         let done = match &command.operation {
             Operation::Nothing => Ok(()),
             Operation::Apply { state, command } => {
-                if command.len() as u64 > limits.value {
-                    return Verdict::from(Err(over_limit("bytes of a command")));
-                }
                 return copies.apply(state, own(command), &Context { at, from: claim.session }, claim.number);
             }
             Operation::Write { batch } => self.map.write(at, claim.session, batch, &limits, effects),
@@ -298,12 +296,8 @@ impl Ledger {
             }
             Operation::Publish { topic, payload } => {
                 let (topic, payload) = (topic.clone(), payload.clone());
-                if payload.len() as u64 > limits.value {
-                    Err(over_limit("bytes of an event"))
-                } else {
-                    effects.push(Effect::Published { topic, payload, from: claim.session });
-                    Ok(())
-                }
+                effects.push(Effect::Published { topic, payload, from: claim.session });
+                Ok(())
             }
             Operation::Send { queue, payload } => self.queues.send(at, queue, own(payload), &limits).map(|()| {
                 self.queues.settle(queue, &self.sessions, effects);
@@ -397,10 +391,6 @@ fn own(content: &Bytes) -> Bytes {
 pub(super) fn majority<'a>(voters: &BTreeSet<NodeId>, nodes: impl IntoIterator<Item = &'a NodeId>) -> bool {
     let present: BTreeSet<_> = nodes.into_iter().filter(|node| voters.contains(node)).collect();
     present.len() * 2 > voters.len()
-}
-
-fn over_limit(what: &str) -> Refusal {
-    Refusal::Limit { what: what.to_owned() }
 }
 
 fn sessions_of(node: NodeId) -> std::ops::RangeInclusive<Session> {

@@ -1,6 +1,6 @@
 //! Queues: a message is there until a receiver has confirmed it; what a receiver did not finish goes to the next one. [SV-7]
 
-use super::{Claim, Effect, Seat, over_limit};
+use super::{Claim, Effect, Seat, bounds};
 use crate::services::codec::wire;
 use crate::services::{Limits, Position, Refusal, Session};
 use bytes::Bytes;
@@ -42,6 +42,11 @@ impl Queues {
         self.queues.get(name).map_or(0, |queue| queue.letters.len())
     }
 
+    /// Messages in all queues, and their bytes.
+    pub(in crate::services) fn usage(&self) -> (u64, u64) {
+        (self.queues.values().map(|queue| queue.letters.len() as u64).sum(), self.bytes)
+    }
+
     pub(in crate::services) fn letter(&self, name: &str, message: Position) -> Option<&Letter> {
         self.queues.get(name)?.letters.get(&message)
     }
@@ -57,12 +62,10 @@ impl Queues {
 
     pub(super) fn send(&mut self, at: Position, name: &str, payload: Bytes, limits: &Limits) -> Result<(), Refusal> {
         let (size, count) = (payload.len() as u64, self.len(name) as u64);
-        if size > limits.value || self.bytes + size > limits.bytes {
-            return Err(over_limit("bytes in queues"));
-        }
-        if count >= limits.waiting {
-            return Err(over_limit("messages in a queue"));
-        }
+        // that of a timer may be older than the limits
+        bounds::bytes(size, limits.value, "one message")?;
+        bounds::bytes(self.bytes + size, limits.bytes, "all queues together")?;
+        bounds::count(count + 1, limits.waiting, "messages", "one queue")?;
         self.check_new(name, limits)?;
         self.bytes += size;
         let letter = Letter { payload, attempts: 0, taken: None };
@@ -71,16 +74,16 @@ impl Queues {
     }
 
     fn check_new(&self, name: &str, limits: &Limits) -> Result<(), Refusal> {
-        let full = !self.queues.contains_key(name) && self.queues.len() as u64 >= limits.entries;
-        if full || name.len() as u64 > limits.value { Err(over_limit("queues")) } else { Ok(()) }
+        if !self.queues.contains_key(name) {
+            bounds::count(self.queues.len() as u64 + 1, limits.entries, "queues", "all members together")?;
+        }
+        bounds::bytes(name.len() as u64, limits.value, "the name of a queue")
     }
 
     pub(super) fn receive(&mut self, name: &str, claim: Claim, limits: &Limits) -> Result<(), Refusal> {
         self.check_new(name, limits)?;
         let queue = self.queues.entry(name.to_owned()).or_default();
-        if queue.receivers.len() as u64 >= limits.waiting {
-            return Err(over_limit("receivers of a queue"));
-        }
+        bounds::count(queue.receivers.len() as u64 + 1, limits.waiting, "receivers", "one queue")?;
         queue.receivers.push_back(claim);
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Cluster timers: kept by all, measured by one, and told as a change that names what has come due. [SV-8] [SV-1.4]
 
-use super::{Effect, over_limit, own};
+use super::{Effect, bounds, own};
 use crate::services::codec::wire;
 use crate::services::request::Alarm;
 use crate::services::{Limits, Position, Refusal};
@@ -38,9 +38,8 @@ impl Timers {
             self.timers.remove(name);
             return Ok(());
         };
-        let full = !self.timers.contains_key(name) && self.timers.len() as u64 >= limits.entries;
-        if full || (name.len() + timer.payload.len()) as u64 > limits.value {
-            return Err(over_limit("timers"));
+        if !self.timers.contains_key(name) {
+            bounds::count(self.timers.len() as u64 + 1, limits.entries, "timers", "all members together")?;
         }
         self.timers.insert(name.to_owned(), (at, Alarm { payload: own(&timer.payload), ..timer.clone() }));
         effects.push(Effect::Armed { due: Due::Timer { name: name.to_owned(), version: at }, after: timer.after });

@@ -1,0 +1,175 @@
+//! A TCP connection to a member, for those who know the fleet's secret. [SV-17.6]
+//!
+//! ```text
+//! both sides   "mfd", the format (1), 32 random bytes
+//! then frames  length (u32, big endian), sealed: kind (u8), content
+//! ```
+//!
+//! Each direction has a key of its own, by HKDF-SHA-256 from the secret, the fleet's name and both greetings. Frames are sealed with AES-256-GCM-SIV, which
+//! survives a machine that is set back, and with their number as nonce: none can be repeated, left out or taken from another connection.
+
+use super::Config;
+use aes_gcm_siv::aead::Aead;
+use aes_gcm_siv::{Aes256GcmSiv, KeyInit};
+use bytes::Bytes;
+use harness_drive::transport::random;
+use hkdf::Hkdf;
+use sha2::Sha256;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::time::timeout;
+
+const MARK: &[u8; 4] = b"mfd\x01";
+/// Bytes of the first frame, before the other side has shown that it knows the secret.
+const FIRST: usize = 1024;
+/// Bytes of later ones: a portion with the largest request fits.
+const LARGEST: usize = 32 << 20;
+/// How long the other side may take to connect, and to greet.
+pub(super) const GREETING: Duration = Duration::from_secs(2);
+
+/// What travels.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Frame {
+    /// The member says who it is.
+    Name(String),
+    /// The watcher has the state up to this bookmark, and wants the rest.
+    From(Bytes),
+    /// A portion of the state, and whether that is all for the moment.
+    Portion(Bytes, bool),
+    /// The watcher asks to be brought up to date; the member says that it is.
+    Current,
+    /// The member cannot serve, for this reason.
+    Sorry(String),
+}
+
+impl Frame {
+    fn encode(&self) -> Vec<u8> {
+        let (kind, content): (u8, &[u8]) = match self {
+            Frame::Name(name) => (0, name.as_bytes()),
+            Frame::From(bookmark) => (1, bookmark),
+            Frame::Portion(records, complete) => (2 + u8::from(*complete), records),
+            Frame::Current => (4, &[]),
+            Frame::Sorry(why) => (5, why.as_bytes()),
+        };
+        [&[kind], content].concat()
+    }
+
+    fn decode(bytes: Bytes) -> Option<Frame> {
+        let (kind, content) = (*bytes.first()?, bytes.slice(1..));
+        Some(match kind {
+            0 => Frame::Name(String::from_utf8(content.into()).ok()?),
+            1 => Frame::From(content),
+            2 | 3 => Frame::Portion(content, kind == 3),
+            4 => Frame::Current,
+            5 => Frame::Sorry(String::from_utf8(content.into()).ok()?),
+            _ => return None,
+        })
+    }
+}
+
+pub(super) fn foreign() -> io::Error {
+    io::Error::other("what answers there is no member of a fleet, or one of a later release")
+}
+
+/// One direction of a connection.
+pub(super) struct Half<S> {
+    stream: S,
+    cipher: Aes256GcmSiv,
+    frames: u64,
+}
+
+pub(super) type Reader = Half<OwnedReadHalf>;
+pub(super) type Writer = Half<OwnedWriteHalf>;
+
+impl<S> Half<S> {
+    fn new(stream: S, config: &Config, sender: &[u8], receiver: &[u8]) -> Self {
+        let mut key = [0; 32];
+        let keys =
+            Hkdf::<Sha256>::new(Some(&[sender, receiver].concat()), config.secret.as_deref().unwrap_or_default());
+        keys.expand(config.cluster.as_bytes(), &mut key).expect("the key is as long as one digest");
+        Half { stream, cipher: Aes256GcmSiv::new(&key.into()), frames: 0 }
+    }
+
+    fn next_nonce(&mut self) -> [u8; 12] {
+        let mut nonce = [0; 12];
+        nonce[4..].copy_from_slice(&self.frames.to_be_bytes());
+        self.frames += 1;
+        nonce
+    }
+}
+
+impl Reader {
+    /// The next frame. If this is cancelled, the connection is of no more use.
+    pub(super) async fn read(&mut self) -> io::Result<Frame> {
+        let length = self.stream.read_u32().await? as usize;
+        if length > if self.frames == 0 { FIRST } else { LARGEST } {
+            return Err(foreign());
+        }
+        let (mut sealed, nonce) = (vec![0; length], self.next_nonce());
+        self.stream.read_exact(&mut sealed).await?;
+        let clear = self.cipher.decrypt(&nonce.into(), &sealed[..]);
+        Frame::decode(clear.map_err(|_| io::Error::other("it has another secret, or another cluster name"))?.into())
+            .ok_or_else(foreign)
+    }
+}
+
+impl Writer {
+    pub(super) async fn write(&mut self, frame: Frame) -> io::Result<()> {
+        let nonce = self.next_nonce();
+        let sealed =
+            self.cipher.encrypt(&nonce.into(), &frame.encode()[..]).map_err(|_| io::ErrorKind::InvalidInput)?;
+        let length = u32::try_from(sealed.len()).map_err(io::Error::other)?;
+        self.stream.write_all(&[&length.to_be_bytes(), &sealed[..]].concat()).await
+    }
+}
+
+/// Exchanges greetings on a new connection.
+pub(super) async fn greet(mut stream: TcpStream, config: &Config) -> io::Result<(Reader, Writer)> {
+    stream.set_nodelay(true)?;
+    let (own, mut other) = ([&MARK[..], &random()?].concat(), [0; 36]);
+    stream.write_all(&own).await?;
+    stream.read_exact(&mut other).await?;
+    // An echo would give both directions one key.
+    if !other.starts_with(MARK) || own == other {
+        return Err(foreign());
+    }
+    let (reader, writer) = stream.into_split();
+    Ok((Half::new(reader, config, &other, &own), Half::new(writer, config, &own, &other)))
+}
+
+/// Connects to a member, and learns its name.
+pub(super) async fn call(at: SocketAddr, config: &Config) -> io::Result<(String, Reader, Writer)> {
+    let call = async {
+        let (mut reader, writer) = greet(TcpStream::connect(at).await?, config).await?;
+        let Frame::Name(name) = reader.read().await? else { return Err(foreign()) };
+        Ok((name, reader, writer))
+    };
+    timeout(GREETING, call).await?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn frames_are_read_as_they_were_written() {
+        let portion = |complete| Frame::Portion("abc".into(), complete);
+        for frame in [
+            Frame::Name("ü".into()),
+            Frame::From("x".into()),
+            portion(true),
+            portion(false),
+            Frame::Current,
+            Frame::Sorry(String::new()),
+        ] {
+            assert_eq!(Frame::decode(frame.encode().into()), Some(frame));
+        }
+        for damaged in [&[][..], &[6], &[0, 255]] {
+            assert_eq!(Frame::decode(Bytes::copy_from_slice(damaged)), None);
+        }
+    }
+}

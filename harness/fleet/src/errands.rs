@@ -1,0 +1,34 @@
+//! A thread for what waits for other machines outside of the ring: the name service, and connections between members and watchers.
+
+use std::io;
+use std::pin::Pin;
+use std::thread::{self, JoinHandle};
+use tokio::sync::oneshot;
+
+pub(super) type Errand = Pin<Box<dyn Future<Output = ()> + Send>>;
+
+/// Dropped, the errands have ended and their sockets are closed.
+pub(super) struct Errands(Option<(oneshot::Sender<()>, JoinHandle<()>)>);
+
+impl Errands {
+    pub(super) fn start(errands: Vec<Errand>) -> io::Result<Errands> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let (stop, stopped) = oneshot::channel();
+        let thread = thread::Builder::new().name("fleet-errands".to_owned()).spawn(move || {
+            errands.into_iter().for_each(|errand| drop(runtime.spawn(errand)));
+            let _ = runtime.block_on(stopped);
+            // A name server that does not answer is not waited for.
+            runtime.shutdown_background();
+        })?;
+        Ok(Errands(Some((stop, thread))))
+    }
+}
+
+impl Drop for Errands {
+    fn drop(&mut self) {
+        if let Some((stop, thread)) = self.0.take() {
+            drop(stop);
+            let _ = thread.join();
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! A member's look at itself, twice a second and after each change of the view: what is new goes to the log, and the numbers to the metrics.
+
+use super::engine::Core;
+use super::tell::{Level, Reading};
+use super::{Outcome, Refusal, Token, Trouble, Why};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use totem_core::ring::Visit;
+use totem_core::services::RequestId;
+
+const EVERY: Duration = Duration::from_millis(500);
+/// A wait that is shorter than this is nothing to write about.
+const LONG: Duration = Duration::from_secs(1);
+/// The log hears of one complaint of each kind within this time.
+const QUIET: Duration = Duration::from_secs(10);
+/// Waits that are looked at: the oldest ones.
+const WAITS: usize = 16;
+
+/// A claim that has not been granted.
+struct Waiting {
+    names: Vec<String>,
+    since: Duration,
+    /// Whether it is for a turn. Locks can be many and short, so less is said about them.
+    turn: bool,
+    /// The holder that the log knows of.
+    told: Option<Token>,
+}
+
+/// What has been said.
+#[derive(Default)]
+pub(super) struct Review {
+    /// When to look again.
+    pub(super) due: Duration,
+    waiting: BTreeMap<RequestId, Waiting>,
+    /// Turns that were granted.
+    turns: BTreeMap<RequestId, String>,
+    /// Whether the lease had run out.
+    lapsed: bool,
+    view: String,
+    complained: BTreeMap<&'static str, Duration>,
+}
+
+impl Core {
+    pub(super) fn review(&mut self, now: Duration) {
+        self.review.due = now + EVERY;
+        self.review_view();
+        self.review_waits(now);
+        self.review_lease(now);
+        if cfg!(feature = "metrics") {
+            self.review_numbers();
+        }
+    }
+
+    fn review_view(&mut self) {
+        self.shared.seen().voters = self.services().voters();
+        let view = super::View { waits: Vec::new(), ..self.shared.view() };
+        let text = view.to_string();
+        if text != self.review.view {
+            let well = view.missing.is_empty() && view.differences.is_empty() && view.troubles.is_empty();
+            self.config.tell(if well || self.review.view.is_empty() { Level::Info } else { Level::Warn }, &text);
+            self.review.view = text;
+        }
+    }
+
+    fn review_waits(&mut self, now: Duration) {
+        // Where the fleet cannot act, the view says that once for all of them.
+        let count = if self.shared.can_act() { WAITS } else { 0 };
+        let waits: Vec<Why> =
+            self.review.waiting.values().take(count).map(|waiting| self.why(&waiting.names)).collect();
+        for (waiting, why) in self.review.waiting.values_mut().zip(&waits) {
+            if let Why::Held { token, .. } = why
+                && now >= waiting.since + LONG
+                && waiting.told.replace(*token).is_none_or(|told| waiting.turn && told != *token)
+            {
+                self.config.tell(Level::Info, &format!("{} waits: {why}", self.config.name));
+            }
+        }
+        self.shared.seen().waits = waits;
+    }
+
+    fn review_lease(&mut self, now: Duration) {
+        let lapsed = self.services().lease().is_none_or(|until| until <= now);
+        if std::mem::replace(&mut self.review.lapsed, lapsed) == lapsed {
+            return;
+        }
+        for turn in self.review.turns.values() {
+            let me = &self.config.name;
+            match lapsed {
+                true => {
+                    self.config.tell(Level::Warn, &format!("{me} pauses '{turn}': its lease was not renewed in time"))
+                }
+                false => self.config.tell(Level::Info, &format!("{me} goes on with '{turn}'")),
+            }
+            self.measure_turn(turn, !lapsed);
+        }
+    }
+
+    fn review_numbers(&self) {
+        let (view, usage) = (self.shared.view(), self.services().usage());
+        let gauges = [
+            ("fleet_can_act", view.can_act.into()),
+            ("fleet_members", view.members.len() as u64),
+            ("fleet_members_missing", view.missing.len() as u64),
+            ("fleet_troubles", (view.troubles.len() + view.differences.len()) as u64),
+            ("fleet_locks", usage.locks),
+            ("fleet_map_entries", usage.entries),
+            ("fleet_map_bytes", usage.entry_bytes),
+            ("fleet_queue_messages", usage.messages),
+            ("fleet_queue_bytes", usage.message_bytes),
+        ];
+        for (name, value) in gauges {
+            self.config.measure(name, None, Reading::Gauge(value));
+        }
+        for (state, bytes) in &usage.states {
+            self.config.measure("fleet_state_bytes", Some(("state", state)), Reading::Gauge(*bytes));
+        }
+        // A rate needs the counter before it first counts.
+        self.config.measure("fleet_late_rounds_total", None, Reading::Count(0));
+    }
+
+    fn measure_turn(&self, turn: &str, held: bool) {
+        self.config.measure("fleet_turn_held", Some(("turn", turn)), Reading::Gauge(held.into()));
+    }
+
+    pub(super) fn note_claim(&mut self, claim: RequestId, names: Vec<String>, turn: bool) {
+        for name in names.iter().filter(|_| turn) {
+            self.config.measure("fleet_handovers_total", Some(("turn", name)), Reading::Count(0));
+        }
+        self.review.waiting.insert(claim, Waiting { names, since: self.clock.now(), turn, told: None });
+    }
+
+    pub(super) fn note_grant(&mut self, claim: RequestId, token: Token) {
+        let Some(mut waiting) = self.review.waiting.remove(&claim) else { return };
+        self.shared.seen().waits.retain(|why| !waiting.names.iter().any(|name| why.is_about(name)));
+        let Some(turn) = waiting.names.pop().filter(|_| waiting.turn) else { return };
+        self.config.tell(Level::Info, &format!("{} has the turn of '{turn}', under token {token}", self.config.name));
+        self.config.measure("fleet_handovers_total", Some(("turn", &turn)), Reading::Count(1));
+        self.measure_turn(&turn, true);
+        self.review.turns.insert(claim, turn);
+    }
+
+    /// A claim is over; `how` is what the member has done with its turn.
+    pub(super) fn note_end(&mut self, claim: RequestId, level: Level, how: &str) {
+        self.review.waiting.remove(&claim);
+        if let Some(turn) = self.review.turns.remove(&claim) {
+            self.config.tell(level, &format!("{} {how} the turn of '{turn}'", self.config.name));
+            self.measure_turn(&turn, false);
+        }
+    }
+
+    pub(super) fn note_outcome(&mut self, outcome: &Outcome, since: Duration) {
+        let label = match outcome {
+            Outcome::Done { .. } => "done",
+            Outcome::Refused(refusal) => {
+                self.note_refusal(refusal);
+                "refused"
+            }
+            _ => {
+                self.complain("unknown", |core| {
+                    format!("nobody can say whether a change was made; {}", core.shared.view())
+                });
+                "unknown"
+            }
+        };
+        if cfg!(feature = "metrics") {
+            self.config.measure(
+                "fleet_request_seconds",
+                Some(("outcome", label)),
+                Reading::Time(self.clock.now().saturating_sub(since)),
+            );
+        }
+    }
+
+    /// Refusals that belong to a program's daily work are left to it.
+    pub(super) fn note_refusal(&mut self, refusal: &Refusal) {
+        let kind = match refusal {
+            _ if self.leaves.is_some() => return,
+            Refusal::NoMajority | Refusal::TimedOut | Refusal::Unfounded => "fleet",
+            Refusal::Limit { .. } | Refusal::Busy => "limit",
+            _ => return,
+        };
+        self.complain(kind, |core| format!("a request is refused: {}", core.explain(refusal.clone())));
+    }
+
+    /// Two rounds must fit into a lease.
+    pub(super) fn note_visit(&mut self, visit: Visit) {
+        let (round, silence) = (visit.at.saturating_sub(visit.before.unwrap_or(visit.at)), self.config.silence);
+        if round > silence / 2 {
+            self.config.measure("fleet_late_rounds_total", None, Reading::Count(1));
+            self.complain("round", |_| format!(
+                "a round of the members took {round:.0?}, and suspect_after is {silence:?}: a machine or the network is too busy for that"
+            ));
+        }
+    }
+
+    /// The loop was busy with one thing for this long.
+    pub(super) fn note_busy(&mut self, time: Duration) {
+        if time > self.config.silence / 2 {
+            self.complain("busy", |_| format!(
+                "this member was held up for {time:.0?}, and its turns with it. If a state's apply or read takes that long, use replicated_slow"
+            ));
+        }
+    }
+
+    pub(super) fn complain(&mut self, kind: &'static str, text: impl FnOnce(&Core) -> String) {
+        let now = self.clock.now();
+        if self.review.complained.get(kind).is_none_or(|last| now >= *last + QUIET) {
+            self.review.complained.insert(kind, now);
+            self.config.tell(Level::Warn, &text(self));
+        }
+    }
+
+    /// These troubles take the place of all of their kind.
+    pub(super) fn set_troubles(&mut self, kind: fn(&Trouble) -> bool, new: impl IntoIterator<Item = Trouble>) {
+        self.troubles.send_if_modified(|before| {
+            let mut all: Vec<_> = before.iter().filter(|trouble| !kind(trouble)).cloned().chain(new).collect();
+            all.sort();
+            std::mem::replace(before, all) != *before
+        });
+    }
+}

@@ -1,0 +1,122 @@
+//! Where a member's words and numbers go: to the program's own log, and to the crates `tracing` and `metrics` if these features are on.
+
+use super::Config;
+use super::engine::Log;
+use super::roster::Roster;
+use totem_core::wire::NodeId;
+
+/// How much a line matters.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Level {
+    Info,
+    Warn,
+}
+
+/// What happens to a metric.
+#[derive(Clone, Copy)]
+#[cfg_attr(not(feature = "metrics"), expect(dead_code))]
+pub(super) enum Reading {
+    /// A counter goes up.
+    Count(u64),
+    /// A gauge is set.
+    Gauge(u64),
+    /// A histogram takes a time, in seconds.
+    Time(std::time::Duration),
+}
+
+impl Config {
+    pub(super) fn tell(&self, level: Level, text: &str) {
+        (self.log)(text);
+        #[cfg(feature = "tracing")]
+        match (level, self.cluster.as_str(), self.name.as_str()) {
+            (Level::Info, fleet, member) => tracing::info!(target: "metronome::fleet", fleet, member, "{text}"),
+            (Level::Warn, fleet, member) => tracing::warn!(target: "metronome::fleet", fleet, member, "{text}"),
+        }
+        #[cfg(not(feature = "tracing"))]
+        let _ = level;
+    }
+
+    /// Takes warnings.
+    pub(super) fn warnings(&self) -> Log {
+        let config = self.clone();
+        std::sync::Arc::new(move |text| config.tell(Level::Warn, text))
+    }
+
+    #[cfg(feature = "metrics")]
+    pub(super) fn measure(&self, name: &'static str, label: Option<(&'static str, &str)>, reading: Reading) {
+        let labels = [("fleet", self.cluster.as_str()), ("member", self.name.as_str())].into_iter().chain(label);
+        let labels: Vec<_> = labels.map(|(key, value)| metrics::Label::new(key, value.to_owned())).collect();
+        match reading {
+            Reading::Count(more) => metrics::counter!(name, labels).increment(more),
+            Reading::Gauge(value) => metrics::gauge!(name, labels).set(value as f64),
+            Reading::Time(time) => metrics::histogram!(name, labels).record(time),
+        }
+    }
+
+    #[cfg(not(feature = "metrics"))]
+    pub(super) fn measure(&self, _: &'static str, _: Option<(&'static str, &str)>, _: Reading) {}
+}
+
+/// Runs a future in a span of `tracing`, if that feature is on.
+macro_rules! spanned {
+    ($future:expr, $level:ident, $($span:tt)*) => {{
+        let future = $future;
+        #[cfg(feature = "tracing")]
+        let future = tracing::Instrument::instrument(future, tracing::span!(target: "metronome::fleet", tracing::Level::$level, $($span)*));
+        future
+    }};
+}
+pub(super) use spanned;
+
+impl Roster {
+    /// Tells a line of the ring's loop.
+    pub(super) fn tell_of_ring(&self, line: &str) {
+        if let Some(line) = reworded(line, |node| self.name(node)) {
+            self.config.tell(Level::Warn, &line);
+        }
+    }
+}
+
+/// The ring writes for administrators of Corosync. This is such a line with the members' names; `None` if the view says it, or it concerns no fleet.
+fn reworded(line: &str, name: impl Fn(NodeId) -> String) -> Option<String> {
+    let Some((part, text)) = line.strip_prefix('[').and_then(|line| line.split_once("] ")) else {
+        return Some(line.to_owned());
+    };
+    if !matches!(part, "KNET" | "TOTEM")
+        || ["All members need the same", "PMTUD"].iter().any(|words| text.contains(words))
+    {
+        return None;
+    }
+    let mut words: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        let number = word.trim_end_matches([':', ',']);
+        match (words.last_mut(), number.parse()) {
+            (Some(last), Ok(node)) if matches!(last.as_str(), "host" | "host:" | "node") => {
+                *last = name(NodeId(node)) + &word[number.len()..]
+            }
+            _ => words.push(word.to_owned()),
+        }
+    }
+    let ours = [
+        ("has no active links", "cannot be reached"),
+        ("other keys", "another secret"),
+        ("keys are", "the secret is"),
+        ("this node", "this member"),
+    ];
+    Some(ours.iter().fold(words.join(" "), |text, (theirs, ours)| text.replace(theirs, ours)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ring_is_told_in_the_words_of_the_program() {
+        let told = |line| reworded(line, |node| format!("n{}", node.0 % 4));
+        assert_eq!(told("[KNET] host: 55571 has no active links").unwrap(), "n3 cannot be reached");
+        assert_eq!(told("[KNET] by the clock of host 6: it was paused").unwrap(), "by the clock of n2: it was paused");
+        assert_eq!(told("[KNET] node 5 has loaded other keys").unwrap(), "n1 has loaded another secret");
+        assert_eq!(told("[QUORUM] Members[2]: 5 6"), None);
+        assert_eq!(told("sockets cannot be read").unwrap(), "sockets cannot be read");
+    }
+}

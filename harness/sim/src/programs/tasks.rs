@@ -1,0 +1,99 @@
+//! The tokio runtime of a simulated process, whose clock shows the node's time.
+//!
+//! A runtime does not tell when its next timer is due, so it has to be tried again and again. That is done as seldom as its timers allow.
+
+use super::Task;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Wake, Waker};
+use std::time::Duration;
+use tokio::runtime::{self, Runtime, RuntimeMetrics};
+use tokio::task::JoinHandle;
+
+/// How late a timer can be.
+pub(super) const TICK: Duration = Duration::from_millis(10);
+/// Or by this part of its length.
+const PART: u32 = 100;
+/// How often the runtime looks for tasks that can go on. Each time it runs all that it finds, and those that they wake.
+const LOOKS: usize = 4;
+
+/// Wakes a program, and notes that.
+struct Noting(Arc<AtomicBool>, Waker);
+
+impl Wake for Noting {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Relaxed);
+        self.1.wake_by_ref();
+    }
+}
+
+pub(super) struct Tasks {
+    runtime: Runtime,
+    metrics: RuntimeMetrics,
+    programs: Vec<JoinHandle<()>>,
+    /// One of them can go on.
+    woken: Arc<AtomicBool>,
+    /// There are other tasks, of which that is not known.
+    others: bool,
+    /// What the runtime's clock shows.
+    time: Duration,
+    /// When a task last ran. No timer is younger.
+    stirred: Duration,
+    /// When to try the timers again.
+    pub(super) due: Duration,
+    /// What a program has panicked with.
+    pub(super) panic: Option<String>,
+}
+
+impl Tasks {
+    pub(super) fn new(programs: impl Iterator<Item = Task>, now: Duration) -> Tasks {
+        let runtime = runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+        let runtime = runtime.expect("a runtime without sockets needs nothing of the system");
+        let woken = Arc::new(AtomicBool::new(true));
+        let spawn = |mut program: Task| {
+            let woken = woken.clone();
+            runtime.spawn(std::future::poll_fn(move |context| {
+                let waker = Arc::new(Noting(woken.clone(), context.waker().clone())).into();
+                program.as_mut().poll(&mut Context::from_waker(&waker))
+            }))
+        };
+        let programs = {
+            // A program may begin tasks before its first await.
+            let _inside = runtime.enter();
+            programs.map(spawn).collect()
+        };
+        Tasks { metrics: runtime.metrics(), runtime, programs, woken, others: true, time: now, stirred: now, due: now, panic: None }
+    }
+
+    /// Lets the tasks run that can, and says whether any may have. `heard`: their fleet has told them something.
+    pub(super) fn run(&mut self, now: Duration, heard: bool) -> bool {
+        if !(now >= self.due || heard && self.others || self.woken.load(Ordering::Relaxed)) {
+            return false;
+        }
+        let passed = now.saturating_sub(std::mem::replace(&mut self.time, now));
+        let ran = self.runtime.block_on(async {
+            tokio::time::advance(passed).await;
+            for look in 0..LOOKS {
+                if !self.woken.swap(false, Ordering::Relaxed) && !self.others {
+                    return look > 0;
+                }
+                tokio::task::yield_now().await;
+            }
+            true
+        });
+        if ran {
+            self.reap();
+            (self.stirred, self.others) = (now, self.metrics.num_alive_tasks() > self.programs.len());
+        }
+        self.due = now + TICK.max(now.saturating_sub(self.stirred) / PART);
+        ran
+    }
+
+    fn reap(&mut self) {
+        for ended in self.programs.extract_if(.., |program| program.is_finished()) {
+            let Some(panic) = self.runtime.block_on(ended).err().and_then(|error| error.try_into_panic().ok()) else { continue };
+            let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
+            self.panic = text.or_else(|| panic.downcast_ref().cloned()).or_else(|| Some("it panicked".to_owned()));
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! A service for Kubernetes, with logs, metrics, probes and an orderly end: one of its pods numbers invoices, and all of them answer for the last one.
+//! `billing.yaml` beside this crate's manifest runs it.
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::{Router, routing::get};
+use harness_fleet::{Config, Fleet, NotDone, Token};
+use metrics_exporter_prometheus::PrometheusBuilder;
+use std::time::Duration;
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::sleep;
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let setting = |name| std::env::var(name).map_err(|error| format!("{name}: {error}"));
+    let mut terminate = signal(SignalKind::terminate())?;
+    tracing_subscriber::fmt().init();
+    let metrics = PrometheusBuilder::new().install_recorder()?;
+
+    let config = Config::new(setting("POD_NAME")?)
+        .stateful_set(&setting("FLEET_SERVICE")?, 3)
+        .secret(setting("FLEET_SECRET")?)
+        .state_dir(setting("FLEET_STATE_DIR")?);
+    let fleet = tokio::select! {
+        fleet = Fleet::join(config) => fleet?,
+        _ = terminate.recv() => return Ok(()),
+    };
+
+    let routes = Router::new()
+        .route("/last", get(last))
+        .route("/live", get(live))
+        .route("/ready", get(ready))
+        .route("/metrics", get(async move || metrics.render()))
+        .with_state(fleet.clone());
+    let listener = TcpListener::bind((setting("POD_IP")?, 8080)).await?;
+
+    // On SIGTERM the invoice in hand is finished and the turn handed over, then open requests are answered, then the member leaves.
+    let billing = bill(fleet.clone(), async move { _ = terminate.recv().await });
+    axum::serve(listener, routes).with_graceful_shutdown(billing).await?;
+    fleet.leave().await;
+    Ok(())
+}
+
+async fn bill(fleet: Fleet, stop: impl Future<Output = ()>) {
+    let mut billing = fleet.exactly_one("billing");
+    tokio::pin!(stop);
+    loop {
+        let turn = tokio::select! {
+            biased;
+            () = &mut stop => return,
+            turn = billing.turn() => turn,
+        };
+        let Some(turn) = turn else { return };
+        if let Some(Err(error)) = turn.run(invoice(&fleet, turn.token())).await {
+            tracing::warn!("no invoice: {error}");
+        }
+        sleep(Duration::from_millis(200)).await;
+    }
+}
+
+async fn invoice(fleet: &Fleet, token: Token) -> Result<(), NotDone> {
+    let numbers = fleet.map("numbers");
+    let last = numbers.get("last").await;
+    let number = 1 + last.as_ref().and_then(|last| str::from_utf8(&last.value).ok()?.parse().ok()).unwrap_or(0_u64);
+    match last {
+        Some(last) => numbers.replace("last", last.version, number.to_string()).await.done()?,
+        None => numbers.insert("last", number.to_string()).await.done()?,
+    };
+    // A database would get the token with the invoice.
+    tracing::info!(number, fence = token.as_i64(), "invoice");
+    Ok(())
+}
+
+async fn last(State(fleet): State<Fleet>) -> (StatusCode, String) {
+    match fleet.map("numbers").current().await {
+        Ok(numbers) => answer(true, numbers.get("last").await.map_or("0".into(), |last| last.value).escape_ascii()),
+        Err(refusal) => answer(false, fleet.explain(refusal).await),
+    }
+}
+
+async fn live(State(fleet): State<Fleet>) -> (StatusCode, String) {
+    let health = fleet.health().await;
+    answer(health.live, health)
+}
+
+async fn ready(State(fleet): State<Fleet>) -> (StatusCode, String) {
+    let health = fleet.health().await;
+    answer(health.ready, health)
+}
+
+fn answer(well: bool, text: impl std::fmt::Display) -> (StatusCode, String) {
+    (if well { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, format!("{text}\n"))
+}

@@ -1,0 +1,119 @@
+//! Copies outside of the ring: a member feeds them with what is certain, and they change nothing. [SV-17.6]
+
+use super::codec::{Malformed, Wire};
+use super::ledger::{Change, Laid};
+use super::replica::{Arriving, History, Record, Records};
+use super::{Event, Participant, Primary, Services};
+use bytes::Bytes;
+use std::time::Duration;
+
+/// Bytes after which a portion takes no further record.
+const PORTION: usize = 256 * 1024;
+
+/// How far one mirror has been fed. The member that feeds it keeps this.
+pub struct Feed {
+    at: History,
+    /// The rest of a whole copy, which ends there.
+    copy: Option<Records>,
+}
+
+impl Feed {
+    /// For a mirror with this [`Services::bookmark`].
+    ///
+    /// # Errors
+    /// The bytes are no bookmark.
+    pub fn new(bookmark: Bytes) -> Result<Self, Malformed> {
+        Ok(Self { at: History::decoded(bookmark)?, copy: None })
+    }
+}
+
+/// What a mirror gets next.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Portion {
+    /// For [`Services::handle_feed`]; empty if there is nothing new.
+    pub records: Bytes,
+    /// With these, the mirror has all that this member has.
+    pub complete: bool,
+}
+
+/// The mirror's side.
+#[derive(Default)]
+pub(super) struct Mirror {
+    arriving: Arriving,
+    /// The era whose members its users know.
+    told: Option<u64>,
+}
+
+impl Services {
+    /// The next portion for a mirror: the changes that it lacks if they are remembered, or else the whole state. `None` while this member is in no
+    /// primary view. Nothing piles up for a mirror that is slow.
+    pub fn feed(&self, feed: &mut Feed) -> Option<Portion> {
+        if !self.is_open() {
+            return None;
+        }
+        let mut records = Vec::new();
+        let is_complete = |feed: &Feed| feed.copy.is_none() && feed.at == self.replica.history;
+        while records.len() < PORTION && !is_complete(feed) {
+            if let Some(copy) = &mut feed.copy {
+                match copy.next() {
+                    Some(record) => record.put(&mut records),
+                    None => feed.copy = None,
+                }
+            } else if let Some((bytes, after)) = self.replica.change_after(feed.at) {
+                Record::Change { bytes }.put(&mut records);
+                feed.at = after;
+            } else {
+                *feed = Feed { at: self.replica.history, copy: Some(self.replica.records()) };
+            }
+        }
+        Some(Portion { records: records.into(), complete: is_complete(feed) })
+    }
+
+    /// How far this copy is, for [`Feed::new`] at a member.
+    pub fn bookmark(&self) -> Bytes {
+        self.replica.history.encoded().into()
+    }
+
+    /// Takes the next [`Portion`]. Only services that are [`read_only`](super::Config::read_only) do; others pass it over.
+    ///
+    /// # Errors
+    /// It cannot be read, or a state refuses its snapshot. Begin another [`Feed`].
+    pub fn handle_feed(&mut self, now: Duration, mut records: Bytes, complete: bool) -> Result<(), Malformed> {
+        self.enter(now);
+        if !self.config.read_only {
+            return Ok(());
+        }
+        while !records.is_empty() {
+            match Record::take(&mut records)? {
+                Record::Change { bytes } => {
+                    self.advance(&Laid { change: Change::decoded(bytes.clone())?, bytes });
+                    self.tell_effects();
+                }
+                record => {
+                    if self.mirror.arriving.add(record)? {
+                        let copy = std::mem::take(&mut self.mirror).arriving;
+                        self.take_over(copy, Vec::new())?;
+                    }
+                }
+            }
+        }
+        let ledger = &self.replica.ledger;
+        if complete && self.mirror.told.replace(ledger.era) != Some(ledger.era) {
+            let present = ledger.sessions.iter().filter(|(_, seat)| seat.present);
+            let members = present.map(|(session, seat)| Participant { node: session.node, run: seat.run }).collect();
+            let view = self.next_view(ledger.ring, members, Primary::Yes, Vec::new());
+            self.tell(Event::View(view));
+        }
+        Ok(())
+    }
+
+    /// No member feeds this mirror any more: its view is empty, and its copy grows old.
+    pub fn handle_unfed(&mut self) {
+        if std::mem::take(&mut self.mirror).told.is_some() {
+            let standing = Primary::NoMajority { present: 0, needed: self.voters().len() / 2 + 1 };
+            let view = self.next_view(self.replica.ledger.ring, Vec::new(), standing, Vec::new());
+            self.tell(Event::View(view));
+        }
+    }
+}
