@@ -1,10 +1,11 @@
-//! The front door for services that embed the engine: exactly one, replicated state, locks, queues and events among the processes of a program.
+//! Exactly one, replicated state, locks, queues and events among the processes of a program, without a server. This is the crate `harness-fleet`, and
+//! `harness::fleet` is the same.
 //!
 //! Every process [joins](Fleet::join) with the same [`Config`]; what it gets is `Clone + Send` and belongs to no runtime. The ring is served by a
 //! thread of its own, whatever the program is busy with.
 //!
 //! ```no_run
-//! use harness::fleet::{Config, Fleet};
+//! use harness_fleet::{Config, Fleet};
 //!
 //! # async fn invoice(token: harness::fleet::Token, until_lost: impl Future<Output = ()>) {}
 //! # async fn run(key: [u8; 32]) -> Result<(), harness::fleet::JoinError> {
@@ -26,11 +27,17 @@
 //! | What you need | Where it is |
 //! | --- | --- |
 //! | one process at a time does something | [`Fleet::exactly_one`], [`Fleet::lock`] |
-//! | the same data in all processes | [`Fleet::map`]; of your own kind: [`Fleet::replicated`] |
+//! | the same data in all processes | [`Fleet::map`]; of your own kind: [`Fleet::replicated`], [`Fleet::replicated_slow`], [`Fleet::replicated_async`] |
 //! | work for whoever is free, done at least once | [`Fleet::queue`] |
 //! | news for all who listen | [`Fleet::publish`], [`Fleet::subscribe`] |
-//! | services that depend on each other, or prefer some members | [`Placement`] |
+//! | services that depend on each other, or prefer some members | `Placement`, with the feature `placement` |
 //! | who is there | [`Fleet::view`], [`Fleet::views`] |
+//! | why something does not come | [`Fleet::why`], [`Fleet::explain`], [`Config::log`] |
+//! | readiness and liveness | [`Fleet::health`] |
+//! | members without fixed addresses | [`Config::members`], [`Config::stateful_set`], [`Config::members_at`] |
+//! | many processes that only read | [`Config::read_only`] |
+//! | a token for a database | [`Token::as_i64`] |
+//! | limits and deadlines | [`Fleet::limits`], [`Config::patience`], [`Fleet::lock_within`] |
 //!
 //! # What holds, and what you must do
 //!
@@ -39,6 +46,24 @@
 //!   taken effect, or still may). Treat the last one as what it is: look, or repeat what is harmless to repeat. [`Outcome::done`] is for `?`.
 //! - No lock can stop a write that is already on its way. Hand the [`Token`] on with each write to the outside, and let whoever is written to keep the
 //!   highest one and refuse lower ones. [SV-13]
+//!
+//! # Logs and metrics
+//!
+//! With the feature `tracing`, each line of the [log](Config::log) is an event of the target `metronome::fleet`, with the fields `fleet` and `member`. The
+//! work in [`Turn::run`] has the span `turn`, with `member`, `turn` and `token`; a change has the span `request`, at the level debug.
+//!
+//! With the feature `metrics`, these go to the recorder that the program has installed for the crate `metrics` 0.25. All have the labels `fleet` and
+//! `member`; gauges are half a second old at most.
+//!
+//! | Name | Kind | What |
+//! | --- | --- | --- |
+//! | `fleet_turn_held{turn}` | gauge | 1 while this member is [the one](Fleet::exactly_one) |
+//! | `fleet_handovers_total{turn}` | counter | how often the turn has come to this member |
+//! | `fleet_request_seconds{outcome}` | histogram | from a request to its outcome: `done`, `refused` or `unknown` |
+//! | `fleet_late_rounds_total` | counter | rounds of the members that took more than half of `suspect_after`: turns are about to pause |
+//! | `fleet_can_act`, `fleet_members`, `fleet_members_missing`, `fleet_troubles` | gauges | the [`View`]; its differences count as troubles |
+//! | `fleet_map_entries`, `fleet_map_bytes`, `fleet_queue_messages`, `fleet_queue_bytes`, `fleet_locks` | gauges | what counts against the [limits](Fleet::limits) |
+//! | `fleet_state_bytes{state}` | gauge | [`State::size_hint`]; of a slow or async state, its last snapshot |
 
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]

@@ -184,7 +184,21 @@ impl Turn<'_> {
     /// Asks the others whether this member is still the one, which takes a round or two of the token. `false` means that it must stop acting.
     ///
     /// A lease is measured with a clock, and those of a virtual machine stand while it is paused. So before something that cannot be undone, and that no
-    /// [`token`](Turn::token) protects, ask: the answer is true of a moment after the call.
+    /// [`token`](Turn::token) protects, ask: the answer is true of a moment after the call. What is left is a pause between the answer and the act.
+    ///
+    /// Without asking:
+    ///
+    /// | The machine of the one | Two at a time? |
+    /// | --- | --- |
+    /// | stops the process, swaps it out, or is suspended | no: the clock goes on |
+    /// | is paused for less than `suspect_after` | no: the others wait for it. Only if another member comes or goes just then, as below |
+    /// | is paused for longer, also while it is moved to another host | for half of `suspect_after` at most: a ping of another member comes within a quarter of it and carries that member's clock, and then the others have another quarter to say that they still know this one. Without a network, for as long as `suspect_after` |
+    /// | the same, and the host marks it in VMClock | no: `turn` looks at that mark, and `turn.run` stops the work within 20 ms |
+    /// | is set back to a snapshot, with its memory | as after a pause. Then the member comes back as a new one, with the data of the others, and its log says what to do. What your program keeps in memory is as old as the snapshot: restart it |
+    /// | is copied, and both run | as after a pause. With a secret, the others listen to only one of them, and say `runs twice` and the address of the other |
+    ///
+    /// - VMClock is `/dev/vmclock0`, from Linux 6.13 on, if the host offers it and your program may read it. Hosts change its mark when they move a machine; whether they do so after a mere pause is up to them.
+    /// - When the calendar jumps forward, as it does when a time service finds out about the pause, the member asks the others. Setting the clock by hand ends no turn.
     pub async fn confirm(&self) -> bool {
         let line = &self.hold().line;
         let asked = line.shared.clock.now();

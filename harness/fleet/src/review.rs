@@ -23,7 +23,7 @@ struct Waiting {
     /// Whether it is for a turn. Locks can be many and short, so less is said about them.
     turn: bool,
     /// The holder that the log knows of.
-    told: Option<Token>,
+    logged: Option<Token>,
 }
 
 /// What has been said.
@@ -70,7 +70,7 @@ impl Core {
         for (waiting, why) in self.review.waiting.values_mut().zip(&waits) {
             if let Why::Held { token, .. } = why
                 && now >= waiting.since + LONG
-                && waiting.told.replace(*token).is_none_or(|told| waiting.turn && told != *token)
+                && waiting.logged.replace(*token).is_none_or(|told| waiting.turn && told != *token)
             {
                 self.config.tell(Level::Info, &format!("{} waits: {why}", self.config.name));
             }
@@ -126,7 +126,7 @@ impl Core {
         for name in names.iter().filter(|_| turn) {
             self.config.measure("fleet_handovers_total", Some(("turn", name)), Reading::Count(0));
         }
-        self.review.waiting.insert(claim, Waiting { names, since: self.clock.now(), turn, told: None });
+        self.review.waiting.insert(claim, Waiting { names, since: self.clock.now(), turn, logged: None });
     }
 
     pub(super) fn note_grant(&mut self, claim: RequestId, token: Token) {

@@ -70,7 +70,7 @@ pub struct Stepped {
     clock: Arc<AtomicU64>,
     /// Until it has left.
     running: Option<Box<Running>>,
-    told: VecDeque<Told>,
+    outputs: VecDeque<Told>,
     lines: Arc<Mutex<Vec<String>>>,
 }
 
@@ -114,7 +114,7 @@ impl Stepped {
         // It is no thread, so nobody waits for its end.
         let line = Arc::new(Line::new(Post::new(tell, shared), mpsc::channel().1, std::thread::current().id()));
         let running = Running { member, core, due: Some(now), inputs: Mutex::new(inputs) };
-        let stepped = Stepped { clock, running: Some(Box::new(running)), told: VecDeque::new(), lines };
+        let stepped = Stepped { clock, running: Some(Box::new(running)), outputs: VecDeque::new(), lines };
         stepped.set(now);
         Ok((stepped, Fleet { line, name: name.into() }))
     }
@@ -169,7 +169,7 @@ pub fn set(&self, now: Duration) {
 
     #[doc(hidden)]
     pub fn poll_output(&mut self) -> Option<Told> {
-        self.told.pop_front().or_else(|| {
+        self.outputs.pop_front().or_else(|| {
             let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
             (!lines.is_empty()).then(|| Told::Log(lines.remove(0)))
         })
@@ -180,12 +180,12 @@ pub fn set(&self, now: Duration) {
     pub fn settle(&mut self, now: Duration) -> bool {
         self.set(now);
         let Some(running) = &mut self.running else { return false };
-        let heard = running.settle(now, &mut self.told);
+        let heard = running.settle(now, &mut self.outputs);
         if running.core.is_gone()
             && let Some(mut running) = self.running.take()
         {
             running.member.shutdown(now);
-            running.pass_on(now, &mut self.told);
+            running.pass_on(now, &mut self.outputs);
             running.core.end();
             return true;
         }
@@ -206,14 +206,14 @@ impl Running {
         }
     }
 
-    fn settle(&mut self, now: Duration, told: &mut VecDeque<Told>) -> bool {
+    fn settle(&mut self, now: Duration, outputs: &mut VecDeque<Told>) -> bool {
         if self.due.is_some_and(|due| due <= now) {
             self.handle_timeout(now);
         }
         let mut heard = false;
         loop {
             let mut any = self.take_wishes();
-            self.pass_on(now, told);
+            self.pass_on(now, outputs);
             let Running { member, core, .. } = self;
             if let Some(lists) = member.poll_lists() {
                 core.compare(lists);
@@ -222,7 +222,7 @@ impl Running {
             while let Some(output) = core.with_services(Services::poll_output) {
                 any = true;
                 if let Some(Job::State(ticket, write)) = core.told(output) {
-                    told.push_back(Told::Write(ticket, write));
+                    outputs.push_back(Told::Write(ticket, write));
                 }
             }
             for order in std::mem::take(&mut core.orders) {
@@ -266,11 +266,11 @@ impl Running {
     }
 
     /// The services hear what the ring has heard; the rest goes out.
-    fn pass_on(&mut self, now: Duration, told: &mut VecDeque<Told>) {
+    fn pass_on(&mut self, now: Duration, outputs: &mut VecDeque<Told>) {
         while let Some(output) = self.member.poll_output() {
             match output {
-                Output::Transmit { to, datagram, .. } => told.push_back(Told::Transmit(to, datagram)),
-                Output::PersistRingSequence(number) => told.push_back(Told::Ring(number)),
+                Output::Transmit { to, datagram, .. } => outputs.push_back(Told::Transmit(to, datagram)),
+                Output::PersistRingSequence(number) => outputs.push_back(Told::Ring(number)),
                 other => self.core.with_services(|services| services.handle_output(now, &other)),
             }
         }

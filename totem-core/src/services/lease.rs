@@ -38,7 +38,7 @@ pub(super) struct Lease {
     /// Nodes that were switched off since.
     fenced: BTreeSet<NodeId>,
     /// Ends that were told in this era.
-    told: BTreeSet<(u64, Option<Session>)>,
+    proposed: BTreeSet<(u64, Option<Session>)>,
 }
 
 impl Lease {
@@ -78,7 +78,7 @@ impl Lease {
 
     pub(super) fn enter_ring(&mut self, now: Duration) {
         (self.ring_at, self.noted) = (now, Some(now));
-        self.told.clear();
+        self.proposed.clear();
     }
 
     pub(super) fn note_absence(&mut self, now: Duration, before: &BTreeSet<NodeId>, present: &BTreeSet<NodeId>) {
@@ -175,7 +175,7 @@ impl Services {
             .filter(|(_, seat)| !seat.present)
             .map(|(session, seat)| (Some(*session), Ending { renewed: seat.renewed, wait: seat.timing.wait() }));
         let all = absent.chain(ledger.past.map(|past| (None, past))).filter(|_| self.is_open());
-        all.filter(|(session, _)| !self.lease.told.contains(&(ledger.era, *session))).map(move |(session, ending)| {
+        all.filter(|(session, _)| !self.lease.proposed.contains(&(ledger.era, *session))).map(move |(session, ending)| {
             (session, self.lease.ends(ending, session.map(|session| session.node), self.ring, unbroken))
         })
     }
@@ -198,7 +198,7 @@ impl Services {
         let over: Vec<_> = self.ends().filter(|(_, at)| *at <= self.now).map(|(session, _)| session).collect();
         let era = self.replica.ledger.era;
         for session in over {
-            self.lease.told.insert((era, session));
+            self.lease.proposed.insert((era, session));
             self.send(&Message::Propose { change: Change::Over { session, era } }, Guarantee::Safe);
         }
     }

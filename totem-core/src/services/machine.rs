@@ -55,7 +55,7 @@ pub struct Services {
     pub(super) hellos: BTreeMap<NodeId, Hello>,
     pub(super) agreement: Option<Agreement>,
     /// Members of the last view that was told.
-    told: Vec<Participant>,
+    last_members: Vec<Participant>,
     found: bool,
 
     // the state
@@ -111,7 +111,7 @@ impl Services {
             serial: 0,
             hellos: BTreeMap::new(),
             agreement: None,
-            told: Vec::new(),
+            last_members: Vec::new(),
             found: false,
             replica: Replica::default(),
             remembers: false,
@@ -452,8 +452,8 @@ impl Services {
         awaited: Vec<NodeId>,
     ) -> View {
         let less = |a: &[Participant], b: &[Participant]| a.iter().filter(|m| !b.contains(m)).map(|m| m.node).collect();
-        let (came, went) = (less(&members, &self.told), less(&self.told, &members));
-        self.told.clone_from(&members);
+        let (came, went) = (less(&members, &self.last_members), less(&self.last_members, &members));
+        self.last_members.clone_from(&members);
         View { ring, members, came, went, standing, awaited }
     }
 

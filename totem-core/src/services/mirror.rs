@@ -42,7 +42,7 @@ pub struct Portion {
 pub(super) struct Mirror {
     arriving: Arriving,
     /// The era whose members its users know.
-    told: Option<u64>,
+    shown_era: Option<u64>,
 }
 
 impl Services {
@@ -99,7 +99,7 @@ impl Services {
             }
         }
         let ledger = &self.replica.ledger;
-        if complete && self.mirror.told.replace(ledger.era) != Some(ledger.era) {
+        if complete && self.mirror.shown_era.replace(ledger.era) != Some(ledger.era) {
             let present = ledger.sessions.iter().filter(|(_, seat)| seat.present);
             let members = present.map(|(session, seat)| Participant { node: session.node, run: seat.run }).collect();
             let view = self.next_view(ledger.ring, members, Primary::Yes, Vec::new());
@@ -110,7 +110,7 @@ impl Services {
 
     /// No member feeds this mirror any more: its view is empty, and its copy grows old.
     pub fn handle_unfed(&mut self) {
-        if std::mem::take(&mut self.mirror).told.is_some() {
+        if std::mem::take(&mut self.mirror).shown_era.is_some() {
             let standing = Primary::NoMajority { present: 0, needed: self.voters().len() / 2 + 1 };
             let view = self.next_view(self.replica.ledger.ring, Vec::new(), standing, Vec::new());
             self.tell(Event::View(view));

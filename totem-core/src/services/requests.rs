@@ -24,7 +24,7 @@ struct Pending {
     number: Option<u64>,
     since: Duration,
     /// Its user does not wait for an answer any more.
-    told: bool,
+    abandoned: bool,
 }
 
 /// What a request holds or waits for: a lock, or a message.
@@ -94,7 +94,7 @@ impl Services {
             let ends = self.now.saturating_add(self.config.patience);
             self.requests.patience_ends.get_or_insert(ends);
         }
-        self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, told: false });
+        self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, abandoned: false });
         self.pour();
         id
     }
@@ -108,7 +108,7 @@ impl Services {
         }
         self.requests.last_id += 1;
         let id = RequestId(self.requests.last_id);
-        self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, told: true });
+        self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, abandoned: true });
         self.pour();
     }
 
@@ -153,7 +153,7 @@ impl Services {
         self.requests.forget(id);
         if let Some(place) = self.requests.pending.iter().position(|pending| pending.id == id)
             && let Some(pending) = self.requests.pending.remove(place)
-            && !pending.told
+            && !pending.abandoned
         {
             self.conclude(id, Outcome::Refused(Refusal::Withdrawn));
         }
@@ -180,7 +180,7 @@ impl Services {
                 // it ended with the session in which it was sent
                 self.requests.forget(of);
                 if let Some(pending) = self.requests.pending.remove(place)
-                    && !pending.told
+                    && !pending.abandoned
                 {
                     self.conclude(pending.id, Outcome::Done { at: self.replica.history.at, reply: Bytes::new() });
                 }
@@ -265,7 +265,7 @@ impl Services {
             let lasting = ends || requests.interests.contains_key(&pending.id);
             if pending.number.take().is_none() || lasting {
                 again.push_back(pending);
-            } else if !pending.told {
+            } else if !pending.abandoned {
                 unknown.push(pending.id);
             }
         }
@@ -275,7 +275,7 @@ impl Services {
             interest.number = None;
             if !asked.contains(id) {
                 let request = interest.request.clone();
-                again.push_back(Pending { id: *id, request, number: None, since: self.now, told: true });
+                again.push_back(Pending { id: *id, request, number: None, since: self.now, abandoned: true });
             }
         }
         requests.pending = again;
@@ -289,7 +289,7 @@ impl Services {
     pub(super) fn answer(&mut self) {
         let Some(seat) = self.session.and_then(|session| self.replica.ledger.sessions.get(&session)) else { return };
         let last = seat.last;
-        while let Some(&Pending { id, number: Some(number), told, .. }) = self.requests.pending.front()
+        while let Some(&Pending { id, number: Some(number), abandoned, .. }) = self.requests.pending.front()
             && number <= last
         {
             let answer = self.answer_of(number).cloned();
@@ -311,7 +311,7 @@ impl Services {
             if matches!(outcome, Outcome::Refused(_)) {
                 self.requests.forget(id);
             }
-            if !told {
+            if !abandoned {
                 self.conclude(id, outcome);
             }
         }
@@ -324,7 +324,7 @@ impl Services {
         }
         let patience = self.config.patience;
         self.give_up(|pending, now| pending.since.saturating_add(patience) <= now, &Refusal::TimedOut);
-        let waiting = self.requests.pending.iter().filter(|pending| !pending.told && !pending.request.waits());
+        let waiting = self.requests.pending.iter().filter(|pending| !pending.abandoned && !pending.request.waits());
         self.requests.patience_ends = waiting.map(|pending| pending.since.saturating_add(patience)).min();
     }
 
@@ -342,11 +342,11 @@ impl Services {
         let mut answers = Vec::new();
         let now = self.now;
         self.requests.pending.retain_mut(|pending| {
-            if pending.told || pending.request.waits() || !hopeless(pending, now) {
+            if pending.abandoned || pending.request.waits() || !hopeless(pending, now) {
                 return true;
             }
             // what was sent keeps its place: the numbers of a session have no gaps
-            pending.told = true;
+            pending.abandoned = true;
             let sent = pending.number.is_some();
             answers.push((pending.id, if sent { Outcome::Unknown } else { Outcome::Refused(refusal.clone()) }));
             sent

@@ -49,6 +49,10 @@ impl Member {
         self.ledger.filter(|_| !self.with.is_empty()).map(|ledger| ledger.ring)
     }
 
+    fn misses_holder(&self) -> bool {
+        self.grant().is_some_and(|grant| grant.holder.is_none_or(|holder| !self.with.contains(&holder)))
+    }
+
     fn grant(&self) -> Option<Grant> {
         self.ledger?.grant
     }
@@ -69,11 +73,31 @@ impl World {
         self.believes(at) && self.members[at].lease > 0
     }
 
-    /// A change is delivered safely: only while all members of the ring are in it.
+    /// Whether all members of this one's ring are still in it. Once that has ended, it has for good.
+    fn is_whole(&self, at: usize) -> bool {
+        let ring = self.members[at].ring();
+        ring.is_some() && self.members[at].with.iter().all(|other| self.members[*other].ring() == ring)
+    }
+
+    /// A change is delivered safely, so only in a whole ring.
     fn change(&mut self, by: usize, grant: Option<Grant>) -> Option<()> {
         let (ring, with) = (self.members[by].ring()?, self.members[by].with);
-        let whole = with.iter().all(|at| self.members[*at].ring() == Some(ring));
-        whole.then(|| with.iter().for_each(|at| self.members[*at].ledger = Some(Ledger { ring, grant })))
+        self.is_whole(by).then(|| with.iter().for_each(|at| self.members[*at].ledger = Some(Ledger { ring, grant })))
+    }
+
+    /// Clears what no rule will read again, so that states which differ only in that are one.
+    fn tidy(&mut self) {
+        let renewed = self.members.map(|member| member.grant().map(|grant| grant.renewed));
+        for at in 0..MEMBERS {
+            let waits = self.is_whole(at) && self.members[at].misses_holder();
+            let (own, member) = (self.members[at].ring(), &mut self.members[at]);
+            if !waits {
+                (member.ring_age, member.unbroken) = (0, false);
+            }
+            for (ring, age) in (0..).zip(&mut member.token_age) {
+                age.take_if(|_| own != Some(ring) && !renewed.contains(&Some(ring)));
+            }
+        }
     }
 
     fn crash(&mut self, at: usize, disk: bool) {
@@ -87,12 +111,17 @@ impl World {
     /// Forgets rings that no ledger names, and numbers the rest from 0. So any number of rings leads to finitely many states.
     fn renumber(&mut self) {
         let ledgers = self.members.iter().filter_map(|member| member.ledger);
-        let named = ledgers.fold(0_u16, |named, ledger| named | 1 << ledger.ring | ledger.grant.map_or(0, |grant| 1 << grant.renewed));
+        let named = ledgers
+            .fold(0_u16, |named, ledger| named | 1 << ledger.ring | ledger.grant.map_or(0, |grant| 1 << grant.renewed));
         let new = |ring: Ring| (named & ((1 << ring) - 1)).count_ones() as Ring;
         for member in &mut self.members {
             let ages = (0..).zip(std::mem::take(&mut member.token_age));
-            ages.filter(|(ring, _)| named >> ring & 1 == 1).for_each(|(ring, age)| member.token_age[usize::from(new(ring))] = age);
-            member.ledger = member.ledger.map(|Ledger { ring, grant }| Ledger { ring: new(ring), grant: grant.map(|grant| Grant { renewed: new(grant.renewed), ..grant }) });
+            ages.filter(|(ring, _)| named >> ring & 1 == 1)
+                .for_each(|(ring, age)| member.token_age[usize::from(new(ring))] = age);
+            member.ledger = member.ledger.map(|Ledger { ring, grant }| Ledger {
+                ring: new(ring),
+                grant: grant.map(|grant| Grant { renewed: new(grant.renewed), ..grant }),
+            });
         }
     }
 }
@@ -108,7 +137,10 @@ enum Action {
     Release(usize),
     /// This member finds that the holder's lease is over.
     Over(usize),
-    Crash { at: usize, disk: bool },
+    Crash {
+        at: usize,
+        disk: bool,
+    },
 }
 
 /// A rule that is left out.
@@ -136,7 +168,12 @@ impl Leases {
 
     fn tick(&self, member: &mut Member) {
         member.lease = member.lease.saturating_sub(1);
-        member.token_age.iter_mut().flatten().chain([&mut member.ring_age]).for_each(|age| *age = self.ticks.min(*age + 1));
+        member
+            .token_age
+            .iter_mut()
+            .flatten()
+            .chain([&mut member.ring_age])
+            .for_each(|age| *age = self.ticks.min(*age + 1));
     }
 
     /// `Agreement::of`, `Ledger::found` and `Ledger::activate`.
@@ -156,7 +193,8 @@ impl Leases {
         }
         for &at in with {
             let ledger = Some(Ledger { ring, grant });
-            world.members[at] = Member { ledger, with, unbroken, ring_age: 0, token_comes: at == with[0], ..world.members[at] };
+            world.members[at] =
+                Member { ledger, with, unbroken, ring_age: 0, token_comes: at == with[0], ..world.members[at] };
         }
     }
 
@@ -165,7 +203,8 @@ impl Leases {
         let member = &mut world.members[at];
         let ring = member.ring().filter(|_| std::mem::take(&mut member.token_comes))?;
         if let Some(before) = member.token_age[usize::from(ring)].replace(0) {
-            member.lease = member.lease.max(self.ticks - if self.makes(Mistake::LeaseCountsFromArrival) { 0 } else { before });
+            member.lease =
+                member.lease.max(self.ticks - if self.makes(Mistake::LeaseCountsFromArrival) { 0 } else { before });
         }
         let next = *member.with.iter().find(|next| **next > at).unwrap_or(&member.with[0]);
         world.members[next].token_comes |= world.members[next].ring() == Some(ring);
@@ -174,10 +213,11 @@ impl Leases {
 
     /// `Lease::ends`.
     fn is_over(&self, member: &Member) -> bool {
-        member.grant().is_some_and(|Grant { holder, renewed }| {
-            let token_age = member.token_age[usize::from(renewed)].filter(|_| member.unbroken && member.ring() != Some(renewed));
+        member.grant().is_some_and(|Grant { renewed, .. }| {
+            let token_age =
+                member.token_age[usize::from(renewed)].filter(|_| member.unbroken && member.ring() != Some(renewed));
             let wait = self.ticks - u8::from(self.makes(Mistake::WaitShorterThanLease));
-            holder.is_none_or(|holder| !member.with.contains(&holder)) && member.ring_age.max(token_age.unwrap_or(0)) >= wait
+            member.misses_holder() && member.ring_age.max(token_age.unwrap_or(0)) >= wait
         })
     }
 }
@@ -210,20 +250,25 @@ impl Model for Leases {
             Action::Tick => world.members.iter_mut().for_each(|member| self.tick(member)),
             Action::Form(with) => self.form(&mut world, with),
             Action::Token(at) => self.token(&mut world, at)?,
-            Action::Take(at) => world.change(at, Some(Grant { holder: Some(at), renewed: before.members[at].ring()? }))?,
+            Action::Take(at) => {
+                world.change(at, Some(Grant { holder: Some(at), renewed: before.members[at].ring()? }))?
+            }
             Action::Release(at) | Action::Over(at) => world.change(at, None)?,
             Action::Crash { at, disk } => world.crash(at, disk),
         }
+        world.tidy();
         world.renumber();
         Some(world)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let mut all = vec![Property::always(ONE, |_, world: &World| (0..MEMBERS).filter(|at| world.acts(*at)).count() <= 1)];
+        let mut all =
+            vec![Property::always(ONE, |_, world: &World| (0..MEMBERS).filter(|at| world.acts(*at)).count() <= 1)];
         if self.mistake.is_none() {
-            all.push(Property::sometimes("after all crashes one acts, while another has not learnt that it lost", |_, world: &World| {
-                world.crashes == CRASHES && world.acts(0) && world.believes(1)
-            }));
+            all.push(Property::sometimes(
+                "after all crashes one acts, while another has not learnt that it lost",
+                |_, world: &World| world.crashes == CRASHES && world.acts(0) && world.believes(1),
+            ));
         }
         all
     }
@@ -237,7 +282,12 @@ fn main() -> Result<ExitCode, std::num::ParseIntError> {
     let right = explore(None);
     right.assert_properties();
     println!("{ONE}, in all {} states, up to {} steps deep", right.unique_state_count(), right.max_depth());
-    for mistake in [Mistake::WaitShorterThanLease, Mistake::LeaseCountsFromArrival, Mistake::NoWaitForTheForgotten, Mistake::OneMemoryIsEnough] {
+    for mistake in [
+        Mistake::WaitShorterThanLease,
+        Mistake::LeaseCountsFromArrival,
+        Mistake::NoWaitForTheForgotten,
+        Mistake::OneMemoryIsEnough,
+    ] {
         let Some(path) = explore(Some(mistake)).discovery(ONE) else {
             println!("{mistake:?} is not found");
             return Ok(ExitCode::FAILURE);

@@ -28,7 +28,9 @@ impl<'a> SequentialSpec for Object<'a> {
             ["holds", token] if token.parse() == Ok(self.token) => {}
             ["len"] => return self.messages.len().to_string(),
             ["send", new] => self.messages.push((new, 0)),
-            ["done", done] if self.messages.iter().any(|(message, _)| *message == done) => self.messages.retain(|(message, _)| *message != done),
+            ["done", done] if self.messages.iter().any(|(message, _)| *message == done) => {
+                self.messages.retain(|(message, _)| *message != done)
+            }
             _ => return "impossible".to_owned(),
         }
         "ok".to_owned()
@@ -47,7 +49,8 @@ impl<'a> SequentialSpec for Object<'a> {
 impl Object<'_> {
     fn take(&mut self, answer: &str) -> Option<bool> {
         let (taken, attempts) = answer.split_once(' ')?;
-        let (place, attempts) = (self.messages.iter().position(|(message, _)| *message == taken)?, attempts.parse::<i64>().ok()?);
+        let (place, attempts) =
+            (self.messages.iter().position(|(message, _)| *message == taken)?, attempts.parse::<i64>().ok()?);
         // None overtakes one that nobody has had.
         self.messages[..place].iter_mut().for_each(|(_, given)| *given = 1.max(*given));
         Some(std::mem::replace(&mut self.messages[place].1, attempts + 1) <= attempts)
