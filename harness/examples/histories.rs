@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 
 const ROUND: Duration = Duration::from_millis(300);
 /// Bytes of the file after which clients go on to new objects: checkers need short histories.
-const GENERATION: u64 = 6000;
+const GENERATION: u64 = 20_000;
 
 /// The file, and how long it was when this run began.
 struct History(File, u64);
@@ -52,9 +52,12 @@ impl Client<'_> {
 
     async fn call(&self, question: &str, answer: impl Future<Output = Option<String>>) {
         let call = self.word();
-        let note = |text: String| (&self.history.0).write_all(format!("{} {call} {text}\n", self.object).as_bytes()).expect("room");
+        let note = |text: String| {
+            (&self.history.0).write_all(format!("{} {call} {text}\n", self.object).as_bytes()).expect("room")
+        };
         note(format!("> {question}"));
-        answer.await.into_iter().for_each(|answer| note(format!("< {answer}")));
+        // A client that waited for the end of a cut would ask nothing during it.
+        timeout(ROUND * 10, answer).await.into_iter().flatten().for_each(|answer| note(format!("< {answer}")));
     }
 
     async fn change(&self, question: &str, change: impl Future<Output = Outcome>) {
@@ -75,7 +78,9 @@ impl Client<'_> {
             (0, _) => self.change(&format!("put {new}"), map.put("key", new)).await,
             (1, _) => self.change("put none", map.delete("key")).await,
             (2..=4, None) => self.change(&format!("swap none {new}"), map.insert("key", new)).await,
-            (2..=4, Some(old)) => self.change(&format!("swap {} {new}", text(&old.value)), map.replace("key", old.version, new)).await,
+            (2..=4, Some(old)) => {
+                self.change(&format!("swap {} {new}", text(&old.value)), map.replace("key", old.version, new)).await
+            }
             _ => {
                 let read = async {
                     if !stale {
@@ -90,7 +95,7 @@ impl Client<'_> {
 
     async fn lock(&self) {
         let mut held = None;
-        let take = async { Some(held.insert(self.fleet.lock_within(&self.object, ROUND * 10).await.ok()?).token().as_i64().to_string()) };
+        let take = async { Some(held.insert(self.fleet.lock(&self.object).await.ok()?).token().as_i64().to_string()) };
         self.call("lock", take).await;
         let Some(lock) = held else { return };
         let holds = format!("holds {}", lock.token().as_i64());
@@ -104,7 +109,13 @@ impl Client<'_> {
         let (queue, new) = (self.fleet.queue(&self.object), self.word());
         match choice {
             0..=2 => self.change(&format!("send {new}"), queue.send(new)).await,
-            3 | 4 => self.call("len", async { self.fleet.current().await.ok()?; Some(queue.len().await.to_string()) }).await,
+            3 | 4 => {
+                self.call("len", async {
+                    self.fleet.current().await.ok()?;
+                    Some(queue.len().await.to_string())
+                })
+                .await
+            }
             _ => {
                 let mut taken = None;
                 let take = async {
@@ -128,10 +139,16 @@ async fn work(fleet: Fleet, history: Arc<History>, stale: bool) {
     let mut rng = ChaCha8Rng::seed_from_u64(fleet.name().bytes().map(u64::from).sum::<u64>() + history.len());
     loop {
         // All begin at one signal, so that their calls overlap. Who is cut off goes on slowly.
-        if timeout(ROUND, fleet.subscribe("go").await.next()).await.is_err() && fleet.publish("go", "").await.done().is_err() {
+        if timeout(ROUND, fleet.subscribe("go").await.next()).await.is_err()
+            && !matches!(timeout(ROUND, fleet.publish("go", "")).await, Ok(Outcome::Done { .. }))
+        {
             sleep(ROUND * 3).await;
         }
-        let client = |kind| Client { fleet: &fleet, history: &history, object: format!("{kind}/{}.{}", history.1, history.len() / GENERATION) };
+        let client = |kind| Client {
+            fleet: &fleet,
+            history: &history,
+            object: format!("{kind}/{}.{}", history.1, history.len() / GENERATION),
+        };
         let [map, lock, queue] = ["map", "lock", "queue"].map(client);
         tokio::join!(map.map(rng.random_range(0..8), stale), lock.lock(), queue.queue(rng.random_range(0..8)));
     }
@@ -146,7 +163,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
                 .nodes(&["n1", "n2", "n3"])
                 .shared(move || History::open(&file))
                 .program(move |fleet, place| work(fleet, place.shared(), stale))
-                .faults(&Faults { from: Duration::from_secs(3), until: Duration::from_secs(30), ..Faults::standard() })
+                .faults(&Faults {
+                    from: Duration::from_secs(3),
+                    until: Duration::from_secs(30),
+                    partition: 10,
+                    ..Faults::standard()
+                })
                 .seeds(seeds.parse()?)
                 .run()?;
         }
@@ -157,7 +179,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             let fleet = runtime.block_on(Fleet::join(Config::new(name).members(members).state_dir(directory)))?;
             runtime.block_on(work(fleet, Arc::new(History(History::open(file).0, 0)), false));
         }
-        _ => return Err("usage: histories simulate FILE FIRST_SEED SEEDS [stale] | member FILE NAME PORT DIRECTORY".into()),
+        _ => {
+            return Err(
+                "usage: histories simulate FILE FIRST_SEED SEEDS [stale] | member FILE NAME PORT DIRECTORY".into()
+            );
+        }
     }
     Ok(())
 }

@@ -26,7 +26,8 @@ const SECRET: [u8; 32] = [7; 32];
 /// Three ports after each other that nobody uses, without the number before them. No two tests get the same.
 fn port() -> u16 {
     static ASKED: AtomicU16 = AtomicU16::new(0);
-    let free = |port: u16| UdpSocket::bind(("127.0.0.1", port)).is_ok() && TcpListener::bind(("127.0.0.1", port)).is_ok();
+    let free =
+        |port: u16| UdpSocket::bind(("127.0.0.1", port)).is_ok() && TcpListener::bind(("127.0.0.1", port)).is_ok();
     let from = 20_000 + u16::try_from(std::process::id() % 20_000).expect("small");
     let mut own = std::iter::repeat_with(|| from + 4 * ASKED.fetch_add(1, Ordering::Relaxed));
     own.find(|port| (1..=3).all(|n| free(port + n))).expect("a free port")

@@ -133,7 +133,7 @@ use ring::Ring;
 use roster::Roster;
 use std::fmt;
 use std::io;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use store::{Found, Store};
@@ -147,6 +147,9 @@ use totem_core::wire::NodeId;
 
 /// How long the first requests wait for the members to find each other.
 const BEGINNING: Duration = Duration::from_secs(10);
+
+/// The usual MTU.
+const ETHERNET: u32 = 1500;
 
 /// Why a process could not join.
 #[derive(Error)]
@@ -280,20 +283,7 @@ fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
     let identity = services::Identity::new(node, run).with_stored(found.state.into());
     let (mut services, roster) = remember(config, &mut plan, identity, store.is_some(), now)?;
 
-    let unusable = |error: io::Error| {
-        let at: Vec<_> = roster.own().iter().map(ToString::to_string).collect();
-        RingError::Sockets(io::Error::new(
-            error.kind(),
-            format!("{} cannot listen at {}: {error}", config.name, at.join(", ")),
-        ))
-    };
-    let (transport, links) = Transport::open(&plan.engine)
-        .map_err(|error| if let RingError::Sockets(error) = error { unusable(error) } else { error })?;
-    let door = config
-        .watchers
-        .map(|_| home.door.map_or_else(|| TcpListener::bind(roster.own()), Ok))
-        .transpose()
-        .map_err(unusable)?;
+    let (transport, links, door) = listen(config, &plan, roster.own(), home.door)?;
     let identity = member::Identity {
         ring_sequence: found.ring,
         process_id: std::process::id(),
@@ -308,6 +298,33 @@ fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
     let ring = Ring::new(transport, stored, Arc::new(log))?;
     let engine = Engine { member, core, ring, door };
     Ok(engine.start(|done| store.map(|store| store.serve(done)).transpose())?)
+}
+
+/// Opens the member's sockets: those of its links, and one for watchers unless it has that.
+fn listen(
+    config: &Config,
+    plan: &Plan,
+    own: &[SocketAddr],
+    door: Option<TcpListener>,
+) -> Result<(Transport, Option<Settings>, Option<TcpListener>), RingError> {
+    let unusable = |error: io::Error| {
+        let at: Vec<_> = own.iter().map(ToString::to_string).collect();
+        RingError::Sockets(io::Error::new(
+            error.kind(),
+            format!("{} cannot listen at {}: {error}", config.name, at.join(", ")),
+        ))
+    };
+    let (transport, mut links) = Transport::open(&plan.engine)
+        .map_err(|error| if let RingError::Sockets(error) = error { unusable(error) } else { error })?;
+    if let Some(links) = links.as_mut().filter(|links| cfg!(debug_assertions) && links.protection.is_some()) {
+        // Links try the largest packets that may pass, on loopback 64 KiB. Unoptimised ciphers take so long for these that turns are lost.
+        for link in &plan.engine.links {
+            links.interface_mtu.entry(link.number).and_modify(|mtu| *mtu = ETHERNET.min(*mtu)).or_insert(ETHERNET);
+        }
+    }
+    let door =
+        config.watchers.map(|_| door.map_or_else(|| TcpListener::bind(own), Ok)).transpose().map_err(unusable)?;
+    Ok((transport, links, door))
 }
 
 /// The services of a member, and who belongs to its fleet. What it remembers of that replaces the plan.

@@ -19,8 +19,6 @@ use totem_core::wire::NodeId;
 
 /// Bytes that a simulated socket holds.
 const ROOM: usize = 4 << 20;
-/// The MTU of its interface, as on Ethernet.
-const INTERFACE_MTU: u32 = 1500;
 
 /// Rounds without a message after which the token rests. Real members make 30, which shows a program nothing and would be most of a simulation's work.
 const IDLE_ROUNDS: u32 = 2;
@@ -103,7 +101,7 @@ impl Stepped {
         let identity = services::Identity::new(node, run).with_stored(stored.clone().unwrap_or_default());
         let (mut services, roster) = remember(&config, &mut plan, identity, stored.is_some(), now)?;
         plan.engine.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
-        let interface_mtu = plan.engine.links.iter().map(|link| (link.number, INTERFACE_MTU)).collect();
+        let interface_mtu = plan.engine.links.iter().map(|link| (link.number, super::ETHERNET)).collect();
         let links = links.then(|| Settings { config: plan.engine.clone(), protection: None, interface_mtu, seed });
         let identity = member::Identity { ring_sequence, ..member::Identity::new(node, run) };
         let member = enter(plan, links, ROOM, identity, &mut services, now)?;
@@ -119,9 +117,9 @@ impl Stepped {
         Ok((stepped, Fleet { line, name: name.into() }))
     }
 
-/// Sets the clock that its handles read.
-#[doc(hidden)]
-pub fn set(&self, now: Duration) {
+    /// Sets the clock that its handles read.
+    #[doc(hidden)]
+    pub fn set(&self, now: Duration) {
         self.clock.store(u64::try_from(now.as_nanos()).unwrap_or(u64::MAX), Ordering::Release);
     }
 

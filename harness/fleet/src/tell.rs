@@ -99,6 +99,7 @@ fn reworded(line: &str, name: impl Fn(NodeId) -> String) -> Option<String> {
     }
     let ours = [
         ("has no active links", "cannot be reached"),
+        ("runs twice", "has a new address, or runs twice"),
         ("other keys", "another secret"),
         ("keys are", "the secret is"),
         ("this node", "this member"),

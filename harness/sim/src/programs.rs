@@ -169,14 +169,24 @@ pub(super) fn check(nodes: &[String]) -> Result<(), BuildError> {
 }
 
 impl Programs {
-pub(super) fn new(described: Described, alone: bool) -> Self { Programs { described, alone, ..Programs::default() } }
+    pub(super) fn new(described: Described, alone: bool) -> Self {
+        Programs { described, alone, ..Programs::default() }
+    }
 
-pub(super) fn is_empty(&self) -> bool { self.described.all.is_empty() }
+    pub(super) fn is_empty(&self) -> bool {
+        self.described.all.is_empty()
+    }
 
-/// A node's disk is erased.
-pub(super) fn erase(&mut self, at: NodeIx) { if let Some(node) = self.nodes.get_mut(at) { node.directory.remove(); } }
+    /// A node's disk is erased.
+    pub(super) fn erase(&mut self, at: NodeIx) {
+        if let Some(node) = self.nodes.get_mut(at) {
+            node.directory.remove();
+        }
+    }
 
-fn no_space(&self) -> Option<String> { Some(format!("{}: No space left on device", self.described.state_dir.as_ref()?.display())) }
+    fn no_space(&self) -> Option<String> {
+        Some(format!("{}: No space left on device", self.described.state_dir.as_ref()?.display()))
+    }
 
     /// The services of a node's process, while it runs and its program has not left the fleet.
     pub(super) fn services(&self, at: NodeIx) -> Option<&Services> {
@@ -203,28 +213,35 @@ impl Simulation {
         self.programs.nodes.resize_with(self.hosts.len(), OfNode::default);
         let host = &self.hosts[at];
         let now = host.clock.local(self.now);
-let started = match self.programs.no_space().filter(|_| host.disk.full) {
-Some(full) => Err(full),
-None => Stepped::new(self.start_of(at), now).map_err(|error| error.to_string()),
-};
-let host = &self.hosts[at];
-match started {
-Ok((member, fleet)) => {
-let place = Place::of_program(&host.name, &self.shared);
-let tasks = Tasks::new(self.programs.described.all.iter().map(move |program| (program.0)(fleet.clone(), &place)), now);
-self.programs.nodes[at].process = Some(Process { tasks: Some(tasks), member, lapses: Duration::MAX, delay: LATER });
-self.programs_go_on(at, true);
-}
-Err(error) if host.disk.full => {
-self.schedule(self.now + RESTART, Happening::Program { node: at, boot: host.boot, what: Running::Restarts });
-self.note(Some(at), Kind::Fault, format!("cannot join: {error}"));
-}
-Err(error) => self.check.own_rule(self.now, format!("{} cannot join: {error}", host.name)),
-}
-}
+        let started = match self.programs.no_space().filter(|_| host.disk.full) {
+            Some(full) => Err(full),
+            None => Stepped::new(self.start_of(at), now).map_err(|error| error.to_string()),
+        };
+        let host = &self.hosts[at];
+        match started {
+            Ok((member, fleet)) => {
+                let place = Place::of_program(&host.name, &self.shared);
+                let tasks = Tasks::new(
+                    self.programs.described.all.iter().map(move |program| (program.0)(fleet.clone(), &place)),
+                    now,
+                );
+                self.programs.nodes[at].process =
+                    Some(Process { tasks: Some(tasks), member, lapses: Duration::MAX, delay: LATER });
+                self.programs_go_on(at, true);
+            }
+            Err(error) if host.disk.full => {
+                self.schedule(
+                    self.now + RESTART,
+                    Happening::Program { node: at, boot: host.boot, what: Running::Restarts },
+                );
+                self.note(Some(at), Kind::Fault, format!("cannot join: {error}"));
+            }
+            Err(error) => self.check.own_rule(self.now, format!("{} cannot join: {error}", host.name)),
+        }
+    }
 
-fn start_of(&mut self, at: NodeIx) -> Start {
-let (host, node) = (&self.hosts[at], &mut self.programs.nodes[at]);
+    fn start_of(&mut self, at: NodeIx) -> Start {
+        let (host, node) = (&self.hosts[at], &mut self.programs.nodes[at]);
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&host.config.seed.wrapping_add(u64::from(host.boot) << 32).to_le_bytes());
         // A machine with an old list starts its programs with that, too.
@@ -234,17 +251,18 @@ let (host, node) = (&self.hosts[at], &mut self.programs.nodes[at]);
             name: host.name.clone(),
             addresses: members.map(|(i, host)| (host.name.clone(), vec![address(i)])).collect(),
             run: u64::from(host.boot),
-ring_sequence: node.ring_sequence.max(EPOCH * 1000 + self.now.as_millis() as u64),
-seed,
-stored: self.programs.described.state_dir.is_some().then(|| node.directory.open()),
-links: !self.programs.alone || host.config.links.is_some(),
-}}
+            ring_sequence: node.ring_sequence.max(EPOCH * 1000 + self.now.as_millis() as u64),
+            seed,
+            stored: self.programs.described.state_dir.is_some().then(|| node.directory.open()),
+            links: !self.programs.alone || host.config.links.is_some(),
+        }
+    }
 
     /// The process has ended.
     pub(super) fn programs_end(&mut self, at: NodeIx) {
         if let Some(node) = self.programs.nodes.get_mut(at) {
             node.wakes = None;
-node.directory.interrupt(&self.hosts[at].disk, &mut self.rng);
+            node.directory.interrupt(&self.hosts[at].disk, &mut self.rng);
             self.programs.graves.extend(node.process.take());
         }
     }
@@ -267,38 +285,49 @@ node.directory.interrupt(&self.hosts[at].disk, &mut self.rng);
                 if let Some(process) = &mut node.process {
                     process.member.handle_datagram(now, address(from), datagram);
                 }
-true }
-Running::Wakes => { node.wakes = None; false }
-Running::Restarts => return self.programs_start(at),
-Running::Stops => {
-let Some(process) = &mut node.process else { return self.end_software(at) };
-// As when `main` returns.
-process.member.set(now);
-process.tasks = None;
-process.member.leave();
-true
-}
-};
-self.programs_go_on(at, news);
-}
+                true
+            }
+            Running::Wakes => {
+                node.wakes = None;
+                false
+            }
+            Running::Restarts => return self.programs_start(at),
+            Running::Stops => {
+                let Some(process) = &mut node.process else { return self.end_software(at) };
+                // As when `main` returns.
+                process.member.set(now);
+                process.tasks = None;
+                process.member.leave();
+                true
+            }
+        };
+        self.programs_go_on(at, news);
+    }
 
-fn programs_go_on(&mut self, at: NodeIx, news: bool) {
-let clock = self.hosts[at].clock;
-let now = clock.local(self.now);
-let stored = self.programs.nodes[at].directory.poll(self.now, &self.hosts[at].disk);
-let stored = stored.map(|done| done.map_err(|_| self.programs.no_space().unwrap_or_default()));
-let Some(process) = &mut self.programs.nodes[at].process else { return };
-let news = news || stored.is_some();
-if let Some(done) = stored { process.member.handle_stored(now, done); }
-let due = process.go_on(now, news);
-let ended = process.tasks.is_none() && process.member.services().is_none();
-if let Some(text) = process.tasks.as_mut().and_then(|tasks| tasks.panic.take()) {
-self.check.own_rule(self.now, format!("the program of {} panicked: {text}", self.hosts[at].name));
-}
-while let Some(told) = self.programs.nodes[at].process.as_mut().and_then(|process| process.member.poll_output()) { self.programs_told(at, told); }
-if ended { return self.end_software(at); }
-let due = clock.virtual_time(due).min(self.programs.nodes[at].directory.due().unwrap_or(Duration::MAX));
-let due = due.max(self.now + Duration::from_micros(1));
+    fn programs_go_on(&mut self, at: NodeIx, news: bool) {
+        let clock = self.hosts[at].clock;
+        let now = clock.local(self.now);
+        let stored = self.programs.nodes[at].directory.poll(self.now, &self.hosts[at].disk);
+        let stored = stored.map(|done| done.map_err(|_| self.programs.no_space().unwrap_or_default()));
+        let Some(process) = &mut self.programs.nodes[at].process else { return };
+        let news = news || stored.is_some();
+        if let Some(done) = stored {
+            process.member.handle_stored(now, done);
+        }
+        let due = process.go_on(now, news);
+        let ended = process.tasks.is_none() && process.member.services().is_none();
+        if let Some(text) = process.tasks.as_mut().and_then(|tasks| tasks.panic.take()) {
+            self.check.own_rule(self.now, format!("the program of {} panicked: {text}", self.hosts[at].name));
+        }
+        while let Some(told) = self.programs.nodes[at].process.as_mut().and_then(|process| process.member.poll_output())
+        {
+            self.programs_told(at, told);
+        }
+        if ended {
+            return self.end_software(at);
+        }
+        let due = clock.virtual_time(due).min(self.programs.nodes[at].directory.due().unwrap_or(Duration::MAX));
+        let due = due.max(self.now + Duration::from_micros(1));
         let wakes = &mut self.programs.nodes[at].wakes;
         // One that has passed was lost while the process hung, or is about to happen.
         if wakes.filter(|at| *at > self.now).is_none_or(|at| due < at) {
@@ -311,8 +340,10 @@ let due = due.max(self.now + Duration::from_micros(1));
     fn programs_told(&mut self, at: NodeIx, told: Told) {
         match told {
             Told::Ring(sequence) => self.programs.nodes[at].ring_sequence = sequence,
-Told::Write(ticket, write) => self.programs.nodes[at].directory.write(self.now, &self.hosts[at].disk, ticket, write),
-Told::Log(line) => self.note(Some(at), Kind::Ring, line),
+            Told::Write(ticket, write) => {
+                self.programs.nodes[at].directory.write(self.now, &self.hosts[at].disk, ticket, write)
+            }
+            Told::Log(line) => self.note(Some(at), Kind::Ring, line),
             Told::Transmit(to, datagram) => {
                 let Some(to) = place(to).filter(|&to| to < self.hosts.len()) else { return };
                 let boot = self.hosts[to].boot;
@@ -328,9 +359,9 @@ Told::Log(line) => self.note(Some(at), Kind::Ring, line),
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::Event;
     use crate::scenario::DiskFault;
-use crate::{Faults, TestError};
+    use crate::scenario::Event;
+    use crate::{Faults, TestError};
     use harness_fleet::{Outcome, Token};
     use std::sync::Mutex;
 
@@ -473,7 +504,8 @@ use crate::{Faults, TestError};
         let (mut billing, map) = (fleet.exactly_one("billing"), fleet.map("numbers"));
         while let Some(turn) = billing.turn().await {
             let work = async {
-                let last = map.get("last").await.map_or(0, |last| String::from_utf8_lossy(&last.value).parse().unwrap());
+                let last =
+                    map.get("last").await.map_or(0, |last| String::from_utf8_lossy(&last.value).parse().unwrap());
                 if map.put("last", (last + 1).to_string()).await.done().is_ok() {
                     printed.lock().unwrap().push(last + 1);
                 }
@@ -493,7 +525,8 @@ use crate::{Faults, TestError};
 
     #[test]
     fn numbers_survive_a_power_failure_if_there_are_directories() {
-        let faults = Faults { from: SECONDS(5), until: SECONDS(20), most: 3, blackout: 20, disk: 10, ..Faults::standard() };
+        let faults =
+            Faults { from: SECONDS(5), until: SECONDS(20), most: 3, blackout: 20, disk: 10, ..Faults::standard() };
         let test = numbering().faults(&faults).seeds(5);
         test.clone().finally(|world| world.shared::<Numbers>().lock().unwrap().len() > 15).test();
 

@@ -48,7 +48,10 @@ async fn who_cannot_act_says_who_is_missing_and_whose_secret_differs() {
 
     let taken = format!("{:?}", Fleet::join(config("n1")).await.unwrap_err());
     assert!(taken.starts_with(&format!("n1 cannot listen at {}", members[0].1)), "{taken}");
-    assert!(format!("{:?}", Fleet::join(config("n2").secret("short")).await.unwrap_err()).starts_with("a secret of 5 bytes"));
+    assert!(
+        format!("{:?}", Fleet::join(config("n2").secret("short")).await.unwrap_err())
+            .starts_with("a secret of 5 bytes")
+    );
     one.clone().leave().await;
     assert!(!one.health().await.live);
 }
@@ -64,7 +67,10 @@ async fn who_waits_says_who_holds_it() {
     log.says("n2 waits: n1 holds 'billing' under token").await;
     until("the view says it", async || matches!(&two.view().waits[..], [Why::Held { by, .. }] if by == "n1")).await;
     let late = three.lock_within("billing", Duration::from_millis(200)).await.err().unwrap().to_string();
-    assert!(late.starts_with("gave up after 200ms: n1 holds 'billing'") && late.ends_with("next in line: n2"), "{late}");
+    assert!(
+        late.starts_with("gave up after 200ms: n1 holds 'billing'") && late.ends_with("next in line: n2"),
+        "{late}"
+    );
     three.leave().await;
     log.says("n3 cannot be reached").await;
     let text = log.text();
@@ -74,7 +80,8 @@ async fn who_waits_says_who_holds_it() {
 #[tokio::test]
 async fn refusals_name_their_limits() {
     let fleet = Fleet::join(Config::new("n1").members(members(port()).into_iter().take(1))).await.unwrap();
-    let (map, queue, told) = (fleet.map("a"), fleet.queue("q"), |outcome: Outcome| outcome.done().unwrap_err().to_string());
+    let (map, queue, told) =
+        (fleet.map("a"), fleet.queue("q"), |outcome: Outcome| outcome.done().unwrap_err().to_string());
     assert_eq!(told(map.put("b", vec![0; 10_000_000]).await), "10 MB is more than the 1 MiB that one entry may have");
     assert_eq!(told(queue.send(vec![0; 20 << 20]).await), "20 MiB is more than the 1 MiB that one message may have");
     let mut limits = Limits::default();
@@ -84,7 +91,10 @@ async fn refusals_name_their_limits() {
     queue.send("1").await.done().unwrap();
     assert_eq!(told(queue.send("2").await), "2 messages are more than the 1 that one queue may have");
     let _held = fleet.lock("a").await.unwrap();
-    assert_eq!(fleet.lock("b").await.err().unwrap().to_string(), "2 locks are more than the 1 that all members together may have");
+    assert_eq!(
+        fleet.lock("b").await.err().unwrap().to_string(),
+        "2 locks are more than the 1 that all members together may have"
+    );
 }
 
 /// Counts commands, each when the gate is open.
@@ -166,12 +176,16 @@ struct Names(Arc<Mutex<BTreeMap<String, Vec<IpAddr>>>>);
 
 impl Names {
     fn set(&self, host: &str, numbers: &[u8]) {
-        self.0.lock().unwrap().insert(host.to_owned(), numbers.iter().map(|n| IpAddr::from([127, 0, 34, *n])).collect());
+        self.0
+            .lock()
+            .unwrap()
+            .insert(host.to_owned(), numbers.iter().map(|n| IpAddr::from([127, 0, 34, *n])).collect());
     }
 
     fn config(&self, name: &str, port: u16) -> Config {
         let names = self.clone();
-        let resolver = move |host: &str| names.0.lock().unwrap().get(host).cloned().ok_or(std::io::Error::other("unknown"));
+        let resolver =
+            move |host: &str| names.0.lock().unwrap().get(host).cloned().ok_or(std::io::Error::other("unknown"));
         Config::new(name).secret(SECRET).port(port).suspect_after(LONG).resolver(resolver)
     }
 }
@@ -256,7 +270,8 @@ async fn a_hundred_watch_and_three_decide() {
 
     watchers.truncate(1);
     let stranger = Fleet::join(config("x").secret([8; 32])).await.unwrap();
-    until("it says why", async || stranger.view().to_string().contains("n1 cannot be followed (it has another secret")).await;
+    until("it says why", async || stranger.view().to_string().contains("n1 cannot be followed (it has another secret"))
+        .await;
     // A state of several portions.
     for key in ["a", "b"] {
         one.map("large").put(key, vec![1; 300_000]).await.done().unwrap();

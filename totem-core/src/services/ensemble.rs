@@ -39,9 +39,10 @@ pub struct Ensemble {
 }
 
 impl std::fmt::Debug for Ensemble {
-fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-f.debug_struct("Ensemble").field("services", &self.services).finish_non_exhaustive()
-}}
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Ensemble").field("services", &self.services).finish_non_exhaustive()
+    }
+}
 
 impl Ensemble {
     /// Puts services beside a member that has just been made.

@@ -175,9 +175,11 @@ impl Services {
             .filter(|(_, seat)| !seat.present)
             .map(|(session, seat)| (Some(*session), Ending { renewed: seat.renewed, wait: seat.timing.wait() }));
         let all = absent.chain(ledger.past.map(|past| (None, past))).filter(|_| self.is_open());
-        all.filter(|(session, _)| !self.lease.proposed.contains(&(ledger.era, *session))).map(move |(session, ending)| {
-            (session, self.lease.ends(ending, session.map(|session| session.node), self.ring, unbroken))
-        })
+        all.filter(|(session, _)| !self.lease.proposed.contains(&(ledger.era, *session))).map(
+            move |(session, ending)| {
+                (session, self.lease.ends(ending, session.map(|session| session.node), self.ring, unbroken))
+            },
+        )
     }
 
     /// When the lease of a session that is not here is over for certain, on this member's clock; `None` for one that is here. Without a session: the

@@ -84,9 +84,15 @@ pub struct Services {
 }
 
 impl fmt::Debug for Services {
-fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-f.debug_struct("Services").field("node", &self.me).field("ring", &self.ring).field("primary", &self.is_open()).field("position", &self.position()).finish_non_exhaustive()
-}}
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Services")
+            .field("node", &self.me)
+            .field("ring", &self.ring)
+            .field("primary", &self.is_open())
+            .field("position", &self.position())
+            .finish_non_exhaustive()
+    }
+}
 
 impl Services {
     /// Services of a member that has not [joined](Self::join) yet.

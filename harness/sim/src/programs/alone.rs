@@ -11,16 +11,22 @@ const BEFORE_REPAIR: Duration = Duration::from_secs(3);
 /// Whether an event means anything without a cluster.
 pub(crate) fn concerns_programs(event: &Event) -> bool {
     use Event::{Agent, AgentsWell, Calendar, Configure, Crm, Kill, Online, Standby};
-    !matches!(event, Agent { .. } | AgentsWell | Calendar(..) | Configure(..) | Crm(_) | Kill(..) | Online(_) | Standby(_))
+    !matches!(
+        event,
+        Agent { .. } | AgentsWell | Calendar(..) | Configure(..) | Crm(_) | Kill(..) | Online(_) | Standby(_)
+    )
 }
 
 impl Faults {
     /// As [`plan`](Self::plan), for programs alone. The events that repair everything come together, soon after the last fault.
     pub(crate) fn plan_for_programs(&self, seed: u64, nodes: &[String]) -> Vec<At<Event>> {
-        let mut events = Faults { agent: 0, kill: 0, operator: 0, switch: 0, ..self.clone() }.plan(seed, nodes, 0, &[], &[]);
-        let repair = events.iter().rfind(|event| event.what == Event::AgentsWell).map_or(Duration::MAX, |event| event.time);
+        let mut events =
+            Faults { agent: 0, kill: 0, operator: 0, switch: 0, ..self.clone() }.plan(seed, nodes, 0, &[], &[]);
+        let repair =
+            events.iter().rfind(|event| event.what == Event::AgentsWell).map_or(Duration::MAX, |event| event.time);
         events.retain(|event| concerns_programs(&event.what));
-        let end = |event: &At<Event>| if let Event::Pause(_, span) = event.what { event.time + span } else { event.time };
+        let end =
+            |event: &At<Event>| if let Event::Pause(_, span) = event.what { event.time + span } else { event.time };
         let over = events.iter().filter(|event| event.time < repair).map(end).fold(self.from, Duration::max);
         events.iter_mut().filter(|event| event.time >= repair).for_each(|event| event.time = over + BEFORE_REPAIR);
         events
@@ -38,7 +44,8 @@ impl Simulation {
 
     /// Why a fleet cannot act although all its members run.
     pub(crate) fn fleet_unrest(&self) -> Option<String> {
-        let views: Option<Vec<_>> = self.programs.nodes.iter().map(|node| node.process.as_ref()?.member.view()).collect();
+        let views: Option<Vec<_>> =
+            self.programs.nodes.iter().map(|node| node.process.as_ref()?.member.view()).collect();
         let (host, view) = self.hosts.iter().zip(views?).find(|(_, view)| !view.can_act)?;
         Some(format!("the fleet cannot act at the end, as {} sees it: {view}", host.name))
     }

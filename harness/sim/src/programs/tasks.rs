@@ -62,7 +62,17 @@ impl Tasks {
             let _inside = runtime.enter();
             programs.map(spawn).collect()
         };
-        Tasks { metrics: runtime.metrics(), runtime, programs, woken, others: true, time: now, stirred: now, due: now, panic: None }
+        Tasks {
+            metrics: runtime.metrics(),
+            runtime,
+            programs,
+            woken,
+            others: true,
+            time: now,
+            stirred: now,
+            due: now,
+            panic: None,
+        }
     }
 
     /// Lets the tasks run that can, and says whether any may have. `heard`: their fleet has told them something.
@@ -91,7 +101,9 @@ impl Tasks {
 
     fn reap(&mut self) {
         for ended in self.programs.extract_if(.., |program| program.is_finished()) {
-            let Some(panic) = self.runtime.block_on(ended).err().and_then(|error| error.try_into_panic().ok()) else { continue };
+            let Some(panic) = self.runtime.block_on(ended).err().and_then(|error| error.try_into_panic().ok()) else {
+                continue;
+            };
             let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
             self.panic = text.or_else(|| panic.downcast_ref().cloned()).or_else(|| Some("it panicked".to_owned()));
         }
