@@ -1,7 +1,8 @@
 //! Reactions to changes of the CIB, above all for the present transition ([CT-5.12]).
 
 use super::coordinate::Abort;
-use super::{Controller, Generation, State};
+use super::{Controller, Generation, Membership, NodeId, Output, Peer, State};
+use crate::coordinator::attributes::Request;
 use crate::coordinator::transition::{Completion, INFINITY};
 use cib_core::xml::{Document, XmlNode};
 use std::time::Duration;
@@ -51,6 +52,14 @@ fn is_urgent(change: &CibChange, patch: &Document) -> bool {
     names.any(|name| URGENT.contains(&name) || name.starts_with("fail-count-"))
 }
 
+/// The entries of cluster nodes in `nodes` and in `status`.
+fn entries(doc: &Document) -> impl Iterator<Item = XmlNode> {
+    let sections = [doc.path(doc.root(), &["configuration", "nodes"]), doc.child(doc.root(), "status")];
+    let is_remote = |entry| doc.attr(entry, "type") == Some("remote") || doc.attr(entry, "remote_node").is_some();
+    let of_member = move |&entry: &XmlNode| matches!(doc.name(entry), "node" | "node_state") && !is_remote(entry);
+    sections.into_iter().flatten().flat_map(|section| doc.children(section)).filter(of_member)
+}
+
 impl Controller {
     /// The CIB has changed to `doc`. `changes` are the changes, and `patch` is the document with their created and modified
     /// elements; without a patch, everything may be new. Called once with the first CIB, then after every change.
@@ -72,7 +81,8 @@ impl Controller {
         if patch.is_none() || changes.iter().any(may_help) {
             self.repetitions.forget();
         }
-        if whole || touches("/nodes") {
+        if whole || touches("/nodes") || changes.iter().any(is_of_node_state) {
+            self.forget_deleted_nodes(doc, changes);
             self.note_stale_nodes(doc);
         }
         if whole || changes.iter().any(is_of_node_state) {
@@ -114,7 +124,7 @@ impl Controller {
             let known = id == self.me.id || self.peers.get(id).is_some() || self.peers.named(name).is_some();
             let gone = away("in_ccm") && away("crmd");
             if !known && !gone {
-                self.peers.learn(id, name).state = Some(super::Membership::Lost);
+                self.peers.learn(id, name).state = Some(Membership::Lost);
             }
         }
         // At the end of a join, all nodes are written anyway.
@@ -123,17 +133,36 @@ impl Controller {
         }
     }
 
-    /// Records entries of `nodes` with the name of a known node, but an id that no node has ([CT-4.7]).
-    fn note_stale_nodes(&mut self, doc: &Document) {
-        let Some(nodes) = doc.path(doc.root(), &["configuration", "nodes"]) else { return };
-        let stale = |n: &XmlNode| {
-            let id = doc.id(*n)?;
-            let peer = self.peers.named(doc.attr(*n, "uname")?)?;
+    /// Records entries with the name of a known node, but an id that no node has ([CT-4.7]).
+    pub(super) fn note_stale_nodes(&mut self, doc: &Document) {
+        let stale = |entry| {
+            let id = doc.id(entry)?;
+            self.peers.named(doc.attr(entry, "uname")?)?;
             let known = id.parse().is_ok_and(|id| self.peers.get(id).is_some());
-            (peer.xml_id() != id && !known).then(|| id.to_owned())
+            (!known).then(|| id.to_owned())
         };
-        let cluster_nodes = doc.children_named(nodes, "node").filter(|&n| doc.attr(n, "type") != Some("remote"));
-        self.stale_nodes = cluster_nodes.filter_map(|n| stale(&n)).collect();
+        self.stale_nodes = entries(doc).filter_map(stale).collect();
+    }
+
+    /// Forgets lost nodes that an administrator has deleted. Otherwise the next change of the membership would write them again.
+    pub(super) fn forget_deleted_nodes(&mut self, doc: &Document, changes: &[CibChange]) {
+        let recorded = |id: NodeId| entries(doc).any(|entry| doc.id(entry).is_some_and(|text| text.parse() == Ok(id)));
+        let deleted = |id: NodeId| {
+            let paths =
+                ["configuration/nodes/node", "status/node_state"].map(|entry| format!("/cib/{entry}[@id='{id}']"));
+            changes.iter().any(|change| change.kind == ChangeKind::Delete && paths.contains(&change.path))
+        };
+        // Whoever erases all nodes does not mean this one, which may have yet to be fenced.
+        let is_gone = |peer: &&Peer| {
+            peer.state == Some(Membership::Lost) && deleted(peer.id) && !recorded(peer.id) && recorded(self.me.id)
+        };
+        let gone: Vec<NodeId> = self.peers.iter().filter(is_gone).map(|peer| peer.id).collect();
+        for node in gone.into_iter().flat_map(|id| self.peers.forget(Some(id), None)) {
+            self.fencing.failures.remove(&node);
+            if self.is_dc {
+                self.outputs.push_back(Output::Attribute(Request::PeerRemove { node, reap: true }));
+            }
+        }
     }
 
     /// Whether somebody has removed the state or the entry of an active node, which only the cluster itself should write ([CT-3.1]).
@@ -144,7 +173,7 @@ impl Controller {
         }
         let path = change.path.as_str();
         let entry = ENTRIES.iter().find_map(|top| path.strip_prefix(top)).and_then(|rest| rest.strip_prefix('/'));
-        let of_active = |id: &str| id.parse().is_ok_and(|id| self.peers.get(id).is_some_and(super::Peer::is_active));
+        let of_active = |id: &str| id.parse().is_ok_and(|id| self.peers.get(id).is_some_and(Peer::is_active));
         ENTRIES.contains(&path) || entry.is_some_and(|e| !e.contains('/') && last_id(e).is_some_and(of_active))
     }
 
@@ -161,7 +190,7 @@ impl Controller {
     /// Writes nodes and their states again, and starts an election ([CT-3.1]).
     fn repair_status(&mut self, now: Duration) {
         self.write_all_nodes(now, super::status::Fields::ALL);
-        self.outputs.push_back(super::Output::Attribute(crate::coordinator::attributes::Request::Refresh));
+        self.outputs.push_back(Output::Attribute(Request::Refresh));
         self.append(super::fsa::Input::Election);
     }
 
