@@ -44,6 +44,7 @@ pub mod node;
 #[doc(hidden)]
 pub mod notify;
 mod ports;
+#[cfg(feature = "node")]
 #[doc(hidden)]
 pub mod priority;
 #[doc(hidden)]

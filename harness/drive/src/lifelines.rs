@@ -8,7 +8,6 @@
 //! The guardian of a node [holds](Kept) the same ends, because services may run as long as it lives.
 
 use super::ports::give as hand_over;
-use super::priority;
 use super::queues::{self, Ordered, Orders};
 use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
@@ -88,7 +87,9 @@ impl Lifelines {
         let (say, ended) = queues::orders()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let run = move || {
-            priority::ordinary();
+            // Only nodes raise theirs.
+            #[cfg(feature = "node")]
+            super::priority::ordinary();
             runtime.block_on(look_after(told, say, kept));
         };
         let thread = Some(thread::Builder::new().name("lifelines".to_owned()).spawn(run)?);

@@ -111,7 +111,7 @@ pub struct Builder {
     own: Vec<Maker>,
     shared: Vec<SharedMaker>,
     #[cfg(feature = "programs")]
-    programs: Vec<Program>,
+    pub(super) programs: programs::Described,
     states: Vec<StateMaker>,
     commands: Vec<Command>,
     always: Vec<Rule>,
@@ -151,7 +151,7 @@ impl Builder {
             own: Vec::new(),
             shared: Vec::new(),
             #[cfg(feature = "programs")]
-            programs: Vec::new(),
+            programs: programs::Described::default(),
             states: Vec::new(),
             commands: Vec::new(),
             always: Vec::new(),
@@ -188,15 +188,18 @@ impl Builder {
     /// Runs a program of your own in every node's process, as in one that has [joined](Fleet::join) the fleet of all these processes. It begins whenever
     /// the process starts, and ends with it, wherever it stands then. Several programs share the process and its [`Fleet`].
     ///
-    /// The program runs in a tokio runtime without sockets. Its timers follow the node's clock, and can be 10 ms late. For runs that repeat, `select!`
+    /// The program runs in a tokio runtime without sockets. Its timers follow the node's clock, and can be late by 10 ms or a hundredth of their length. For runs that repeat, `select!`
     /// needs `biased`, and nothing may depend on the order of a `HashMap`, on threads, or on the real time. A program that panics fails the test.
+    ///
+    /// If the test says nothing of a cluster (no configuration, agents or steps), the machines run only the programs, which is many times faster. The
+    /// timeline is then the fleet's log. Its members send plain datagrams, unless there are [`links`](Self::links).
     #[cfg(feature = "programs")]
     #[must_use]
     pub fn program<F>(mut self, program: impl Fn(Fleet, &Place<'_>) -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.programs.push(Program(Arc::new(move |fleet, place| Box::pin(program(fleet, place)))));
+        self.programs.all.push(Program(Arc::new(move |fleet, place| Box::pin(program(fleet, place)))));
         self
     }
 
@@ -241,7 +244,7 @@ impl Builder {
         self
     }
 
-    /// The end of a [test](Self::test). The default is three minutes after the last event.
+    /// The end of a [test](Self::test). The default is three minutes after the last event; for programs alone, 20 seconds after the last random one.
     #[must_use]
     pub fn until(mut self, end: Duration) -> Self {
         self.until = Some(end);
@@ -424,6 +427,35 @@ impl Builder {
         Ok(doc)
     }
 
+    /// Whether there are programs, and nothing that needs a cluster beside them.
+    pub(super) fn has_only_programs(&self) -> bool {
+        #[cfg(feature = "programs")]
+        if !self.programs.all.is_empty() {
+            let of_ring =
+                self.totem.len() + self.quorum.len() + self.votes.len() + self.formats.len() + self.steps.len();
+            let of_services =
+                self.configuration.len() + self.stored.len() + self.own.len() + self.remotes.len() + self.states.len();
+            let of_checkers = self.ordinary.is_some()
+                || self.spared.is_some()
+                || self.mutation.is_some()
+                || self.marks_until.is_some();
+            return of_ring + of_services == 0
+                && !of_checkers
+                && self.events.iter().all(|event| programs::concerns_programs(&event.what));
+        }
+        false
+    }
+
+    /// The faults of a seed.
+    pub(super) fn drawn_for(&self, seed: u64, cib: &Document) -> Vec<At<Event>> {
+        match &self.faults {
+            None => Vec::new(),
+            #[cfg(feature = "programs")]
+            Some(faults) if self.has_only_programs() => faults.plan_for_programs(seed, &self.nodes),
+            Some(faults) => faults.plan(seed, &self.nodes, self.links, &check::primitives(cib), &check::switches(cib)),
+        }
+    }
+
     /// The same with another seed, and with these events instead of random faults.
     pub(super) fn of_seed(&self, seed: u64, drawn: &[At<Event>]) -> Self {
         Builder { seed, faults: None, single_losses: false, ..self.clone() }.events(drawn.iter().cloned())
@@ -470,9 +502,12 @@ impl Builder {
         policy_core::prepare(doc.clone()).map_err(|e| BuildError::Configuration(e.to_string()))?;
         let known = self.known(&doc)?;
         #[cfg(feature = "programs")]
-        if !self.programs.is_empty() {
+        if !self.programs.all.is_empty() {
             programs::check(&self.nodes)?;
         }
+        #[cfg(feature = "programs")]
+        let alone = self.has_only_programs();
+        let drawn = self.drawn_for(self.seed, &doc);
         let corosync = self.corosync();
         let conf = corosync.listing(&self.nodes);
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
@@ -548,7 +583,7 @@ impl Builder {
             graves: Vec::new(),
             dead: Vec::new(),
             #[cfg(feature = "programs")]
-            programs: Programs::new(self.programs),
+            programs: Programs::new(self.programs, alone),
             states: self.states,
             commands: self.commands,
             known,
@@ -581,10 +616,7 @@ impl Builder {
                 simulation.check.spare(kinds.from, &self.nodes, &day.spared);
             }
         }
-        if let Some(faults) = &self.faults {
-            let (resources, switches) = (check::primitives(&doc), check::switches(&doc));
-            events.extend(faults.plan(self.seed, &self.nodes, self.links, &resources, &switches));
-        }
+        events.extend(drawn);
         let marks = self.marks_until.map_or(0, |until| until.as_secs() / 10);
         for number in 3..marks {
             simulation.schedule(Duration::from_secs(number * 10), Happening::Mark { number });

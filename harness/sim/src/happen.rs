@@ -76,7 +76,7 @@ impl Simulation {
     fn resume(&mut self, node: NodeIx, told: bool) {
         let waiting = self.hosts[node].paused.take().unwrap_or_default();
         self.check.flights.stands_still(self.now, &self.hosts[node].name, false);
-        if told && self.hosts[node].node.is_some() {
+        if told && self.hosts[node].power == Power::On {
             self.note(Some(node), Kind::Fault, "goes on");
         }
         for what in waiting {
@@ -239,8 +239,8 @@ impl Simulation {
     }
 
     /// The cluster software ends, while the machine and its services go on.
-    fn end_software(&mut self, at: NodeIx) {
-        if self.hosts[at].node.is_some() {
+    pub(super) fn end_software(&mut self, at: NodeIx) {
+        if self.hosts[at].power == Power::On {
             let sequence = self.software_gone(at);
             self.hosts[at].power = Power::Ended;
             self.check.order.gone(at, self.has_forgotten(at, sequence));
@@ -291,6 +291,10 @@ impl Simulation {
     }
 
     fn start_software(&mut self, at: NodeIx) {
+        #[cfg(feature = "programs")]
+        if self.programs.alone {
+            return self.start_alone(at);
+        }
         let now = self.now;
         match self.hosts[at].start(now) {
             Ok(()) => {
@@ -334,9 +338,13 @@ impl Simulation {
                 }
             }),
             Event::Boot(name) => self.on_node(&name, &text, |s, at| s.boot(at)),
+            #[cfg(feature = "programs")]
+            Event::Stop(name) if self.programs.alone => self.on_node(&name, &text, |s, at| {
+                s.programs_happen(at, s.hosts[at].boot, super::programs::Running::Stops);
+            }),
             Event::Stop(name) => self.on_node(&name, &text, |s, at| s.reach(at, Input::Shutdown)),
             Event::Pause(name, span) => self.on_node(&name, &text, |s, at| {
-                if s.hosts[at].node.is_some() && s.hosts[at].paused.is_none() {
+                if s.hosts[at].power == Power::On && s.hosts[at].paused.is_none() {
                     s.hosts[at].paused = Some(VecDeque::new());
                     s.check.flights.stands_still(s.now, &s.hosts[at].name, true);
                     let boot = s.hosts[at].boot;
@@ -355,6 +363,8 @@ impl Simulation {
             Event::Die(name) => self.on_node(&name, &text, |s, at| s.end_software(at)),
             Event::Erase(name) => self.on_node(&name, &text, |s, at| {
                 s.hosts[at].disk.erase();
+                #[cfg(feature = "programs")]
+                s.programs.erase(at);
                 s.hosts[at].config.initial_cib = None;
                 s.hosts[at].life = None;
                 // A node that runs still knows its sequence, until it ends.

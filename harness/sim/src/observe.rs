@@ -237,6 +237,10 @@ impl Simulation {
     /// Why the cluster is not settled, with the number of the safety invariant: it is not stable, the status in the CIB is not true, an acknowledged write
     /// is lost, or a message never came back to its sender.
     pub fn unsettled(&self) -> Option<(u8, String)> {
+        #[cfg(feature = "programs")]
+        if self.programs.alone {
+            return self.fleet_unrest().map(|text| (5, text));
+        }
         if let Some(unrest) = self.unrest() {
             return Some((5, format!("the cluster is not stable at the end: {unrest}")));
         }

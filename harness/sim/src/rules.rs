@@ -54,7 +54,7 @@ impl<'a> World<'a> {
     /// If no node has this name. In a rule, that counts as a failure of the rule.
     pub fn is_up(&self, node: &str) -> bool {
         let host = &self.0.hosts[self.index(node)];
-        host.node().is_some() && host.paused.is_none()
+        host.power == super::host::Power::On && host.paused.is_none()
     }
 
     /// Whether a node is up and belongs to a majority.
@@ -62,6 +62,10 @@ impl<'a> World<'a> {
     /// # Panics
     /// As [`is_up`](Self::is_up).
     pub fn has_quorum(&self, node: &str) -> bool {
+        #[cfg(feature = "programs")]
+        if self.0.programs.alone {
+            return self.0.programs.services(self.index(node)).is_some_and(|services| services.is_primary());
+        }
         self.0.hosts[self.index(node)].node().is_some_and(|node| node.status().quorate)
     }
 

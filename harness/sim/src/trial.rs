@@ -11,6 +11,8 @@ use std::time::Duration;
 const SEED: &str = "METRONOME_SEED";
 /// How long a cluster has to come to rest after the last event.
 const QUIET: Duration = Duration::from_secs(180);
+/// The same for programs alone: a machine boots, and the members find each other.
+const FLEET_QUIET: Duration = Duration::from_secs(20);
 /// How many shorter lists of events are tried.
 const TRIES: usize = 60;
 /// How many of the last lines of the timeline are reported.
@@ -29,17 +31,22 @@ pub struct Failure {
     pub story: Vec<At<Event>>,
     /// How many events were drawn.
     drawn: usize,
+    /// When everything was repaired, if the story leaves that out.
+    repaired: Option<Duration>,
     moments: Vec<String>,
     test: Option<String>,
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Failure { seed, time, what, story, drawn, moments, test } = self;
+        let Failure { seed, time, what, story, drawn, repaired, moments, test } = self;
         writeln!(f, "seed {seed}, after {:.3}s: {what}", time.as_secs_f64())?;
         if *drawn > 0 {
             writeln!(f, "\nWhat led there, shortened from {drawn} to {} events:", story.len())?;
             story.iter().try_for_each(|event| writeln!(f, "  {}", at(event)))?;
+            if let Some(time) = repaired {
+                writeln!(f, "From {:.3}s on, all machines are on and nothing fails.", time.as_secs_f64())?;
+            }
         }
         writeln!(f, "\nThe moments before:")?;
         moments.iter().try_for_each(|line| writeln!(f, "{line}"))?;
@@ -130,14 +137,20 @@ impl Builder {
     /// The faults of a seed.
     fn drawn(&self, seed: u64) -> Result<Vec<At<Event>>, BuildError> {
         let mut drawn = self.losses(seed).concat();
-        let Some(faults) = &self.faults else { return Ok(drawn) };
-        let cib = Self::cib(&self.configuration)?;
-        drawn.extend(faults.plan(seed, &self.nodes, self.links, &check::primitives(&cib), &check::switches(&cib)));
-        drawn.sort_by_key(|event| event.time);
+        drawn.extend(self.drawn_for(seed, &Self::cib(&self.configuration)?));
         Ok(drawn)
     }
 
+    /// When everything is repaired after the random faults of programs alone.
+    fn repair(&self, drawn: &[At<Event>]) -> Option<Duration> {
+        drawn.last().filter(|_| self.has_only_programs() && !self.single_losses).map(|last| last.time)
+    }
+
     fn end(&self, drawn: &[At<Event>]) -> Duration {
+        if let Some(repair) = self.repair(drawn) {
+            let own = self.events.iter().map(|event| event.time + QUIET);
+            return self.until.unwrap_or(own.fold(repair + FLEET_QUIET, Duration::max));
+        }
         let events = self.events.iter().chain(drawn).map(|event| event.time);
         let last = events.chain(self.steps.iter().map(|step| step.time)).max().unwrap_or_default();
         let last = self.ordinary.iter().map(Ordinary::end).fold(last, Duration::max);
@@ -168,7 +181,7 @@ impl Builder {
         let fails = |events: &[At<Event>]| {
             self.once(seed, events, end).is_ok_and(|(_, again)| again.is_some_and(|again| again.rule == broken.rule))
         };
-        let story = if self.single_losses && self.faults.is_none() {
+        let mut story = if self.single_losses && self.faults.is_none() {
             // Only whole losses are left out: without its return, a node would be missing during the next loss.
             let mut losses = self.losses(seed);
             losses.retain(|loss| loss[0].time <= broken.time);
@@ -179,11 +192,13 @@ impl Builder {
         };
         let (simulation, again) = self.once(seed, &story, end)?;
         let Broken { time, what, .. } = again.unwrap_or(broken);
-        let lines = simulation.timeline();
+        let repair = self.repair(&drawn);
+        let repaired = story.extract_if(.., |event| Some(event.time) == repair).last().map(|event| event.time);
+        let lines: Vec<_> = simulation.timeline().iter().filter(|line| Some(line.time) != repair).collect();
         let moments = lines[lines.len().saturating_sub(MOMENTS)..].iter().map(ToString::to_string).collect();
         // The test harness names the thread after the test.
         let test = std::thread::current().name().filter(|name| *name != "main").map(str::to_owned);
-        Ok(Failure { seed, time, what, story, drawn: drawn.len(), moments, test })
+        Ok(Failure { seed, time, what, story, drawn: drawn.len(), repaired, moments, test })
     }
 }
 
