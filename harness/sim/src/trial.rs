@@ -138,6 +138,7 @@ impl Builder {
     fn drawn(&self, seed: u64) -> Result<Vec<At<Event>>, BuildError> {
         let mut drawn = self.losses(seed).concat();
         drawn.extend(self.drawn_for(seed, &Self::cib(&self.configuration)?));
+        drawn.sort_by_key(|event| event.time);
         Ok(drawn)
     }
 
