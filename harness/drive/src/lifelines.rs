@@ -8,7 +8,6 @@
 //! The guardian of a node [holds](Kept) the same ends, because services may run as long as it lives.
 
 use super::ports::give as hand_over;
-use super::priority;
 use super::queues::{self, Ordered, Orders};
 use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
@@ -88,7 +87,9 @@ impl Lifelines {
         let (say, ended) = queues::orders()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let run = move || {
-            priority::ordinary();
+            // Only nodes raise theirs.
+            #[cfg(feature = "node")]
+            super::priority::ordinary();
             runtime.block_on(look_after(told, say, kept));
         };
         let thread = Some(thread::Builder::new().name("lifelines".to_owned()).spawn(run)?);
@@ -324,7 +325,7 @@ mod tests {
     async fn an_end_in_order_is_told_and_a_reset_is_not() {
         let listener = TcpListener::bind((here(), 0)).await.unwrap();
         let (say, mut ended) = queues::orders().unwrap();
-        let watching = tokio::spawn(watch(NodeId(2), here(), listener.local_addr().unwrap(), say));
+        let watching = tokio::spawn(watch(NodeId(2), (here(), 0).into(), listener.local_addr().unwrap(), say));
         let (line, _) = listener.accept().await.unwrap();
         SockRef::from(&line).set_linger(Some(Duration::ZERO)).unwrap();
         drop(line);
@@ -341,7 +342,7 @@ mod tests {
     async fn what_is_kept_ends_with_the_last_who_keeps_it() {
         let listener = TcpListener::bind((here(), 0)).await.unwrap();
         let pair = async || {
-            let other = connect(here(), listener.local_addr().unwrap()).await.unwrap();
+            let other = connect((here(), 0).into(), listener.local_addr().unwrap()).await.unwrap();
             (other, BTreeMap::from([(0, Arc::new(listener.accept().await.unwrap().0))]))
         };
         let soon = Duration::from_millis(50);

@@ -1,6 +1,7 @@
 //! The requests of this member: each is carried out once, in order, and ends in one of three ways. [SV-1.3]
 
-use super::ledger::{Change, Claim, Command, Effect, Hold};
+use super::bounds;
+use super::ledger::{Answer, Change, Claim, Command, Effect, Hold, Verdict};
 use super::message::Message;
 use super::request::{Operation, What};
 use super::{Event, Holder, Outcome, Output, Refusal, Request, RequestId, Services, Standing, Taken, Token};
@@ -10,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// Requests that wait here at most.
-const WAITING: usize = 65_536;
+pub(super) const WAITING: usize = 65_536;
 /// Bytes of names and contents in one request.
-const LARGEST: usize = 16 * 1024 * 1024;
+const LARGEST: u64 = 16 * 1024 * 1024;
 /// Requests that are under way at most.
 const UNDER_WAY: usize = 1024;
 
@@ -23,7 +24,7 @@ struct Pending {
     number: Option<u64>,
     since: Duration,
     /// Its user does not wait for an answer any more.
-    told: bool,
+    abandoned: bool,
 }
 
 /// What a request holds or waits for: a lock, or a message.
@@ -93,7 +94,7 @@ impl Services {
             let ends = self.now.saturating_add(self.config.patience);
             self.requests.patience_ends.get_or_insert(ends);
         }
-        self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, told: false });
+        self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, abandoned: false });
         self.pour();
         id
     }
@@ -107,11 +108,14 @@ impl Services {
         }
         self.requests.last_id += 1;
         let id = RequestId(self.requests.last_id);
-        self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, told: true });
+        self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, abandoned: true });
         self.pour();
     }
 
     fn admit(&self, request: &Request) -> Result<(), Refusal> {
+        if self.config.read_only {
+            return Err(Refusal::ReadOnly);
+        }
         if !request.waits() && !self.has_future() {
             return Err(Refusal::NoMajority);
         }
@@ -121,10 +125,16 @@ impl Services {
         if self.requests.pending.len() >= WAITING {
             return Err(Refusal::Busy);
         }
-        // the limits of the state are looked at where it takes effect; this one is the ring's
-        if request.size() > LARGEST {
-            return Err(Refusal::Limit { what: format!("{LARGEST} bytes of a request") });
+        // the limits of the state count where a request takes effect, but what is too large need not travel there
+        let sets_limits = |pending: &Pending| matches!(pending.request.what, What::Operation(Operation::Limits { .. }));
+        if let What::Operation(operation) = &request.what
+            && let Err(refusal) = bounds::content(operation, &self.limits())
+            && self.is_open()
+            && !self.requests.pending.iter().any(sets_limits)
+        {
+            return Err(refusal);
         }
+        bounds::bytes(request.size() as u64, LARGEST, "one request")?;
         match &request.what {
             What::Operation(Operation::Apply { state, .. }) if !self.replica.copies.is_registered(state) => {
                 Err(Refusal::Missing { what: format!("state {state:?} at this member") })
@@ -143,7 +153,7 @@ impl Services {
         self.requests.forget(id);
         if let Some(place) = self.requests.pending.iter().position(|pending| pending.id == id)
             && let Some(pending) = self.requests.pending.remove(place)
-            && !pending.told
+            && !pending.abandoned
         {
             self.conclude(id, Outcome::Refused(Refusal::Withdrawn));
         }
@@ -170,7 +180,7 @@ impl Services {
                 // it ended with the session in which it was sent
                 self.requests.forget(of);
                 if let Some(pending) = self.requests.pending.remove(place)
-                    && !pending.told
+                    && !pending.abandoned
                 {
                     self.conclude(pending.id, Outcome::Done { at: self.replica.history.at, reply: Bytes::new() });
                 }
@@ -255,7 +265,7 @@ impl Services {
             let lasting = ends || requests.interests.contains_key(&pending.id);
             if pending.number.take().is_none() || lasting {
                 again.push_back(pending);
-            } else if !pending.told {
+            } else if !pending.abandoned {
                 unknown.push(pending.id);
             }
         }
@@ -265,7 +275,7 @@ impl Services {
             interest.number = None;
             if !asked.contains(id) {
                 let request = interest.request.clone();
-                again.push_back(Pending { id: *id, request, number: None, since: self.now, told: true });
+                again.push_back(Pending { id: *id, request, number: None, since: self.now, abandoned: true });
             }
         }
         requests.pending = again;
@@ -279,23 +289,29 @@ impl Services {
     pub(super) fn answer(&mut self) {
         let Some(seat) = self.session.and_then(|session| self.replica.ledger.sessions.get(&session)) else { return };
         let last = seat.last;
-        while let Some(&Pending { id, number: Some(number), told, .. }) = self.requests.pending.front()
+        while let Some(&Pending { id, number: Some(number), abandoned, .. }) = self.requests.pending.front()
             && number <= last
         {
             let answer = self.answer_of(number).cloned();
             if answer.as_ref().is_some_and(|answer| !self.is_safe(answer.at)) {
                 return;
             }
-            let outcome = answer.map_or(Outcome::Unknown, Outcome::from);
             self.requests.under_way -= 1;
             let request = self.requests.pending.pop_front().map(|pending| pending.request.what);
+            let outcome = match (answer, &request) {
+                (
+                    Some(Answer { at, verdict: Verdict::Unread }),
+                    Some(What::Operation(Operation::Apply { state, .. })),
+                ) if self.replica.copies.apart(state).is_some() => Outcome::Done { at, reply: Bytes::new() },
+                (answer, _) => answer.map_or(Outcome::Unknown, Outcome::from),
+            };
             if let Some(What::Release(of)) = request {
                 self.requests.forget(of);
             }
             if matches!(outcome, Outcome::Refused(_)) {
                 self.requests.forget(id);
             }
-            if !told {
+            if !abandoned {
                 self.conclude(id, outcome);
             }
         }
@@ -308,7 +324,7 @@ impl Services {
         }
         let patience = self.config.patience;
         self.give_up(|pending, now| pending.since.saturating_add(patience) <= now, &Refusal::TimedOut);
-        let waiting = self.requests.pending.iter().filter(|pending| !pending.told && !pending.request.waits());
+        let waiting = self.requests.pending.iter().filter(|pending| !pending.abandoned && !pending.request.waits());
         self.requests.patience_ends = waiting.map(|pending| pending.since.saturating_add(patience)).min();
     }
 
@@ -326,11 +342,11 @@ impl Services {
         let mut answers = Vec::new();
         let now = self.now;
         self.requests.pending.retain_mut(|pending| {
-            if pending.told || pending.request.waits() || !hopeless(pending, now) {
+            if pending.abandoned || pending.request.waits() || !hopeless(pending, now) {
                 return true;
             }
             // what was sent keeps its place: the numbers of a session have no gaps
-            pending.told = true;
+            pending.abandoned = true;
             let sent = pending.number.is_some();
             answers.push((pending.id, if sent { Outcome::Unknown } else { Outcome::Refused(refusal.clone()) }));
             sent
