@@ -5,6 +5,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
+use cib_core::cib::settings::cluster_value;
 use cib_core::rules::parse_milliseconds;
 use cib_core::xml::Document;
 use policy_core::Options;
@@ -223,7 +224,8 @@ fn show(args: &Arguments, cib: Document, live: Option<&Live>, output: &mut Outpu
     } else {
         output.report(None, &report);
     }
-    if live.is_some() {
+    // `pcs` tries changes on a copy of the running cluster's CIB, and checks its status against the same schema.
+    if live.is_some() || cluster_value(&doc, "dc-version").is_some_and(|release| release.ends_with("-metronome")) {
         output.keep_to_api(STATUS_API);
     }
     Ok(())

@@ -246,3 +246,11 @@ fn calls_for_pacemaker_2_are_answered() {
     let usual = shell.folder().join("lines").metadata().unwrap().permissions();
     assert_eq!(file.metadata().unwrap().permissions(), usual);
 }
+
+#[test]
+fn a_copy_of_a_running_cluster_is_shown_in_the_same_schema() {
+    let shell = Shell::new();
+    assert!(shell.batch("configure property dc-version=0.3.0-metronome").1);
+    let status = shell.out(&["crm_mon", "--output-as=xml"]);
+    assert!(status.contains("api-version=\"2.25\"") && !status.contains("removed="), "{status}");
+}
