@@ -1,9 +1,15 @@
 //! `metronome convert`: converts the configuration of older cluster programs [OS-2.1].
 //!
 //! There is a reader for each format, which makes a `model`, and `write` makes texts of that.
+//!
+//! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
 
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
+
+#[cfg(all(doc, not(doctest)))]
+#[path = "../behaviour/rustdoc.rs"]
+pub mod behaviour;
 
 mod agents;
 mod cib;

@@ -1,4 +1,16 @@
-//! Adapters: UDP, files, processes, clock, control socket.
+//! Runs nodes on real sockets, files, processes and clocks. A whole node inside your program is an `Embedded`:
+//!
+//! ```no_run
+//! # #[cfg(feature = "node")]
+//! # async fn example(shutdown: impl Future<Output = ()> + Send + 'static) -> Result<(), Box<dyn std::error::Error>> {
+//! use harness_drive::Embedded;
+//! use harness_node::NodeConfig;
+//!
+//! let conf = std::fs::read_to_string("/etc/corosync/corosync.conf")?;
+//! let config = NodeConfig::new("n1", &["10.0.0.1".parse()?], &conf, std::time::UNIX_EPOCH.elapsed()?)?;
+//! Embedded::open(config, "/var/lib/shop/cluster")?.log(|line| println!("{line}")).run(shutdown).await?;
+//! # Ok(()) }
+//! ```
 //!
 //! [`ring`] runs only a ring member, which can also join real Corosync daemons; [`node`] runs a whole cluster node; [`remote`] runs a host that is no
 //! member and runs agents for the cluster. The first two use the same network sockets ([`transport`]), and answer the same tools over the same kind
@@ -6,6 +18,10 @@
 
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
+
+#[cfg(all(doc, not(doctest)))]
+#[path = "../behaviour/rustdoc.rs"]
+pub mod behaviour;
 
 #[cfg(feature = "node")]
 #[doc(hidden)]
@@ -62,3 +78,6 @@ pub mod transport;
 pub mod users;
 #[cfg(feature = "node")]
 pub mod watchdog;
+
+#[cfg(feature = "node")]
+pub use node::Embedded;

@@ -68,6 +68,10 @@
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
 
+#[cfg(all(doc, not(doctest)))]
+#[path = "../behaviour/rustdoc.rs"]
+pub mod behaviour;
+
 mod channel;
 mod clock;
 mod config;

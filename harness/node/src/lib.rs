@@ -3,9 +3,30 @@
 //!
 //! The driver passes in datagrams, results of agents, time and requests. After each of them it carries out all outputs **in order**, until
 //! [`Node::poll_output`] gives `None`: a write that must be durable before a datagram leaves comes before that datagram.
+//!
+//! ```
+//! use harness_node::{Node, NodeConfig, Output, Stored};
+//! use std::time::Duration;
+//!
+//! # let corosync_conf = "totem {\nversion: 2\ntransport: udpu\n}\nquorum {\nprovider: corosync_votequorum\n}\nnodelist {\nnode {\nring0_addr: 10.0.0.1\nname: n1\nnodeid: 1\n}\n}\n";
+//! let config = NodeConfig::new("n1", &["10.0.0.1".parse()?], corosync_conf, Duration::from_secs(1_800_000_000))?;
+//! let mut node = Node::new(config, Stored::default(), Duration::ZERO)?;
+//! while let Some(output) = node.poll_output() {
+//!     if let Output::Event(event) = output { println!("{event}") } // the others are datagrams, writes and agents to run
+//! }
+//! node.handle_timeout(node.poll_timeout().expect("a ring always has a timer"));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! A [`Node`] is made of a [`NodeConfig`] and what it has [`Stored`]. It takes [`Request`]s, and gives [`Output`]s. The example `embed` of `harness` is a whole
+//! driver; `harness::drive` is the one for real machines.
 
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
+
+#[cfg(all(doc, not(doctest)))]
+#[path = "../behaviour/rustdoc.rs"]
+pub mod behaviour;
 
 mod acting;
 mod changes;
