@@ -6,6 +6,7 @@ use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
 };
+use std::task::Poll;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -37,14 +38,37 @@ impl Clock {
         }
     }
 
-    /// Waits for this reading. The runtime's timers stand while the machine is suspended, so the clock is looked at again.
+    /// Waits for this reading. The runtime's timers stand while the machine is suspended, and after a pause it may run a task before it has looked
+    /// at them. So the clock is read whenever this is polled.
     pub(super) async fn sleep_until(&self, at: Duration) {
         loop {
             let left = at.saturating_sub(self.now());
             if left.is_zero() {
                 return;
             }
-            tokio::time::sleep_until(Instant::now() + left).await;
+            let mut timer = std::pin::pin!(tokio::time::sleep_until(Instant::now() + left));
+            std::future::poll_fn(
+                |context| if self.now() >= at { Poll::Ready(()) } else { timer.as_mut().poll(context) },
+            )
+            .await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::task::{Context, Waker};
+
+    /// Otherwise work that is woken together with the end of its turn takes one more step.
+    #[tokio::test]
+    async fn a_time_has_come_before_the_runtime_knows_it() {
+        let pause = Duration::from_millis(50);
+        let mut sleep = std::pin::pin!(Clock::Machine.sleep_until(now() + pause));
+        let mut context = Context::from_waker(Waker::noop());
+        if sleep.as_mut().poll(&mut context).is_pending() {
+            std::thread::sleep(pause);
+            assert!(sleep.poll(&mut context).is_ready());
         }
     }
 }

@@ -96,6 +96,7 @@ impl Hold {
                     return;
                 }
                 tokio::select! {
+                    biased;
                     () = shared.clock.sleep_until(shared.look_again(until)) => {}
                     () = shortened => {}
                     changed = stands.changed() => if changed.is_err() {

@@ -76,6 +76,7 @@ impl Fleet {
     ///
     /// Its `apply` shares a thread with this member's maps, locks and leases, which is fastest. One that takes more than milliseconds belongs in
     /// [`replicated_slow`](Fleet::replicated_slow) or [`replicated_async`](Fleet::replicated_async). Members may differ in which of the three they use.
+    /// Here, one that takes ten seconds takes its member out of the fleet until it has ended.
     ///
     /// # Errors
     /// The state does not take the snapshot that others made of it: the members run different versions of it.
