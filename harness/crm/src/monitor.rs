@@ -5,6 +5,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
+use cib_core::cib::settings::cluster_value;
 use cib_core::rules::parse_milliseconds;
 use cib_core::xml::Document;
 use policy_core::Options;
@@ -223,7 +224,8 @@ fn show(args: &Arguments, cib: Document, live: Option<&Live>, output: &mut Outpu
     } else {
         output.report(None, &report);
     }
-    if live.is_some() {
+    // `pcs` tries changes on a copy of the running cluster's CIB, and checks its status against the same schema.
+    if live.is_some() || cluster_value(&doc, "dc-version").is_some_and(|release| release.ends_with("-metronome")) {
         output.keep_to_api(STATUS_API);
     }
     Ok(())
@@ -420,10 +422,14 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
     let words: Vec<String> = words.into_iter().map(str::to_owned).collect();
     let Some(cib) = session.read_cib() else { return false };
     let live = session.store.live().filter(|_| session.store.shadow().is_none());
+    let mut reminders = String::new();
     let finished = match TOOL.begin(&words) {
         Ok((args, mut output)) => {
             if args.has("as-xml") {
                 output = Output::new("crm_mon", &words, Form::Xml);
+            }
+            if live.is_some() && output.form() == Form::Text {
+                reminders = harness_shell::setup::reminders(&cib);
             }
             match show(&args, cib, live, &mut output) {
                 Ok(()) => output.finish(0),
@@ -437,7 +443,7 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
         return session.fail(&format!("crm_mon (rc={}): {text}", finished.code));
     }
     eprint!("{}", finished.stderr);
-    println!("{}", finished.stdout);
+    println!("{}{reminders}", finished.stdout);
     true
 }
 
