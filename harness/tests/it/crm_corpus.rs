@@ -46,6 +46,17 @@ fn own_lines(text: &str) -> Vec<&str> {
     text.lines().filter(|line| !checker(line)).collect()
 }
 
+/// The released program stores curly quotes as part of a value. Here they are quotes [SH-2.5].
+fn unquoted(mut doc: Document) -> Document {
+    for node in doc.descendants(doc.root()).collect::<Vec<_>>() {
+        let inner = doc.attr(node, "value").and_then(|value| value.strip_prefix(['“', '”'])?.strip_suffix('”'));
+        if let Some(inner) = inner.map(str::to_owned) {
+            doc.set_attr(node, "value", &inner);
+        }
+    }
+    doc
+}
+
 const LOAD: [&str; 4] = ["configure", "load", "update", "in.crm"];
 
 /// The outputs of a case that differ.
@@ -72,7 +83,7 @@ fn differences(corpus: &Path, name: &str, mode: &str, base: &str, exit: &str) ->
     let result = Document::parse(&fs::read_to_string(&cib).expect("the CIB")).expect("the CIB is XML");
     let wanted = expected("cib.xml");
     // A time that depends on the clock is marked in the expected document.
-    let wanted = Document::parse(&wanted).expect("expected XML");
+    let wanted = unquoted(Document::parse(&wanted).expect("expected XML"));
     let clock = wanted.descendants(wanted.root()).any(|node| wanted.attrs(node).any(|(_, value)| value == "@END@"));
     let own = result.child(result.root(), "configuration").expect("a configuration");
     if !clock && !equal(&result, own, &wanted, wanted.root()) {

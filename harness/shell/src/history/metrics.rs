@@ -321,6 +321,8 @@ mod tests {
         counts.count(&entry);
         entry.target = Some("n2".to_owned());
         counts.count(&entry);
+        (entry.target, entry.severity) = (Some("n3".to_owned()), Severity::Notice);
+        counts.count(&entry);
         let mut end = Entry::new("n1", Kind::Transition, "end");
         (end.quorate, end.time) = (true, entry.time + 2_000);
         let mut transition = Transition::default();
