@@ -169,7 +169,7 @@ pub fn next_change_of_spec(doc: &Document, spec: XmlNode, now: &DateTime) -> Opt
     let unit = units.find(|(name, _)| doc.attr(spec, name).is_some()).map_or(86_400, |(_, seconds)| seconds);
     let (hour, minute, second) = now.hour_minute_second();
     let begun = (i64::from(hour) * 3600 + i64::from(minute) * 60 + i64::from(second)) % unit;
-    let after = |units: i64| now.add_seconds(units * unit - begun);
+    let after = |units: i64| DateTime::from_epoch(now.epoch_seconds() + units * unit - begun, now.offset());
     Some((1..AHEAD).map(after).find(|time| matches(time) != Some(present)).unwrap_or_else(|| after(AHEAD)))
 }
 

@@ -160,7 +160,7 @@ fn places(m: &Model, r: ResourceIx, only: Option<NodeIx>, text: &mut String) {
             format!("not on {name}: {}", against.unwrap_or_else(|| "it may not run there".to_owned()))
         } else if score.is_some_and(Score::is_negative) {
             let against =
-                listed(m, r, node, Score::is_negative).map_or_else(String::new, |reasons| format!(", by {reasons}"));
+                listed(m, r, node, Score::is_negative).map_or_else(String::new, |reasons| format!(" ({reasons})"));
             format!("not on {name}: its score there is {}{against}", score.unwrap_or(Score::ZERO))
         } else if let (Some(score), Some(best)) = (score, best) {
             match score == best {
