@@ -258,4 +258,5 @@ fn a_backup_overwrites_no_file_unasked() {
         (command.output().unwrap().status.success(), fs::read(&file).unwrap() != b"precious")
     };
     assert_eq!([saves(&[]), saves(&["--force"])], [(false, false), (true, true)]);
+    assert_eq!(saves(&[]), (true, true), "a script replaces its own backup");
 }

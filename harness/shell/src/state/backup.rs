@@ -18,7 +18,7 @@ use std::process::ExitCode;
 pub struct Arguments {
     /// The file to write.
     file: PathBuf,
-    /// Replace FILE without asking. Without a terminal, nothing else replaces it.
+    /// Replace FILE without asking. Otherwise, where no terminal can be asked, only an earlier backup is replaced.
     #[arg(short, long)]
     force: bool,
     /// The node's state directory.
@@ -66,11 +66,19 @@ fn may_write(path: &Path) -> bool {
         return true;
     }
     if !std::io::stdin().is_terminal() {
-        return false;
+        // Nightly jobs use one name again and again.
+        return is_backup(path);
     }
     eprint!("{} exists already. Overwrite it (y/n)? ", path.display());
     let mut answer = String::new();
     std::io::stdin().read_line(&mut answer).is_ok() && answer.trim_start().starts_with(['y', 'Y'])
+}
+
+/// Whether a file is an archive that begins as backups do.
+fn is_backup(path: &Path) -> bool {
+    let Ok(mut archive) = std::fs::File::open(path).map(tar::Archive::new) else { return false };
+    let first = archive.entries().ok().and_then(|mut entries| entries.next()?.ok());
+    first.is_some_and(|entry| *entry.path_bytes() == *b"about.json")
 }
 
 /// Describes a saved state.
