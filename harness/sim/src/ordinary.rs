@@ -42,7 +42,8 @@ pub struct Ordinary {
     pub notify: u32,
     /// Guests and their clocks stand still.
     pub standstill: u32,
-    /// A guest is set back to a snapshot, with its memory. Drawn only with `crypto_model: metronome`, whose links notice it.
+    /// A guest is set back to a snapshot, with its memory. Drawn only where it can notice that [LK-25.2]: with `crypto_model: metronome`, and on a day
+    /// without a firewall or an old list.
     pub snapshot: u32,
     /// Whether all this happens to one member. Then the others, if they are a majority, must keep their ring and their services.
     pub to_one: bool,
@@ -55,6 +56,14 @@ pub(super) struct Day {
     pub(super) steps: Vec<At<Step>>,
     /// The members to which nothing happens.
     pub(super) spared: Vec<String>,
+}
+
+impl Day {
+    /// Whether a member is not heard by the others for a while.
+    fn cuts_off(&self) -> bool {
+        self.events.iter().any(|event| matches!(event.what, Event::Cut(_)))
+            || self.steps.iter().any(|step| matches!(step.what, Step::List(..)))
+    }
 }
 
 impl Ordinary {
@@ -115,6 +124,9 @@ impl Ordinary {
         }
         plan.mend(self.over());
         let mut day = plan.day;
+        if day.cuts_off() {
+            day.steps.retain(|step| !matches!(step.what, Step::Revert(..)));
+        }
         if self.to_one && nodes.len() > 2 {
             day.spared = nodes.iter().filter(|node| *node != one).cloned().collect();
         }

@@ -44,7 +44,7 @@ pub enum Step {
     /// `suspend NODE... for D`: guests stand still, and so do their clocks.
     Suspend(Vec<String>, Duration),
     /// `revert NODE by D`: a guest is set back to a snapshot of this age: its node's memory, its disk and its clock. Its services stay as they are. Nothing happens
-    /// unless the node ran then and runs now.
+    /// unless the node ran then and runs now. If it does not notice [LK-25.2], its next message breaks the order of the ring.
     Revert(String, Duration),
     /// `remove NODE`: all other nodes take it out of their `corosync.conf`, while they run.
     Remove(String),
