@@ -4,6 +4,8 @@
 //! services at once. So the guardian holds them, too, and the node's ports, from whose end nodes of older releases conclude the same. The node passes them on as
 //! the first thing on the connection, with an empty line.
 
+#![cfg_attr(not(feature = "node"), expect(dead_code, reason = "only a whole node has a guardian"))]
+
 use rustix::cmsg_space;
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags,
