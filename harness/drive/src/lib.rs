@@ -73,6 +73,8 @@ mod sealed;
 #[cfg(feature = "node")]
 mod traced;
 pub mod transport;
+#[doc(hidden)]
+pub mod turn;
 #[cfg(feature = "node")]
 #[doc(hidden)]
 pub mod users;

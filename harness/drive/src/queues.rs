@@ -9,15 +9,12 @@ use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, TryRecvError};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 use totem_core::member::Output;
 
 /// How many bytes of messages may wait for the services before the ring stops listening.
 const BEHIND: usize = 256 << 20;
 /// The memory that a message takes in addition to its content.
 pub const ENVELOPE: usize = 128;
-/// While the ring does not listen, how often it checks whether the services have caught up.
-pub const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// The end at which orders are given.
 pub struct Orders<T> {

@@ -3,8 +3,10 @@
 use super::keys;
 use super::transport::Transport;
 pub use super::transport::host;
+use super::turn::{self, Driver};
 use std::fs;
 use std::io::{self, Write};
+use std::ops::ControlFlow;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -188,38 +190,11 @@ impl RingDriver {
         others: &[BorrowedFd<'_>],
         tell: &mut impl FnMut(Output),
     ) -> Result<Vec<bool>, RingError> {
-        self.carry_out(tell)?;
-        let ready = self.wait(wait, others)?;
-        let origin = self.origin;
-        self.transport.serve(&mut self.member, || origin.elapsed(), true).map_err(RingError::Poll)?;
-        self.transport.take_log().into_iter().for_each(|line| tell(Output::Log(line)));
-        self.carry_out(tell)?;
-        Ok(ready)
-    }
-
-    fn wait(&mut self, wait: Option<Duration>, others: &[BorrowedFd<'_>]) -> Result<Vec<bool>, RingError> {
-        let due = self.member.poll_timeout().map(|at| at.saturating_sub(self.origin.elapsed()));
-        let wait = [due, wait].into_iter().flatten().min();
-        self.transport.wait(wait, true, others).map_err(RingError::Poll)
-    }
-
-    fn carry_out(&mut self, tell: &mut impl FnMut(Output)) -> Result<(), RingError> {
-        while let Some(output) = self.member.poll_output() {
-            match output {
-                Output::PersistRingSequence(sequence) => {
-                    self.store.save(sequence)?;
-                    tell(Output::PersistRingSequence(sequence));
-                }
-                Output::Transmit { link, to, datagram } => self.transport.queue(link.0, to, datagram),
-                // Sends what is ready, so that the token does not wait until the user has handled deliveries.
-                other => {
-                    self.transport.flush();
-                    tell(other);
-                }
-            }
-        }
-        self.transport.flush();
-        Ok(())
+        let Self { member, transport, store, origin } = self;
+        let until = wait.and_then(|wait| origin.elapsed().checked_add(wait));
+        let mut caller = Caller { member, store, origin: *origin, until, others, ready: Vec::new(), tell };
+        turn::carry_out(&mut caller, transport)?;
+        turn::turn(&mut caller, transport).map(|_| caller.ready)
     }
 
     /// Leaves the ring, so that the others need not wait for a timeout.
@@ -227,8 +202,56 @@ impl RingDriver {
     /// # Errors
     /// As [`turn`](RingDriver::turn).
     pub fn shutdown(&mut self, tell: &mut impl FnMut(Output)) -> Result<(), RingError> {
-        let now = self.origin.elapsed();
-        self.member.shutdown(now);
-        self.carry_out(tell)
+        let Self { member, transport, store, origin } = self;
+        member.shutdown(origin.elapsed());
+        let mut caller = Caller { member, store, origin: *origin, until: None, others: &[], ready: Vec::new(), tell };
+        turn::carry_out(&mut caller, transport)
+    }
+}
+
+/// What the caller of a [`RingDriver`] brings to one turn.
+struct Caller<'a, T> {
+    member: &'a mut Member,
+    store: &'a RingStore,
+    origin: Instant,
+    until: Option<Duration>,
+    others: &'a [BorrowedFd<'a>],
+    /// Which of `others` were ready.
+    ready: Vec<bool>,
+    tell: T,
+}
+
+impl<'a, T: FnMut(Output)> Driver for Caller<'a, T> {
+    fn member(&mut self) -> &mut Member {
+        self.member
+    }
+
+    fn clock(&self) -> impl Fn() -> Duration + use<'a, T> {
+        let origin = self.origin;
+        move || origin.elapsed()
+    }
+
+    fn poll_timeout(&self) -> Option<Duration> {
+        self.until
+    }
+
+    fn fds(&self) -> Vec<BorrowedFd<'_>> {
+        self.others.to_vec()
+    }
+
+    fn woken(&mut self, _: &mut Transport, _: Option<Duration>, ready: &[bool]) -> ControlFlow<()> {
+        self.ready = ready.to_vec();
+        ControlFlow::Continue(())
+    }
+
+    /// Waits for the file, as Corosync does, so that ring ids go on after a restart where they were.
+    fn store(&mut self, sequence: u64) -> Result<(), RingError> {
+        self.store.save(sequence)?;
+        (self.tell)(Output::PersistRingSequence(sequence));
+        Ok(())
+    }
+
+    fn take(&mut self, output: Output) {
+        (self.tell)(output);
     }
 }

@@ -283,7 +283,6 @@ fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
         }
     };
     let now = clock::now();
-    let stored = store.is_some().then_some(found.ring + STOCK);
     let identity = services::Identity::new(node, run).with_stored(found.state.into());
     let (mut services, roster) = remember(config, &mut plan, identity, store.is_some(), now)?;
 
@@ -293,13 +292,15 @@ fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
         process_id: std::process::id(),
         ..member::Identity::new(node, run)
     };
-    let member = enter(plan, links, transport.receive_room(), identity, &mut services, now)?;
+    let mut member = enter(plan, links, transport.receive_room(), identity, &mut services, now)?;
+    // Without a directory no ring waits for a disk.
+    member.keep_stock(found.ring, if store.is_some() { found.ring + STOCK } else { u64::MAX });
     let (core, shared) = Core::new(services, roster, clock::Clock::Machine);
     let log = move |line: &str| {
         let roster = shared.roster.borrow().clone();
         roster.tell_of_ring(line);
     };
-    let ring = Ring::new(transport, stored, Arc::new(log))?;
+    let ring = Ring::new(transport, Arc::new(log))?;
     let engine = Engine { member, core, ring, door };
     Ok(engine.start(|done| store.map(|store| store.serve(done)).transpose())?)
 }

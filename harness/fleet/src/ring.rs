@@ -1,4 +1,4 @@
-//! The loop that serves the ring, in a thread of its own.
+//! The thread that serves the ring, [turn](harness_drive::turn) by turn.
 //!
 //! A token that is late costs a member its place. So nothing here waits for a disk, or runs what users have written: their states and what handles ask
 //! are the business of the [services' loop](super::engine). Two [bounded queues](harness_drive::queues) connect the loops. Services that have much under
@@ -9,11 +9,14 @@ use super::engine::{Input, Log, News};
 use super::store::Job;
 use bytes::Bytes;
 use harness_drive::keys;
-use harness_drive::queues::{self, Backlog, ENVELOPE, LOOK_AGAIN, Ordered, Orders};
+use harness_drive::queues::{self, Backlog, ENVELOPE, Ordered, Orders};
+use harness_drive::ring::RingError;
 use harness_drive::transport::Transport;
+use harness_drive::turn::{self, Attention, Driver};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
-use std::os::fd::AsFd;
+use std::ops::ControlFlow;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, TryRecvError};
@@ -21,7 +24,7 @@ use std::thread;
 use std::time::Duration;
 use totem_core::config::{Config, ControlOutput, CryptoPhase};
 use totem_core::groups::ConnectionId;
-use totem_core::member::{Busy, Member, NodeList, Output, Signs, Stock};
+use totem_core::member::{Busy, Member, NodeList, Output, Signs};
 use totem_core::quorum::Level;
 use totem_core::ring::{Guarantee, Visit};
 use totem_core::wire::NodeId;
@@ -82,8 +85,6 @@ impl Bell {
 /// What the loop is made of, but for the member, which is given to it when it starts.
 pub(super) struct Parts {
     pub(super) transport: Transport,
-    /// The number of the ring that is on disk; none is wanted there without a directory.
-    pub(super) stored: Option<u64>,
     pub(super) log: Log,
     ordered: Ordered<Order>,
     shared: Arc<Shared>,
@@ -91,10 +92,10 @@ pub(super) struct Parts {
 
 impl Ring {
     /// The two ends.
-    pub(super) fn new(transport: Transport, stored: Option<u64>, log: Log) -> io::Result<(Ring, Parts)> {
+    pub(super) fn new(transport: Transport, log: Log) -> io::Result<(Ring, Parts)> {
         let (orders, ordered) = queues::orders()?;
         let shared = Arc::new(Shared::default());
-        let parts = Parts { transport, stored, log, ordered, shared: shared.clone() };
+        let parts = Parts { transport, log, ordered, shared: shared.clone() };
         Ok((Ring { orders, shared, thread: None }, parts))
     }
 
@@ -107,12 +108,10 @@ impl Ring {
         say: mpsc::Sender<Input>,
         disk: Option<mpsc::Sender<Job>>,
     ) -> io::Result<()> {
-        let Parts { transport, stored, log, ordered, shared } = parts;
-        let stock = Stock::new(stored.unwrap_or(u64::MAX));
+        let Parts { transport, log, ordered, shared } = parts;
         let serve = Loop {
             member,
             connection,
-            transport,
             ordered,
             shared,
             log,
@@ -123,10 +122,10 @@ impl Ring {
             untold: None,
             told: None,
             told_at: Duration::ZERO,
-            stock,
+            listening: true,
             rekeying: None,
         };
-        self.thread = Some(thread::Builder::new().name("fleet".to_owned()).spawn(move || serve.run())?);
+        self.thread = Some(thread::Builder::new().name("fleet".to_owned()).spawn(move || serve.run(transport))?);
         Ok(())
     }
 
@@ -202,7 +201,6 @@ pub(super) fn reconfigure(
 struct Loop {
     member: Member,
     connection: Option<ConnectionId>,
-    transport: Transport,
     ordered: Ordered<Order>,
     shared: Arc<Shared>,
     log: Log,
@@ -217,58 +215,120 @@ struct Loop {
     /// The last one that they have heard of, and when.
     told: Option<Visit>,
     told_at: Duration,
-    stock: Stock<Output>,
+    /// Whether the services followed when the last turn began.
+    listening: bool,
     /// Another secret that is to come into use, and when the others are told again.
     rekeying: Option<(Box<Config>, Duration)>,
 }
 
+impl Driver for Loop {
+    const COLLECTS: bool = true;
+
+    fn member(&mut self) -> &mut Member {
+        &mut self.member
+    }
+
+    fn clock(&self) -> impl Fn() -> Duration + use<> {
+        clock::now
+    }
+
+    fn attention(&mut self, now: Duration) -> Attention {
+        let listening = self.is_heard(now);
+        if std::mem::replace(&mut self.listening, listening) && !listening {
+            (self.log)(
+                "this member cannot keep up: a state's apply or read takes too long. It is back when that has ended",
+            );
+        }
+        if listening { Attention::All } else { Attention::Nothing }
+    }
+
+    fn poll_timeout(&self) -> Option<Duration> {
+        self.rekeying.as_ref().map(|(_, again)| *again)
+    }
+
+    fn fds(&self) -> Vec<BorrowedFd<'_>> {
+        vec![self.ordered.as_fd()]
+    }
+
+    fn woken(&mut self, _: &mut Transport, _: Option<Duration>, ready: &[bool]) -> ControlFlow<()> {
+        if ready[0] { self.obey() } else { ControlFlow::Continue(()) }
+    }
+
+    fn offer(&mut self) -> bool {
+        let Some(connection) = self.connection.filter(|_| !self.unsent.is_empty()) else { return false };
+        let mut taken = 0;
+        while let Some((message, guarantee)) = self.unsent.front() {
+            match self.member.multicast(connection, message.clone(), *guarantee) {
+                Ok(()) | Err(Busy::Refused(_)) => taken += ENVELOPE + message.len(),
+                // After the next visit of the token, or the end of synchronisation.
+                Err(_) => break,
+            }
+            self.unsent.pop_front();
+        }
+        self.shared.unsent.fetch_sub(taken, Ordering::Relaxed);
+        taken > 0
+    }
+
+    fn poll_output(&mut self) -> Option<Output> {
+        // Before any later token.
+        self.news.extend(self.member.take_lapse().map(News::Lapse));
+        let output = self.member.poll_output();
+        if output.is_none() {
+            self.note_visit();
+        }
+        output
+    }
+
+    fn store(&mut self, sequence: u64) -> Result<(), RingError> {
+        if let Some(disk) = &self.disk {
+            let _ = disk.send(Job::Ring(sequence));
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, output: Output) {
+        match output {
+            Output::Control(ControlOutput::CryptoPhase { by, said }) => {
+                keys::phase(&mut self.member, clock::now(), by, said);
+            }
+            Output::Log(line) if line.level <= Level::Notice => (self.log)(&line.to_string()),
+            Output::Message { .. } | Output::Configuration(_) | Output::Synchronized(_) | Output::Group(_) => {
+                self.tell_visit();
+                self.shared.behind.add(&output);
+                self.news.push(News::Heard(output));
+            }
+            _ => {}
+        }
+    }
+
+    fn sent(&mut self) {
+        self.news.extend(self.member.poll_lists().map(|lists| News::Lists(Box::new(lists))));
+        // Only here, and all at once: whoever is woken may take the processor, and the token would wait.
+        if !self.news.is_empty() {
+            let _ = self.say.send(Input::News(std::mem::take(&mut self.news)));
+        }
+    }
+
+    fn work(&mut self, _: &[bool]) -> bool {
+        let due = self.rekeying.is_some();
+        if due {
+            self.rekey(clock::now());
+        }
+        due
+    }
+}
+
 impl Loop {
-    fn run(mut self) {
+    fn run(mut self, mut transport: Transport) {
         // Whoever has ended is missed at once. What it held is safe: the others wait for the end of its lease, however they know. [SV-12.3]
         let mut signs = Signs::default();
         signs.closed_ports = true;
         self.member.heed(signs);
-        let mut listened = true;
-        loop {
-            self.carry_out();
-            let now = clock::now();
-            let listening = self.is_heard(now);
-            if listened && !listening {
-                (self.log)(
-                    "this member cannot keep up: a state's apply or read takes too long. It is back when that has ended",
-                );
-            }
-            listened = listening;
-            let again = (!listening).then(|| now + LOOK_AGAIN);
-            let rekeying = self.rekeying.as_ref().map(|(_, again)| *again);
-            let due = [self.member.poll_timeout().filter(|_| listening), again, rekeying].into_iter().flatten().min();
-            let ready = self.transport.wait(due.map(|at| at.saturating_sub(now)), listening, &[self.ordered.as_fd()]);
-            let heard = ready.and_then(|ready| {
-                if ready[0] {
-                    if !self.obey() {
-                        return Ok(false);
-                    }
-                    // One of the datagrams that wait may be the token: it takes along what is there when it comes.
-                    self.multicast();
-                }
-                if listening {
-                    self.transport.serve(&mut self.member, clock::now, true)?;
-                }
-                Ok(true)
-            });
-            self.transport.take_log().iter().for_each(|line| (self.log)(&line.to_string()));
-            match heard {
-                Ok(true) => {}
-                Ok(false) => break,
-                Err(error) => {
-                    (self.log)(&format!("sockets cannot be read any more: {error}"));
-                    break;
-                }
-            }
-            self.rekey(clock::now());
-        }
+        let served = turn::run(&mut self, &mut transport);
         self.member.shutdown(clock::now());
-        self.carry_out();
+        if let Err(error) = served.and(turn::carry_out(&mut self, &mut transport)) {
+            (self.log)(&format!("sockets cannot be read any more: {error}"));
+        }
         // The services are gone, or hear of it here.
         let _ = self.say.send(Input::Ended);
     }
@@ -280,20 +340,20 @@ impl Loop {
         !stuck && !self.shared.behind.is_full()
     }
 
-    /// Does what it is told; `false` at the end.
-    fn obey(&mut self) -> bool {
+    /// Does what it is told.
+    fn obey(&mut self) -> ControlFlow<()> {
         self.ordered.silence();
         loop {
             match self.ordered.take() {
                 Ok(Order::Send(message, guarantee)) => self.unsent.push_back((message, guarantee)),
-                Ok(Order::Stored(number)) => self.stock.note_stored(number),
+                Ok(Order::Stored(number)) => self.member.handle_stored(number),
                 Ok(Order::Configure(config, ports)) => {
                     reconfigure(&mut self.member, clock::now(), &config, ports, &self.log);
                 }
                 Ok(Order::Introduce(list)) => self.member.introduce(list),
                 Ok(Order::Secret(config)) => self.rekeying = Some((config, Duration::ZERO)),
-                Ok(Order::End) | Err(TryRecvError::Disconnected) => return false,
-                Err(TryRecvError::Empty) => return true,
+                Ok(Order::End) | Err(TryRecvError::Disconnected) => return ControlFlow::Break(()),
+                Err(TryRecvError::Empty) => return ControlFlow::Continue(()),
             }
         }
     }
@@ -328,42 +388,6 @@ impl Loop {
         let _ = self.say.send(Input::Secret(changed));
     }
 
-    fn carry_out(&mut self) {
-        // Before any later token.
-        self.news.extend(self.member.take_lapse().map(News::Lapse));
-        loop {
-            while let Some(output) = self.stock.poll(&mut self.member) {
-                self.pass_on(output);
-            }
-            self.note_visit();
-            if !self.multicast() {
-                break;
-            }
-        }
-        self.news.extend(self.member.poll_lists().map(|lists| News::Lists(Box::new(lists))));
-        self.transport.flush();
-        // Only here, and all at once: whoever is woken may take the processor, and the token would wait.
-        if !self.news.is_empty() {
-            let _ = self.say.send(Input::News(std::mem::take(&mut self.news)));
-        }
-    }
-
-    /// Gives the ring what it takes; `true` if it took something.
-    fn multicast(&mut self) -> bool {
-        let Some(connection) = self.connection else { return false };
-        let mut taken = 0;
-        while let Some((message, guarantee)) = self.unsent.front() {
-            match self.member.multicast(connection, message.clone(), *guarantee) {
-                Ok(()) | Err(Busy::Refused(_)) => taken += ENVELOPE + message.len(),
-                // After the next visit of the token, or the end of synchronisation.
-                Err(_) => break,
-            }
-            self.unsent.pop_front();
-        }
-        self.shared.unsent.fetch_sub(taken, Ordering::Relaxed);
-        taken > 0
-    }
-
     /// The services hear of the last token before anything that came after it, of the last one of each ring, and otherwise of one now and then.
     fn note_visit(&mut self) {
         let visit = self.member.visit().filter(|visit| self.told.is_none_or(|told| told.number != visit.number));
@@ -383,27 +407,6 @@ impl Loop {
         if let Some(visit) = self.untold.take() {
             (self.told, self.told_at) = (Some(visit), visit.at);
             self.news.push(News::Visit(visit));
-        }
-    }
-
-    fn pass_on(&mut self, output: Output) {
-        match output {
-            Output::Transmit { link, to, datagram } => self.transport.queue(link.0, to, datagram),
-            Output::PersistRingSequence(number) => {
-                if let Some(disk) = &self.disk {
-                    let _ = disk.send(Job::Ring(number));
-                }
-            }
-            Output::Control(ControlOutput::CryptoPhase { by, said }) => {
-                keys::phase(&mut self.member, clock::now(), by, said);
-            }
-            Output::Log(line) if line.level <= Level::Notice => (self.log)(&line.to_string()),
-            Output::Message { .. } | Output::Configuration(_) | Output::Synchronized(_) | Output::Group(_) => {
-                self.tell_visit();
-                self.shared.behind.add(&output);
-                self.news.push(News::Heard(output));
-            }
-            _ => {}
         }
     }
 }

@@ -10,7 +10,6 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use totem_core::groups::GroupName;
 use totem_core::link::Lapse;
-use totem_core::member::Stock;
 use totem_core::member::{self, Busy, LinkIx, Member, Signs};
 use totem_core::ring::Guarantee;
 
@@ -69,7 +68,6 @@ pub struct RingMember {
     observed: bool,
     /// The sequence that was stored last, for a driver that carries out everything in order.
     sequence: u64,
-    stock: Option<Stock<member::Output>>,
     outputs: VecDeque<RingOutput>,
     /// Whether its machine was set back to a snapshot [LK-25.2].
     set_back: bool,
@@ -77,25 +75,12 @@ pub struct RingMember {
 
 impl RingMember {
     pub(super) fn new(member: Member, sequence: u64, observed: bool) -> Self {
-        RingMember {
-            member,
-            unsent: VecDeque::new(),
-            observed,
-            sequence,
-            stock: None,
-            outputs: VecDeque::new(),
-            set_back: false,
-        }
+        RingMember { member, unsent: VecDeque::new(), observed, sequence, outputs: VecDeque::new(), set_back: false }
     }
 
     /// From here on the driver reports when a sequence is stored, and the member goes on meanwhile.
     pub(super) fn keep_stock(&mut self) {
-        if self.stock.is_some() {
-            return;
-        }
-        let mut stock = Stock::new(self.sequence);
-        self.outputs.extend(stock.enter(self.sequence).map(RingOutput::Store));
-        self.stock = Some(stock);
+        self.member.keep_stock(self.sequence, self.sequence);
     }
 
     /// The member itself, for its datagrams, its timers and requests of tools.
@@ -117,9 +102,7 @@ impl RingMember {
 
     /// A ring sequence is on disk, as [`RingOutput::Store`] asked for.
     pub fn handle_stored(&mut self, sequence: u64) {
-        if let Some(stock) = &mut self.stock {
-            stock.note_stored(sequence);
-        }
+        self.member.handle_stored(sequence);
     }
 
     /// The next output. Poll after every input until there is none.
@@ -143,17 +126,14 @@ impl RingMember {
             if let Some(output) = self.outputs.pop_front() {
                 return Some(output);
             }
-            let output = match &mut self.stock {
-                Some(stock) => stock.poll(&mut self.member),
-                None => self.member.poll_output(),
-            }?;
+            let output = self.member.poll_output()?;
             if let Some(Lapse::SetBack(_)) = self.member.take_lapse() {
                 self.end_set_back();
             }
             return Some(match output {
                 member::Output::Transmit { .. } if self.set_back => continue,
                 member::Output::Transmit { link, to, datagram } => RingOutput::Transmit { link, to, datagram },
-                member::Output::PersistRingSequence(number) if self.stock.is_some() => RingOutput::Store(number),
+                member::Output::PersistRingSequence(number) if self.member.keeps_stock() => RingOutput::Store(number),
                 member::Output::PersistRingSequence(sequence) => {
                     self.sequence = sequence;
                     RingOutput::Tell(output)

@@ -20,7 +20,7 @@ pub use config::{Config, Identity, LinkIx, Peer, Transport};
 pub use lists::{DIFFERENCES, Difference, Listed, Lists, NodeList};
 pub use output::{GroupChange, Output, QuorumChange};
 pub use signs::Signs;
-pub use stock::{STOCK, Stock};
+pub use stock::STOCK;
 
 use crate::config::{ConfigVersions, Control, CsError};
 use crate::groups::{ConnectionId, GroupName, Groups};
@@ -33,6 +33,7 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
+use stock::Stock;
 use thiserror::Error;
 
 /// Why a message was not accepted.
@@ -98,6 +99,8 @@ pub struct Member {
     /// Messages that wait for the end of synchronisation.
     held: VecDeque<Parcel>,
     outputs: VecDeque<Output>,
+    /// Ring sequences that are stored in advance, if the driver does not wait for its disk.
+    stock: Option<Stock>,
     /// The services' place in the total order: the ring and position of the last message.
     place: (RingId, u32),
     /// Datagrams refused before the ring saw them.
@@ -180,6 +183,7 @@ impl Member {
             outgoing: VecDeque::new(),
             held: VecDeque::new(),
             outputs: VecDeque::new(),
+            stock: None,
             place: (RingId { rep: me, seq: 0 }, 0),
             unlisted: 0,
             announce_at: None,
@@ -464,7 +468,10 @@ impl Member {
 
     /// The next output, in order.
     pub fn poll_output(&mut self) -> Option<Output> {
-        self.outputs.pop_front()
+        match &mut self.stock {
+            Some(stock) => stock.poll(&mut self.outputs),
+            None => self.outputs.pop_front(),
+        }
     }
 
     /// When to call [`handle_timeout`](Member::handle_timeout) at the latest.

@@ -1,4 +1,4 @@
-//! The ring's own loop: a thread with the ring member and its sockets. It also answers tools about the ring, and runs the quorum device.
+//! The ring's own thread, with the ring member and its sockets. Between their [turns](crate::turn) it answers tools about the ring, and runs the quorum device.
 //!
 //! If the token is late, the others take this member for lost and start its services, which then run twice. So nothing here waits for a disk, a
 //! log, a name service, a starting program or a long computation. All of that is done by the loop of the [services](harness_node::Services).
@@ -12,14 +12,17 @@ use super::{Ask, Clock};
 use crate::control::errand::TRIAL;
 use crate::control::{Event as Told, Question, Reply};
 use crate::desk::Desk;
-use crate::queues::{self, Backlog, LOOK_AGAIN, Ordered, Orders};
+use crate::queues::{self, Backlog, Ordered, Orders};
+use crate::ring::RingError;
 use crate::transport::Transport;
+use crate::turn::{self, Attention, Driver};
 use crate::{keys, priority};
 use bytes::Bytes;
 use harness_node::{Event, RingMember, RingOutput, Wish};
 use std::collections::VecDeque;
 use std::io;
-use std::os::fd::AsFd;
+use std::ops::ControlFlow;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::TryRecvError;
@@ -28,7 +31,7 @@ use std::time::Duration;
 use tokio::sync::{broadcast, mpsc as to_runtime, oneshot};
 use totem_core::config::{Config, ControlOutput};
 use totem_core::link::Guard;
-use totem_core::member::{Busy, Output};
+use totem_core::member::{Busy, Member, Output};
 use totem_core::ring::Guarantee;
 
 /// How many messages may wait for the ring before tools are told to try again.
@@ -128,7 +131,7 @@ impl Ring {
     pub(super) async fn start(
         member: RingMember,
         clock: Clock,
-        transport: Transport,
+        mut transport: Transport,
         desk: Desk,
         events: broadcast::Sender<Told>,
     ) -> Result<Ring, io::Error> {
@@ -146,10 +149,9 @@ impl Ring {
             };
             let _ = opened.send(Ok(()));
             let pauses = Pauses::new(desk.config().totem.timers.token);
-            let ring = RingLoop {
+            let mut ring = RingLoop {
                 member,
                 clock,
-                transport,
                 desk,
                 device,
                 events,
@@ -159,7 +161,11 @@ impl Ring {
                 pauses,
                 posted: VecDeque::new(),
             };
-            ring.run();
+            match turn::run(&mut ring, &mut transport) {
+                Ok(()) => {}
+                Err(RingError::Poll(error)) => ring.tell(Said::Failed(error)),
+                Err(error) => ring.tell(Said::Failed(io::Error::other(error))),
+            }
         };
         let thread = thread::Builder::new().name("ring".to_owned()).spawn(run)?;
         ready.await.unwrap_or_else(|_| Err(io::Error::other("the ring's loop has not started")))?;
@@ -231,7 +237,6 @@ impl Drop for Ring {
 struct RingLoop {
     member: RingMember,
     clock: Clock,
-    transport: Transport,
     desk: Desk,
     device: DeviceSlot,
     /// Tools that watch.
@@ -244,56 +249,114 @@ struct RingLoop {
     posted: VecDeque<Bytes>,
 }
 
-impl RingLoop {
-    fn run(mut self) {
-        self.carry_out();
-        loop {
-            let listening = !self.shared.behind.is_full();
-            let again = (!listening).then(|| self.clock.now() + LOOK_AGAIN);
-            let due =
-                [self.member.member().poll_timeout(), self.device.poll_timeout(), again].into_iter().flatten().min();
-            let wait = due.map(|at| at.saturating_sub(self.clock.now()));
-            let fds: Vec<_> = std::iter::once(self.ordered.as_fd()).chain(self.device.fds()).collect();
-            let ready = match self.transport.wait(wait, listening, &fds) {
-                Ok(ready) => ready,
-                Err(error) => return self.tell(Said::Failed(error)),
+impl Driver for RingLoop {
+    fn member(&mut self) -> &mut Member {
+        self.member.member()
+    }
+
+    fn clock(&self) -> impl Fn() -> Duration + use<> {
+        let clock = self.clock;
+        move || clock.now()
+    }
+
+    fn attention(&mut self, _: Duration) -> Attention {
+        if self.shared.behind.is_full() { Attention::Timers } else { Attention::All }
+    }
+
+    fn poll_timeout(&self) -> Option<Duration> {
+        self.device.poll_timeout()
+    }
+
+    fn fds(&self) -> Vec<BorrowedFd<'_>> {
+        std::iter::once(self.ordered.as_fd()).chain(self.device.fds()).collect()
+    }
+
+    fn woken(&mut self, transport: &mut Transport, due: Option<Duration>, ready: &[bool]) -> ControlFlow<()> {
+        self.shared.turns.fetch_add(1, Ordering::Relaxed);
+        self.pauses.begin(self.clock.now(), due);
+        if ready[0] { self.obey(transport) } else { ControlFlow::Continue(()) }
+    }
+
+    fn offer(&mut self) -> bool {
+        let waiting = self.posted.len();
+        while let Some(message) = self.posted.front() {
+            match self.member.member().send(&errands::group(), message.clone(), Guarantee::Agreed) {
+                Err(Busy::Synchronising | Busy::Queue { .. }) => break,
+                _ => self.posted.pop_front(),
             };
-            self.shared.turns.fetch_add(1, Ordering::Relaxed);
-            let begin = self.clock.now();
-            self.pauses.begin(begin, due);
-            if ready[0] && !self.obey() {
-                return self.carry_out();
-            }
-            let clock = self.clock;
-            if let Err(error) = self.transport.serve(self.member.member(), || clock.now(), listening) {
-                return self.tell(Said::Failed(error));
-            }
-            for line in self.transport.take_log() {
-                self.pass_on(RingOutput::Tell(Output::Log(line)));
-            }
-            self.carry_out();
-            let now = self.clock.now();
-            if ready[1..].contains(&true) || self.device.poll_timeout().is_some_and(|at| at <= now) {
-                for line in self.device.work(now, self.member.member()) {
-                    self.tell(Said::Device(line));
-                }
-                self.carry_out();
-            }
-            if let Some(pause) = self.pauses.end(self.clock.now()) {
-                self.desk.note_pause(self.clock.epoch() + pause.at, pause.span);
-                self.tell(Said::Late(pause));
+        }
+        self.posted.len() < waiting
+    }
+
+    fn poll_output(&mut self) -> Option<Output> {
+        loop {
+            match self.member.poll_output()? {
+                RingOutput::Transmit { link, to, datagram } => return Some(Output::Transmit { link, to, datagram }),
+                RingOutput::Store(sequence) => return Some(Output::PersistRingSequence(sequence)),
+                RingOutput::Tell(output) => return Some(output),
+                RingOutput::Event(event) => self.tell(Said::Event(event)),
+                _ => {}
             }
         }
     }
 
-    /// Carries out the orders that wait. Returns `false` when the loop is to end.
-    fn obey(&mut self) -> bool {
+    fn store(&mut self, sequence: u64) -> Result<(), RingError> {
+        self.tell(Said::Store(sequence));
+        Ok(())
+    }
+
+    fn take(&mut self, output: Output) {
+        match output {
+            Output::Message { group, from, payload, .. } if group.as_bytes() == errands::GROUP => {
+                self.tell(Said::Errand(from.0, payload));
+            }
+            Output::Group(change) if change.group.as_bytes() == errands::GROUP => {}
+            output => {
+                let now = self.clock.now();
+                let events = self.desk.note(&output);
+                self.publish(events);
+                self.device.note(now, &output);
+                if let Output::Control(ControlOutput::CryptoPhase { by, said }) = output {
+                    return keys::phase(self.member.member(), now, by, said);
+                }
+                self.shared.behind.add(&output);
+                self.tell(Said::Output(output));
+            }
+        }
+    }
+
+    fn sent(&mut self) {
+        self.shared.unsent.store(self.member.unsent(), Ordering::Relaxed);
+    }
+
+    fn work(&mut self, ready: &[bool]) -> bool {
+        let now = self.clock.now();
+        let due = ready[1..].contains(&true) || self.device.poll_timeout().is_some_and(|at| at <= now);
+        if due {
+            for line in self.device.work(now, self.member.member()) {
+                self.tell(Said::Device(line));
+            }
+        }
+        due
+    }
+
+    fn turned(&mut self) {
+        if let Some(pause) = self.pauses.end(self.clock.now()) {
+            self.desk.note_pause(self.clock.epoch() + pause.at, pause.span);
+            self.tell(Said::Late(pause));
+        }
+    }
+}
+
+impl RingLoop {
+    /// Carries out the orders that wait.
+    fn obey(&mut self, transport: &mut Transport) -> ControlFlow<()> {
         self.ordered.silence();
         loop {
             let now = self.clock.now();
             match self.ordered.take() {
-                Err(TryRecvError::Empty) => return true,
-                Err(TryRecvError::Disconnected) | Ok(Order::End) => return false,
+                Err(TryRecvError::Empty) => return ControlFlow::Continue(()),
+                Err(TryRecvError::Disconnected) | Ok(Order::End) => return ControlFlow::Break(()),
                 Ok(Order::Wish(wish)) => self.member.handle_wish(now, wish),
                 Ok(Order::Stored(sequence)) => self.member.handle_stored(sequence),
                 Ok(Order::Ask(Ask { question, reply, .. })) => {
@@ -302,11 +365,11 @@ impl RingLoop {
                     let _ = reply.send(said);
                 }
                 Ok(Order::Reload(config, protection)) => {
-                    let ended = self.reload(now, &config, protection);
-                    self.tell(Said::Reloaded(ended.map(|()| config)));
+                    let ended = self.reload(transport, now, &config, protection);
+                    self.tell(Said::Reloaded(ended.map(|()| config).map_err(|error| error.to_string())));
                 }
                 Ok(Order::Prepare(config, protection, reply)) => {
-                    drop(reply.send(self.prepare(now, &config, protection)))
+                    drop(reply.send(self.prepare(transport, now, &config, protection)))
                 }
                 Ok(Order::Survey(reply)) => drop(reply.send(Survey::of(self.member.member(), self.desk.config()))),
                 // This fails only for a member that has joined already.
@@ -316,19 +379,31 @@ impl RingLoop {
         }
     }
 
-    fn prepare(&mut self, now: Duration, config: &Config, protection: Option<Guard>) -> Result<(), String> {
+    fn prepare(
+        &mut self,
+        transport: &Transport,
+        now: Duration,
+        config: &Config,
+        protection: Option<Guard>,
+    ) -> Result<(), String> {
         let member = self.member.member();
-        self.transport.prepare(member, config, protection.as_ref()).map_err(|error| error.to_string())?;
+        transport.prepare(member, config, protection.as_ref()).map_err(|error| error.to_string())?;
         if let Some(protection) = protection {
             member.with_links(now, |links| links.expect_protection(now + TRIAL, protection));
         }
         Ok(())
     }
 
-    fn reload(&mut self, now: Duration, config: &Config, protection: Option<Guard>) -> Result<(), String> {
+    fn reload(
+        &mut self,
+        transport: &mut Transport,
+        now: Duration,
+        config: &Config,
+        protection: Option<Guard>,
+    ) -> Result<(), RingError> {
         // Datagrams that wait name their sockets by the old numbers.
-        self.carry_out();
-        self.transport.reload(self.member.member(), now, config, protection).map_err(|error| error.to_string())?;
+        turn::carry_out(self, transport)?;
+        transport.reload(self.member.member(), now, config, protection)?;
         self.pauses.set_token(config.totem.timers.token);
         let events = self.desk.replace_config(config.clone(), self.member.member());
         self.publish(events);
@@ -357,49 +432,5 @@ impl RingLoop {
     fn tell(&self, said: Said) {
         // An error means that the services are gone, and this loop ends soon.
         let _ = self.say.send(said);
-    }
-
-    fn carry_out(&mut self) {
-        while let Some(message) = self.posted.front() {
-            match self.member.member().send(&errands::group(), message.clone(), Guarantee::Agreed) {
-                Err(Busy::Synchronising | Busy::Queue { .. }) => break,
-                _ => self.posted.pop_front(),
-            };
-        }
-        while let Some(output) = self.member.poll_output() {
-            match output {
-                RingOutput::Transmit { link, to, datagram } => self.transport.queue(link.0, to, datagram),
-                // Sends what is ready, so that the token does not wait until all outputs are handled.
-                other => {
-                    self.transport.flush();
-                    self.pass_on(other);
-                }
-            }
-        }
-        self.transport.flush();
-        self.shared.unsent.store(self.member.unsent(), Ordering::Relaxed);
-    }
-
-    fn pass_on(&mut self, output: RingOutput) {
-        match output {
-            RingOutput::Tell(Output::Message { group, from, payload, .. }) if group.as_bytes() == errands::GROUP => {
-                self.tell(Said::Errand(from.0, payload));
-            }
-            RingOutput::Tell(Output::Group(change)) if change.group.as_bytes() == errands::GROUP => {}
-            RingOutput::Tell(output) => {
-                let now = self.clock.now();
-                let events = self.desk.note(&output);
-                self.publish(events);
-                self.device.note(now, &output);
-                if let Output::Control(ControlOutput::CryptoPhase { by, said }) = output {
-                    return keys::phase(self.member.member(), now, by, said);
-                }
-                self.shared.behind.add(&output);
-                self.tell(Said::Output(output));
-            }
-            RingOutput::Store(sequence) => self.tell(Said::Store(sequence)),
-            RingOutput::Event(event) => self.tell(Said::Event(event)),
-            _ => {}
-        }
     }
 }
