@@ -38,8 +38,8 @@ impl Member {
     fn on_ring(&mut self, output: ring::Output) {
         match output {
             ring::Output::PersistRingSequence(seq) => self.outputs.push_back(Output::PersistRingSequence(seq)),
-            ring::Output::Unicast { to, datagram } => self.unicast(to, datagram),
-            ring::Output::Multicast { datagram } => self.multicast_datagram(&datagram),
+            ring::Output::Unicast { to, datagram } => self.unicast(to, self.with_word(datagram)),
+            ring::Output::Multicast { datagram } => self.multicast_datagram(&self.with_word(datagram)),
             ring::Output::Message(message) => self.on_message(message),
             ring::Output::Configuration(change) => self.on_configuration(change),
             ring::Output::TokenAccepted => {
@@ -102,7 +102,6 @@ impl Member {
     }
 
     fn multicast_datagram(&mut self, datagram: &Bytes) {
-        let datagram = &self.with_word(datagram);
         if let Some(links) = &mut self.links {
             links.send(self.now, None, datagram);
             return;

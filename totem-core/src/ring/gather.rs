@@ -27,8 +27,7 @@ impl Ring {
         self.timers.cancel(Timer::Heartbeat);
         self.cancel_token_timer();
         self.watch_pause();
-        self.consensus.clear();
-        self.consensus.push(self.me);
+        self.await_agreement();
         self.state = State::Gather;
         self.counters.gather_entered += 1;
         self.notice(Notice::Gather(reason));
@@ -41,6 +40,13 @@ impl Ring {
                 self.notice(Notice::CannotForm);
             }
         }
+    }
+
+    /// Forgets who has agreed so far.
+    fn await_agreement(&mut self) {
+        self.consensus.clear();
+        self.consensus.push(self.me);
+        self.hearing.listen(self.now);
     }
 
     /// Multicasts a join, at once or after the configured random delay.
@@ -93,13 +99,14 @@ impl Ring {
         }
         self.counters.consensus_timeouts += 1;
         if self.consensus_reached() {
-            self.consensus.clear();
-            self.consensus.push(self.me);
+            self.await_agreement();
             self.reset_token_timer();
             return;
         }
-        for node in nodes::minus(&self.proc, &self.consensus) {
-            nodes::add(&mut self.failed, node);
+        if !self.must_listen_again() {
+            for node in nodes::minus(&self.proc, &self.consensus) {
+                nodes::add(&mut self.failed, node);
+            }
         }
         self.gather(GatherReason::ConsensusTimeout);
     }
@@ -182,14 +189,14 @@ impl Ring {
         match self.state {
             State::Operational => {
                 // A member of this ring cannot be in an older one any more, so this is a late copy.
-                if self.memb.contains(&node) && ring.seq < self.ring.seq {
+                if self.memb.contains(&node) && ring.seq < self.ring.seq || self.invite(node) {
                     return false;
                 }
                 self.add_proc(node);
                 self.gather(operational);
                 true
             }
-            State::Gather if !self.proc.contains(&node) => {
+            State::Gather if !self.proc.contains(&node) && !self.hearing.has_given_up(node) => {
                 self.add_proc(node);
                 self.gather(gather);
                 true

@@ -26,6 +26,9 @@ impl Ring {
             return;
         }
         self.ring_seq_max = self.ring_seq_max.max(join.ring_seq);
+        if join.system_from != self.me {
+            self.hearing.hear(self.now);
+        }
         match self.state {
             State::Stopped => {}
             State::Operational => {

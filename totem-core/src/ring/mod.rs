@@ -49,6 +49,7 @@ mod config;
 mod deliver;
 mod flow;
 mod gather;
+mod hearing;
 mod join;
 mod nodes;
 mod outbox;
@@ -68,6 +69,7 @@ pub use status::{Counters, Status, Visit};
 use crate::packing::{Assembly, Packer};
 use crate::wire::{Body, Datagram, Header, Kind, MulticastHeader, NodeId, RingId};
 use bytes::Bytes;
+use hearing::Hearing;
 use outbox::Outbox;
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
@@ -154,6 +156,7 @@ pub struct Ring {
     deliver_memb: Vec<NodeId>,
     leavers: Vec<NodeId>,
     consensus: Vec<NodeId>,
+    hearing: Hearing,
     /// Nodes that run this engine, as their last join says, with the factor that they accept.
     kin: BTreeMap<NodeId, u8>,
     failed_to_recv: bool,
@@ -247,6 +250,7 @@ impl Ring {
             deliver_memb: Vec::new(),
             leavers: Vec::new(),
             consensus: Vec::new(),
+            hearing: Hearing::default(),
             kin: BTreeMap::new(),
             failed_to_recv: false,
             last_alive: now,

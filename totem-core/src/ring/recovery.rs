@@ -137,6 +137,7 @@ impl Ring {
         if !joined.is_empty() {
             self.normal.restart();
         }
+        self.note_given_up();
         self.switch_stores();
         self.announce(joined, left);
     }

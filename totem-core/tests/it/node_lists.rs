@@ -175,11 +175,32 @@ fn the_list_of_the_others_decides() {
     world.run(seconds(5));
     assert_eq!(world.members(1), [1, 3]);
     world.start(2, &file(&[1, 2, 3]));
-    world.run(seconds(10));
+    world.run(seconds(3));
     assert_eq!((world.members(1), world.members(2)), (vec![1, 2], vec![1, 2]), "{:?} {:?}", world.rings, world.log);
+    assert_eq!(world.rings[&1], [vec![1], vec![1, 3], vec![1, 2]], "n1 keeps its majority");
     world.rings.clear();
     world.run(seconds(20));
     assert!(!world.rings.contains_key(&1), "{:?}", world.rings);
+}
+
+/// Meanwhile the ring can finish what it has begun, such as the fencing of that node.
+#[test]
+fn who_takes_a_place_and_goes_again_waits_longer_each_time() {
+    let mut world = World::default();
+    world.start(1, &file(&[1, 2, 3]));
+    world.start(3, &file(&[1, 3]));
+    let mut waited = |pause| {
+        world.run(seconds(pause));
+        assert_eq!(world.members(1), [1, 3]);
+        world.start(2, &file(&[1, 2, 3]));
+        let waited = (0..200).find(|_| {
+            world.run(seconds(1));
+            world.members(1) == [1, 2]
+        });
+        world.stop(2);
+        waited
+    };
+    assert_eq!([5, 20, 20, 700].map(&mut waited), [2, 8, 32, 2].map(Some));
 }
 
 #[test]

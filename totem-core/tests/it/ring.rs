@@ -10,6 +10,13 @@ use totem_core::wire::{Body, Datagram, Header, Join, Kind, NodeId};
 
 const TOKEN: u32 = 1000;
 
+/// The seeds of a sweep: `RING_SEEDS` of them, from `RING_FROM`.
+fn seeds(usually: u64) -> std::ops::Range<u64> {
+    let number = |name: &str, default: u64| std::env::var(name).ok().and_then(|s| s.parse().ok()).unwrap_or(default);
+    let from = number("RING_FROM", 1);
+    from..from + number("RING_SEEDS", usually)
+}
+
 fn fair(seed: u64, nodes: usize) -> Network {
     let mut net = Network::new(seed, nodes, TOKEN);
     for i in 0..nodes {
@@ -215,6 +222,51 @@ fn nodes_that_start_at_once_meet_before_any_token_is_missed() {
             assert!(net.now < ms(TOKEN.into()), "seed {seed}: a token was waited for");
         }
     }
+}
+
+/// A firewall closes and opens a few times around one node, in one direction or both, at any moment of the protocol.
+#[test]
+fn one_firewall_does_not_part_the_others() {
+    for seed in seeds(300) {
+        let nodes = 3 + seed as usize % 2;
+        let mut net = fair(seed, nodes);
+        let one = net.rng.random_range(0..nodes);
+        net.spared = (0..nodes).filter(|&i| i != one).collect();
+        net.weather.delay = (50, [300, 3000][net.rng.random_range(0..2)]);
+        for _ in 0..net.rng.random_range(1..6) {
+            let (deaf, mute) = [(true, false), (false, true), (true, true)][net.rng.random_range(0..3)];
+            for closed in [true, false] {
+                for other in net.spared.clone() {
+                    (net.cut[other][one], net.cut[one][other]) = (closed && deaf, closed && mute);
+                    net.submit(other, 100);
+                }
+                let longest = [5_000, 100_000, 3_000_000, 3_000_000][net.rng.random_range(0..4)];
+                let lasts = Duration::from_micros(net.rng.random_range(0..longest));
+                net.run_until(net.now + lasts);
+            }
+        }
+        net.heal();
+        net.settle(ms(20_000));
+        net.finish();
+    }
+}
+
+/// It announces its ring of one for as long as it runs.
+#[test]
+fn a_node_that_hears_nothing_does_not_keep_the_others_gathering() {
+    let mut net = fair(1, 3);
+    (net.cut[0][2], net.cut[1][2]) = (true, true);
+    net.run_until(net.now + ms(10_000));
+    let ring = net.machines[0].installed;
+    for _ in 0..200 {
+        assert!(net.submit(2, 10) && net.submit(0, 10));
+        let before = net.machines[1].delivered;
+        net.run_until(net.now + ms(100));
+        assert_eq!((net.machines[1].delivered, net.machines[1].installed), (before + 1, ring));
+    }
+    net.heal();
+    assert!(net.settle(ms(5000)) <= ms(1000));
+    net.finish();
 }
 
 /// What only the sender has is not delivered, not even to the sender; the others' silence ends the ring, and then it is.
@@ -437,11 +489,10 @@ fn one_seed() {
 /// `RING_FROM`.
 #[test]
 fn sweep() {
-    let number = |name: &str, default: u64| std::env::var(name).ok().and_then(|s| s.parse().ok()).unwrap_or(default);
-    let (from, count) = (number("RING_FROM", 1), number("RING_SEEDS", 100));
+    let count = seeds(100).count();
     let (mut longest, mut deliveries, mut configurations) = (Duration::ZERO, 0, 0);
     let mut tally = Tally::new();
-    for seed in from..from + count {
+    for seed in seeds(100) {
         let (took, d, c, faults) = run(seed);
         faults.into_iter().for_each(|(name, n)| *tally.entry(name).or_default() += n);
         longest = longest.max(took);

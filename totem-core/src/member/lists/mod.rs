@@ -18,6 +18,7 @@ use super::{ANNOUNCEMENT, Member, Output, Transport};
 use crate::config::Value;
 use crate::link::Strange;
 use crate::quorum::{Level, LogLine};
+use crate::ring::State;
 use crate::wire::{Body, Datagram, Header, Kind, MAX_NODES, MergeDetect, NodeId};
 use bytes::Bytes;
 use list::{Nodes, Own, Word};
@@ -32,6 +33,11 @@ pub const DIFFERENCES: &str = "runtime.config.differences";
 const UNEVEN: u32 = 4;
 /// How long a member with another list may keep out one that has the list of this member. Links need a moment to come up.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// That patience grows by this factor each time that the same member has to make room within `RECENTLY`, so many times at most. The ring that it was in may
+/// have ordered the other one to be fenced: if that one comes back and gets the place each time just before it loses power, no fencing ever counts.
+const MORE_PATIENT: u32 = 4;
+const OUSTINGS: u32 = 3;
+const RECENTLY: Duration = Duration::from_secs(600);
 /// How long a node stays out for certain that had to make room.
 const BARRED: Duration = Duration::from_secs(10);
 /// How often a node that is kept out is told why.
@@ -59,8 +65,17 @@ struct Other {
     fits: Option<Duration>,
     /// Until when it stays out, whatever it says, so that another one can take its place.
     barred: Option<Duration>,
+    /// How often in a row it had to make room.
+    ousted: u32,
     /// When it was last told.
     told: Duration,
+}
+
+impl Other {
+    /// How often it had to make room, if the last time was recently.
+    fn oustings(&self, now: Duration) -> u32 {
+        self.barred.filter(|until| now < *until + RECENTLY).map_or(0, |_| self.ousted)
+    }
 }
 
 /// Packets from an address that cannot be used.
@@ -308,15 +323,15 @@ impl Member {
         node == self.node() || self.links.as_ref().map_or_else(listed, |links| links.is_reachable(node))
     }
 
-    /// A datagram for all nodes, with this member's word behind it if it can cause a new ring. The members of a ring have heard each other's joins: if nobody else hears it,
+    /// A datagram of the ring, with this member's word behind it if it can cause a new ring. The members of a ring have heard each other's joins: if nobody else hears it,
     /// and the list is not new, a merge detect needs no word.
-    pub(super) fn with_word(&self, datagram: &Bytes) -> Bytes {
+    pub(super) fn with_word(&self, datagram: Bytes) -> Bytes {
         let told = match datagram.get(3) {
             Some(kind) if *kind == Kind::Join as u8 => true,
             Some(kind) if *kind == Kind::MergeDetect as u8 => self.now < self.lists.fresh || self.is_heard_outside(),
             _ => false,
         };
-        if told { self.say(datagram, Purpose::Announce) } else { datagram.clone() }
+        if told { self.say(&datagram, Purpose::Announce) } else { datagram }
     }
 
     /// Whether what is sent to all nodes reaches any outside of the ring.
@@ -348,14 +363,14 @@ impl Member {
             return true;
         }
         let Ok(header) = Header::decode(datagram) else { return true };
-        let (from, proposed) = match header.kind {
+        let (from, proposed, failed) = match header.kind {
             Kind::Multicast => return self.is_heard(header.nodeid),
             Kind::Join | Kind::MergeDetect => match Datagram::decode(datagram.clone()).map(|datagram| datagram.body) {
                 Ok(Body::Join(mut join)) => {
                     join.proc.retain(|node| !join.failed.contains(node));
-                    (join.system_from, join.proc)
+                    (join.system_from, join.proc, join.failed)
                 }
-                Ok(Body::MergeDetect(merge)) => (merge.system_from, Vec::new()),
+                Ok(Body::MergeDetect(merge)) => (merge.system_from, Vec::new(), Vec::new()),
                 _ => return true,
             },
             _ => return true,
@@ -388,7 +403,22 @@ impl Member {
             other.told = now;
             self.answer(from, Purpose::Announce);
         }
+        if fits && !failed.contains(&self.node()) {
+            self.give_up_unheard(failed);
+        }
         fits
+    }
+
+    /// Another node has given these up. The ring takes that only from its own members [TM-8.5], and would wait a consensus timeout for the answer of nodes
+    /// that this member does not hear at all, such as the one whose place it takes.
+    fn give_up_unheard(&mut self, failed: Vec<NodeId>) {
+        for node in failed {
+            let ring = self.ring.status();
+            let unheard = !self.reaches(node) || !self.lists.others.contains_key(&node);
+            if unheard && ring.state == State::Gather && !ring.members.contains(&node) {
+                self.ring.write_off(self.now, node);
+            }
+        }
     }
 
     /// Whether a message of another ring may cause a new one. Whoever has not said anything yet does so within the interval of merge detects.
@@ -429,14 +459,17 @@ impl Member {
         }
         // Of two that do not reach each other, the one stays whose list is that of this member.
         let odd = against.iter().all(|node| !lists.agree(me, *node));
-        if !alike || !odd || other.apart.is_none_or(|since| self.now < since + PATIENCE) {
+        let now = self.now;
+        let oustings = against.iter().filter_map(|node| lists.others.get(node)).map(|other| other.oustings(now)).max();
+        let patience = PATIENCE * MORE_PATIENT.pow(oustings.unwrap_or(0));
+        if !alike || !odd || other.apart.is_none_or(|since| now < since + patience) {
             return false;
         }
-        let now = self.now;
         for (id, other) in &mut self.lists.others {
             if *id == from {
                 other.apart = None;
             } else if against.contains(id) {
+                other.ousted = OUSTINGS.min(other.oustings(now) + 1);
                 other.barred = Some(now + BARRED);
             }
         }

@@ -58,6 +58,8 @@ pub(crate) struct Network {
     pub(crate) machines: Vec<Machine>,
     /// `cut[a][b]`: nothing gets from a to b.
     pub(crate) cut: Vec<Vec<bool>>,
+    /// Nodes that must not lose each other.
+    pub(crate) spared: Vec<usize>,
     pub(crate) evs: Evs,
     pub(crate) config: Config,
     pub(crate) log: Option<Vec<String>>,
@@ -97,6 +99,7 @@ impl Network {
                 })
                 .collect(),
             cut: vec![vec![false; nodes]; nodes],
+            spared: Vec::new(),
             evs: Evs::new(),
             config,
             log: std::env::var_os("RING_LOG").map(|_| Vec::new()),
@@ -237,6 +240,9 @@ impl Network {
                     self.say(|| format!("{now:?} {} {change:?}", id(i)));
                     if let Err(v) = self.evs.observe(id(i), Event::Changed(&change)) {
                         self.fail(v.to_string());
+                    }
+                    if self.spared.contains(&i) && self.spared.iter().any(|&other| change.left.contains(&id(other))) {
+                        self.fail(format!("{} has lost {:?}, and nothing happened to it", id(i), change.left));
                     }
                     if change.kind == ConfigurationKind::Regular {
                         let m = &mut self.machines[i];
