@@ -9,6 +9,7 @@ use cib_core::xml::{Document, XmlNode};
 use harness_node::Event;
 use harness_node::timeline::headline;
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
+use policy_core::display::report::DISK_FAILURE;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use totem_core::link::LinkStatus;
@@ -39,8 +40,8 @@ impl Simulation {
         }
         match event {
             Event::Order(order) => return self.check.ordered(self.now, at, order),
-            // If less than a majority may continue, changes that only they have can be lost.
-            Event::Acknowledged { number, ok: true } if self.hears_majority(at) => self.check.acknowledged(*number),
+            // Changes that no majority of disks holds can be lost: where a minority may continue, or the disk of a member is full.
+            Event::Acknowledged { number, ok: true } if self.majority_stores(at) => self.check.acknowledged(*number),
             Event::Group { joined, .. } if joined.contains(&self.hosts[at].config.id) => self.check.order.joined(at),
             _ => {}
         }
@@ -56,8 +57,14 @@ impl Simulation {
         self.note(Some(at), kind, text);
     }
 
-    fn hears_majority(&self, at: NodeIx) -> bool {
-        self.hosts[at].node().is_some_and(|n| n.group().len() * 2 > self.hosts.len())
+    /// Whether most nodes are in the group of this one, and have not told it that they cannot store.
+    fn majority_stores(&self, at: NodeIx) -> bool {
+        let Some(node) = self.hosts[at].node() else { return false };
+        let failures = node.attributes().get(DISK_FAILURE).map(|attribute| &attribute.values);
+        let fails =
+            |name: &str| failures.and_then(|of| of.get(&name.to_lowercase())).is_some_and(|v| v.value.is_some());
+        let storing = self.hosts.iter().filter(|host| node.group().contains(&host.config.id) && !fails(&host.name));
+        storing.count() * 2 > self.hosts.len()
     }
 
     fn is_dc(&self, at: NodeIx) -> bool {
