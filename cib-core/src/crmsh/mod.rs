@@ -33,6 +33,8 @@ pub use dialect::{AgentAction, AgentMetaData, AgentParameter, Agents, Dialect, N
 pub use keyword::Keyword;
 pub use message::{CrmError, Level, Message, Syntax};
 pub use parse::{Origin, Parsed, Statement};
+#[doc(hidden)]
+pub use pasted::pasted_character;
 pub use running::Running;
 pub use text::{Line, Token, logical_lines};
 pub use working::{Checked, Configuration, EditError, Method, Object, Preferences, Selection, Strictness};

@@ -71,6 +71,18 @@ pub(super) fn is_doubtful(word: &str, c: char) -> bool {
     is_odd && word.chars().rev().find(|c| c.is_alphanumeric()).is_none_or(|c| c.is_ascii())
 }
 
+/// Names the first character of a value that probably came in by pasting: one that shows nothing, or a typographic quote around all of it.
+#[must_use]
+pub fn pasted_character(value: &str) -> Option<String> {
+    let before = std::iter::once(None).chain(value.chars().map(Some));
+    if let Some((_, c)) = before.zip(value.chars()).find(|&(before, c)| is_unseen(before, c)) {
+        return Some(format!("the invisible character U+{:04X}", u32::from(c)));
+    }
+    let mut chars = value.chars();
+    let (open, close) = (chars.next()?, chars.next_back()?);
+    (straight(open).is_some() && closes(open, close)).then(|| format!("the typographic quotes {open}{close} around it"))
+}
+
 /// XML without its unseen characters.
 pub(super) fn xml_as_seen(xml: &str) -> String {
     outside_comments(xml, |text, out| out.extend(seen(text).map(|(_, c)| c)))

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use crate::crmsh::keyword::Keyword;
 use crate::xml::{Document, XmlNode};
 
+/// The result of an operation that has not ended.
+const PENDING: &str = "193";
+
 /// The places of all resources of a CIB.
 #[derive(Clone, Debug, Default)]
 pub struct Running {
@@ -79,7 +82,8 @@ fn last_role(cib: &Document, entry: XmlNode) -> Option<bool> {
     let mut operations: Vec<(i64, &str, &str)> = cib
         .children_named(entry, "lrm_rsc_op")
         .filter_map(|op| {
-            let call = cib.attr(op, "call-id")?.parse().ok()?;
+            // An operation that has only begun has no number yet, and has replaced the result of the one before.
+            let call = Some(cib.attr(op, "call-id")?.parse().ok()?).filter(|&call| call >= 0).unwrap_or(i64::MAX);
             Some((call, cib.attr(op, "operation")?, cib.attr(op, "rc-code").unwrap_or("0")))
         })
         .collect();
@@ -92,6 +96,9 @@ fn last_role(cib: &Document, entry: XmlNode) -> Option<bool> {
                 Some(role == Some(true) && operation == "monitor")
             }
             ("stop" | "migrate_to", "0") | ("monitor", "7") => None,
+            // The result of a recurring monitor stays when the resource stops, so it may be of an earlier life.
+            ("start", _) => role.map(|_| false),
+            ("stop" | "promote" | "demote", PENDING) => role.or(Some(false)),
             _ => role,
         };
     }

@@ -35,8 +35,8 @@ pub(super) fn failcount(session: &mut Session, arguments: &[String]) -> bool {
         let text = format!("{} is not valid command(should be one of ['set', 'delete', 'show'])", arguments[1]);
         return session.fail(&text);
     }
-    let nodes = session.copy().node_names();
-    if !nodes.contains(&arguments[2]) {
+    let copy = session.copy();
+    if !copy.node_names().contains(&arguments[2]) && !copy.has_remote_node(&arguments[2]) {
         return session.fail(&format!("Node {} not in this cluster", arguments[2]));
     }
     super::live::failcount(session, arguments)

@@ -4,7 +4,7 @@
 mod attributes;
 mod location;
 mod meta;
-mod nodes;
+pub(super) mod nodes;
 
 use super::dialect::{Agents, NoAgents};
 use super::message::{Level, Message};

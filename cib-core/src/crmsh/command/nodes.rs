@@ -35,7 +35,7 @@ fn find(cib: &Document, name: &str) -> Option<XmlNode> {
 }
 
 /// Whether a resource defines a remote or guest node of this name.
-fn is_remote(cib: &Document, name: &str) -> bool {
+pub(in crate::crmsh) fn is_remote(cib: &Document, name: &str) -> bool {
     let Some(resources) = cib.path(cib.root(), &["configuration", "resources"]) else { return false };
     cib.descendants(resources).any(|node| match cib.name(node) {
         "primitive" => {

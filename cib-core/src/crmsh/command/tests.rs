@@ -156,3 +156,15 @@ fn a_default_is_not_overruled_by_another_set_unless_that_has_a_rule() {
         "INFO: priority=4 replaces priority=2 in later"
     );
 }
+
+#[test]
+fn an_instance_that_starts_again_is_not_the_promoted_one() {
+    let starting = r#"<lrm_rsc_op id="db_monitor_5000" operation="monitor" call-id="2" rc-code="8"/>
+                      <lrm_rsc_op id="db_last_0" operation="start" call-id="-1" rc-code="193"/>"#;
+    let text =
+        cib().write().replace(r#"<lrm_rsc_op id="db_last_0" operation="start" call-id="3" rc-code="0"/>"#, starting);
+    assert!(text.contains("193"));
+    let mut cib = Document::parse(&text).unwrap();
+    run(&mut cib, "resource move dbs force").unwrap();
+    assert_eq!(ids(&cib, "rsc_location"), ["cli-ban-dbs-on-n1"]);
+}

@@ -301,7 +301,7 @@ impl Configuration<'_> {
         let named =
             self.doc.attr(node, "node").into_iter().chain(in_rules.filter_map(|node| self.doc.attr(node, "value")));
         for name in named {
-            if !known.iter().any(|node| node.eq_ignore_ascii_case(name)) {
+            if !known.iter().any(|node| node.eq_ignore_ascii_case(name)) && !self.has_remote_node(name) {
                 findings.warn(format!("{id}: referenced node {name} does not exist"));
             }
         }
@@ -309,10 +309,9 @@ impl Configuration<'_> {
 
     fn check_fencing(&self, node: XmlNode, findings: &mut Findings) {
         let nodes = self.node_names();
+        let is_node = |name: &str| nodes.iter().any(|node| node == name) || self.has_remote_node(name);
         for level in self.doc.children_named(node, "fencing-level") {
-            if let Some(target) =
-                self.doc.attr(level, "target").filter(|target| !nodes.iter().any(|node| node == target))
-            {
+            if let Some(target) = self.doc.attr(level, "target").filter(|target| !is_node(target)) {
                 findings.warn(format!("fencing_topology: target {target} not a node"));
             }
         }

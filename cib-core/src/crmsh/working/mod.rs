@@ -181,6 +181,12 @@ impl<'a> Configuration<'a> {
         nodes.filter_map(|object| self.doc.attr(object.node, "uname")).map(str::to_owned).collect()
     }
 
+    /// Whether a resource makes a remote or guest node of this name. Such a node needs no entry among the nodes.
+    #[must_use]
+    pub fn has_remote_node(&self, name: &str) -> bool {
+        super::command::nodes::is_remote(&self.doc, name)
+    }
+
     /// The keyword and id of an object, as messages name it.
     fn label(&self, object: Object) -> String {
         format!("{}:{}", object.keyword.word(), self.object_id(object))
