@@ -77,6 +77,13 @@ fn heartbeat_loses_nothing_unnoticed() {
 }
 
 #[test]
+fn a_subtree_that_was_restarted_alone_is_named() {
+    let text = "<cluster><clusternodes><clusternode name='a'/></clusternodes><rm><service name='s'>\
+                <ip address='10.0.0.1' __independent_subtree='1'/><mysql name='m'/></service></rm></cluster>";
+    says(&[text], &["lost __independent_subtree"]);
+}
+
+#[test]
 fn a_fenced_node_stays_off_and_a_circle_ends() {
     let text = "<cluster><clusternodes><clusternode name='a'><fence><method><device name='san' action='off'/></method></fence>\
                 <unfence><device name='san' action='on'/></unfence></clusternode></clusternodes>\

@@ -38,6 +38,7 @@ const LOSSES: &Losses = &[
     ("disabled", "rgmanager was switched off, but the new cluster starts the services"),
     ("central_processing", "event scripts do not run: write constraints or an alert agent"),
     ("clean_start", "nodes that are missing at the start are fenced, unless you set startup-fencing=false"),
+    ("__independent_subtree", "its failure also restarts the members after it in the group"),
     ("no_unmount", "the file system is unmounted when the service stops"),
     ("__max_restarts __restart_expire_time", "set migration-threshold and failure-timeout on the resource"),
     ("migration_mapping migration_uri", "set migration_network_suffix or migrateuri of VirtualDomain"),
@@ -54,7 +55,8 @@ pub(super) fn note(doc: &Document, notes: &mut Notes) {
         }
         let place = place(doc, element);
         let is_read = |name: &str| {
-            among("name ref self_fence __independent_subtree", name)
+            among("name ref self_fence", name)
+                || (name == "__independent_subtree" && matches!(doc.attr(element, name), Some("0" | "2")))
                 || READ.iter().any(|(tags, names)| among(tags, tag) && among(names, name))
         };
         for (name, value) in doc.attrs(element).filter(|(name, value)| !is_read(name) && !value.is_empty()) {
