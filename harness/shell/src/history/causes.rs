@@ -10,6 +10,12 @@ use std::collections::BTreeSet;
 const LOST: &str = "Node failure";
 /// What it gives when an operation has failed.
 const FAILED: &str = "Event failed";
+/// What it gives when an agent has set an attribute.
+const ATTRIBUTE: &str = "Transient attribute change";
+/// A decision goes on with the work of one that ended less than this many milliseconds before.
+const AT_ONCE: i64 = 1_000;
+/// How many decisions back the first reason is looked for.
+const CONTINUED: usize = 8;
 /// The execution status of an operation whose agent is missing.
 const NO_AGENT: i32 = 7;
 /// The most failures that are named for one decision.
@@ -18,6 +24,27 @@ const NAMED: usize = 3;
 /// The reasons for a decision in short: lost nodes, cuts of the network and failed operations, then those that its coordinator gives.
 #[doc(hidden)]
 pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
+    let (mut found, causes) = own_reasons(history, all, at);
+    // Agents change attributes as they stop, and so cut one recovery into several decisions.
+    let mut earlier = std::iter::successors(continued(all, at), |&at| continued(all, at)).take(CONTINUED);
+    if found.is_empty() && causes.iter().all(|cause| cause == ATTRIBUTE) {
+        let with_reasons = |at| Some(own_reasons(history, all, at).0).filter(|found| !found.is_empty());
+        found = earlier.find_map(with_reasons).unwrap_or_default();
+    }
+    found.extend(causes);
+    let mut said = BTreeSet::new();
+    found.retain(|reason| said.insert(reason.clone()));
+    policy_core::display::report::printable(&found.join(", ")).into_owned()
+}
+
+/// The decision of the same coordinator that ended just before this one began.
+fn continued(all: &[Transition], at: usize) -> Option<usize> {
+    let before = all[..at].iter().rposition(|other| other.node == all[at].node && !other.is_empty())?;
+    (all[at].start - all[before].end? < AT_ONCE).then_some(before)
+}
+
+/// What the journals tell of the time since the last decision, and those of the coordinator's reasons that add to it.
+fn own_reasons(history: &History, all: &[Transition], at: usize) -> (Vec<String>, Vec<String>) {
     let one = &all[at];
     let after = |counts: fn(&Transition) -> bool| {
         let previous = all[..at].iter().rev().find(|other| other.node == one.node && counts(other));
@@ -41,10 +68,7 @@ pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
         reasons.push(fault(history, entry));
         causes.retain(|cause| cause != FAILED);
     }
-    reasons.extend(causes);
-    let mut said = BTreeSet::new();
-    reasons.retain(|reason| said.insert(reason.clone()));
-    policy_core::display::report::printable(&reasons.join(", ")).into_owned()
+    (reasons, causes)
 }
 
 /// The cause behind an entry about a lost node or a failed operation.
@@ -142,6 +166,28 @@ mod tests {
         assert_eq!(first_fault(&events), "the network was cut between [ n1 n2 ] and [ n3 ]");
         assert!(first_fault(&events[..2]).starts_with("n3 is cut off from [ n1 n2 ]"));
         assert_eq!(first_fault(&events[2..]), "n3 lost");
+    }
+
+    #[test]
+    fn a_recovery_keeps_its_reason_through_all_its_decisions() {
+        let mut loss = Entry::new("n1", Kind::Node, "n2 lost");
+        (loss.time, loss.operation, loss.target) = (900, Some("lost".to_owned()), Some("n2".to_owned()));
+        loss.severity = harness_node::journal::Severity::Warning;
+        let part = Part { node: "n1".to_owned(), entries: vec![loss], inputs: Vec::new() };
+        let history = History { parts: vec![part], ..History::default() };
+        let all = [1_000, 1_300, 1_600, 9_000].map(|start| Transition {
+            node: "n1".to_owned(),
+            input: None,
+            number: Some(start),
+            start,
+            end: Some(start + 200),
+            tally: Some([1, 0, 0]),
+            replaced: false,
+            causes: vec![ATTRIBUTE.to_owned()],
+            tags: Vec::new(),
+        });
+        assert_eq!(reasons(&history, &all, 2), "n2 lost, Transient attribute change");
+        assert_eq!(reasons(&history, &all, 3), "Transient attribute change");
     }
 
     #[test]
