@@ -15,6 +15,13 @@ pub(super) struct Head {
     pub(super) stylesheet: Option<String>,
 }
 
+const DOCTYPE: &str = "<!DOCTYPE html>";
+
+/// Whether an output is a page that a web server sends as it is.
+pub(super) fn is_page(output: &str) -> bool {
+    output.starts_with(DOCTYPE)
+}
+
 /// The page. Lists in the text become lists of the page.
 pub(super) fn page(head: &Head, text: &str) -> String {
     let lines = text.lines().filter(|line| !line.trim().is_empty()).map(|line| {
@@ -29,7 +36,7 @@ pub(super) fn page(head: &Head, text: &str) -> String {
         .as_ref()
         .map_or_else(String::new, |uri| format!("<link rel=\"stylesheet\" href=\"{}\">\n", escape(uri)));
     let mut page = format!(
-        "{header}<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<title>{title}</title>\n{style}</head>\n<body>\n",
+        "{header}{DOCTYPE}\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<title>{title}</title>\n{style}</head>\n<body>\n",
     );
     while let Some((_, line)) = lines.next() {
         let element = if lines.peek().is_some_and(|next| next.0 > 0) { "h2" } else { "p" };

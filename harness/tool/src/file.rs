@@ -28,7 +28,29 @@ pub fn write(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()
 /// # Errors
 /// The system refused.
 pub fn write_configuration(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
-    replace(path.as_ref(), Mode::InPlace, |file| file.write_all(content.as_ref()))
+    replace(path.as_ref(), Mode::InPlace { new: 0o600 }, |file| file.write_all(content.as_ref()))
+}
+
+/// The same for a text without secrets: the user's umask decides who can read a new file.
+///
+/// # Errors
+/// The system refused.
+pub fn write_in_place(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
+    replace(path.as_ref(), Mode::InPlace { new: 0o666 }, |file| file.write_all(content.as_ref()))
+}
+
+/// Like [`write()`], for a web page: everybody can read a new file, whatever the umask is.
+///
+/// # Errors
+/// The system refused.
+pub fn write_page(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
+    let is_new = !path.as_ref().exists();
+    replace(path.as_ref(), Mode::Kept { new: 0o644 }, |file| {
+        if is_new {
+            file.set_permissions(Permissions::from_mode(0o644))?;
+        }
+        file.write_all(content.as_ref())
+    })
 }
 
 /// The same for a file that only the owner may read, whatever its mode was before. `fill` writes the content.
@@ -44,8 +66,8 @@ pub fn write_private<T, E: From<io::Error>>(path: &Path, fill: impl FnOnce(&mut 
 enum Mode {
     /// Its mode. A new file gets this mode, reduced by the user's umask.
     Kept { new: u32 },
-    /// The file itself. A new one is only for the owner.
-    InPlace,
+    /// The file itself. A new one gets its mode in the same way.
+    InPlace { new: u32 },
     /// Nothing: the file is only for the owner.
     Private,
 }
@@ -53,9 +75,9 @@ enum Mode {
 impl Mode {
     fn after(self, old: Option<&Metadata>) -> u32 {
         match (self, old) {
-            (Mode::Private, _) | (Mode::InPlace, None) => 0o600,
-            (Mode::Kept { .. } | Mode::InPlace, Some(old)) => old.mode() & 0o7777,
-            (Mode::Kept { new }, None) => new,
+            (Mode::Private, _) => 0o600,
+            (Mode::Kept { .. } | Mode::InPlace { .. }, Some(old)) => old.mode() & 0o7777,
+            (Mode::Kept { new } | Mode::InPlace { new }, None) => new,
         }
     }
 }
@@ -93,7 +115,7 @@ fn replace<T, E: From<io::Error>>(
     let result = fill(new.as_file_mut())?;
     new.as_file().sync_all()?;
     match (mode, old) {
-        (Mode::InPlace, Some(_)) => in_place(&path, new, &mut || ())?,
+        (Mode::InPlace { .. }, Some(_)) => in_place(&path, new, &mut || ())?,
         _ => drop(new.persist(&path).map_err(|error| error.error)?),
     }
     sync_name(&path);

@@ -7,9 +7,10 @@ use std::process::ExitCode;
 
 use crate::command_line::{self, Known};
 use crate::output::{Form, Output};
+use crate::page::is_page;
 use cib_core::cib::Code;
 use cib_core::xml::{Document, Limits, XmlError};
-use harness_tool::file::{write, write_configuration};
+use harness_tool::file::{write_configuration, write_in_place, write_page};
 use harness_tool::reading;
 
 /// Everything outside of a tool that it may depend on, so that tests can set it.
@@ -87,7 +88,11 @@ impl Finished {
     pub fn sent_to(self, file: Option<&str>, tool: &str, around: &Surroundings) -> Finished {
         let Some(file) = file.filter(|file| *file != "-") else { return self };
         // The status holds no passwords, and is there for others, such as a web server.
-        let write = if tool == "crm_mon" { write } else { write_configuration };
+        let write = match tool {
+            "crm_mon" if is_page(&self.stdout) => write_page,
+            "crm_mon" => write_in_place,
+            _ => write_configuration,
+        };
         match write(around.path(file), &self.stdout) {
             Ok(()) => Finished { stdout: String::new(), ..self },
             Err(e) => Finished { stdout: String::new(), stderr: format!("{tool}: {file}: {e}\n"), code: 73 },
