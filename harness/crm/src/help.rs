@@ -1,6 +1,6 @@
 //! Help for the commands: a line for each, and the syntax of those with a language of their own.
 
-use super::levels::{LEVELS, level};
+use super::levels::{Child, Command, LEVELS, level};
 use super::session::Session;
 
 /// Level, command, its arguments, what it does.
@@ -306,6 +306,32 @@ fn overview(place: &str) {
     println!("\n'help NAME' shows more about each.");
 }
 
+fn explain(place: &str, command: &Command) {
+    let (form, about) = text(place, command.name).unwrap_or((command.arguments, ""));
+    println!("{about}\n\nUsage: {} {form}", command.name);
+}
+
+/// Answers a command line that ends with `--help`, which needs no cluster. Returns whether it was one.
+pub(super) fn answer_option(words: &[String]) -> bool {
+    let Some((_, path)) = words.split_last().filter(|(last, _)| matches!(last.as_str(), "--help" | "-h")) else {
+        return false;
+    };
+    let mut place = "";
+    for (at, word) in path.iter().enumerate() {
+        match level(place).find(word) {
+            Some(Child::Level(name)) => place = name,
+            // After arguments the word may be a value, and `status` has the help of `crm_mon`.
+            Some(Child::Command { command, .. }) if at + 1 == path.len() && (place, command.name) != ("", "status") => {
+                explain(place, command);
+                return true;
+            }
+            _ => return false,
+        }
+    }
+    overview(place);
+    true
+}
+
 /// `help`: of this level, of a command in it or a level anywhere, of a command in a level.
 pub(super) fn help(session: &mut Session, arguments: &[String]) -> bool {
     let here = session.levels.last().copied().unwrap_or_default();
@@ -319,8 +345,7 @@ pub(super) fn help(session: &mut Session, arguments: &[String]) -> bool {
     };
     let found = level(place).commands().find(|command| command.name == topic || command.aliases.contains(&topic));
     if let Some(command) = found.filter(|_| level(place).name == place) {
-        let (form, about) = text(place, command.name).unwrap_or((command.arguments, ""));
-        println!("{about}\n\nUsage: {} {form}", command.name);
+        explain(place, command);
         return true;
     }
     match LEVELS.iter().find(|level| level.name == topic && !topic.is_empty()) {

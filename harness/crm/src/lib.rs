@@ -72,6 +72,9 @@ pub fn crm(args: &[String]) -> ExitCode {
         print!("{answer}");
         return ExitCode::SUCCESS;
     }
+    if help::answer_option(&invocation.words) {
+        return ExitCode::SUCCESS;
+    }
     // `-c` names a shadow or, if there is none with this name, a file.
     let named = invocation.cib.clone();
     let shadow = named.clone().filter(|name| !name.contains('/') && shadow::file(name).is_file());

@@ -83,6 +83,7 @@ const OUTPUT: Group = Group {
         Opt(' ', "output-to", Takes::Value, "DEST", "a file; - is standard output"),
         // Pacemaker 2.1 chooses finer points of the layout with these.
         Opt(' ', "text-fancy", Takes::Nothing, "", ""),
+        Opt(' ', "xml-legacy", Takes::Nothing, "", ""),
         Opt(' ', "xml-simple-list", Takes::Nothing, "", ""),
         Opt(' ', "xml-substitute", Takes::Nothing, "", ""),
     ],
@@ -361,6 +362,15 @@ impl Tool {
         text
     }
 
+    /// Warnings about values that seem to come from a web page. They are taken as they are, because programs pass any text to the tools.
+    fn pasted(&self, args: &Arguments) -> String {
+        let warning = |(name, value): &(&str, Option<String>)| {
+            let what = cib_core::crmsh::pasted_character(value.as_deref()?)?;
+            Some(format!("{}: warning: the value of --{name} has {what}. If it was pasted, type it again\n", self.name))
+        };
+        args.options.iter().filter_map(warning).collect()
+    }
+
     /// Reads the command line and prepares the output. Returns an error if there is nothing more to do, after help or a wrong command line.
     #[doc(hidden)]
     pub fn begin(&self, words: &[String]) -> Result<(Arguments, Output), Finished> {
@@ -391,6 +401,7 @@ impl Tool {
         };
         let mut output = Output::new(self.name, words, form);
         output.note(&notes);
+        output.note(&self.pasted(&args));
         output.head_page(&args);
         if args.has("version") {
             let release = env!("CARGO_PKG_VERSION");

@@ -17,6 +17,8 @@ pub mod cluster;
 pub mod command_line;
 pub mod conformance;
 #[doc(hidden)]
+pub mod daemons;
+#[doc(hidden)]
 pub mod difference;
 pub mod history;
 #[doc(hidden)]

@@ -14,6 +14,7 @@ pub use harness_tool::reading::arguments;
 pub use simulate as simulation;
 
 use clap::CommandFactory;
+use harness_shell::daemons;
 use std::process::ExitCode;
 
 /// A subcommand.
@@ -119,7 +120,13 @@ pub fn run(args: &[String]) -> ExitCode {
     if let Some(command) = COMMANDS.iter().find(|c| c.name == called) {
         return start(command, &args[1..]);
     }
+    if let Some(answer) = daemons::answer(called, args.get(1..).unwrap_or_default()) {
+        return answer.exit();
+    }
     match args.get(1).map(String::as_str) {
+        Some("help") if COMMANDS.iter().any(|c| args.get(2).is_some_and(|name| c.name == name)) => {
+            run(&[args[2].clone(), "--help".to_owned()])
+        }
         None | Some("--help" | "-h" | "help") => {
             print!("{}", usage());
             ExitCode::SUCCESS
@@ -130,10 +137,13 @@ pub fn run(args: &[String]) -> ExitCode {
         }
         Some(name) => match COMMANDS.iter().find(|c| c.name == name) {
             Some(command) => start(command, &args[2..]),
-            None => {
-                eprintln!("metronome: unknown command '{name}'; 'metronome --help' lists them");
-                ExitCode::from(2)
-            }
+            None => match daemons::answer(name, &args[2..]) {
+                Some(answer) => answer.exit(),
+                None => {
+                    eprintln!("metronome: unknown command '{name}'; 'metronome --help' lists them");
+                    ExitCode::from(2)
+                }
+            },
         },
     }
 }

@@ -254,3 +254,141 @@ fn a_copy_of_a_running_cluster_is_shown_in_the_same_schema() {
     let status = shell.out(&["crm_mon", "--output-as=xml"]);
     assert!(status.contains("api-version=\"2.25\"") && !status.contains("removed="), "{status}");
 }
+
+#[test]
+fn a_single_element_finds_its_section() {
+    let shell = Shell::new();
+    let create = |xml: &str| shell.metronome(&["cibadmin", "--create", "-X", xml]).status.code();
+    for (section, xml) in [
+        ("resources", "<primitive id='new-1' class='lsb' type='a'/>"),
+        ("constraints", "<rsc_location id='new-2' rsc='A' node='n1' score='1'/>"),
+        ("alerts", "<alert id='new-3' path='/a'/>"),
+        ("nodes", "<node id='new-4' uname='n4'/>"),
+    ] {
+        assert_eq!((create(xml), create(xml)), (Some(0), Some(108)), "{xml}");
+        assert!(shell.out(&["cibadmin", "-Q", "-o", section]).contains("\"new-"), "{xml}");
+    }
+}
+
+#[test]
+fn nodes_are_found_by_the_older_words_for_their_state() {
+    let shell = Shell::new();
+    let older = r#"in_ccm="true" crmd="online""#;
+    let text =
+        CIB.replacen(older, r#"in_ccm="1790000000" crmd="1790000001""#, 1).replace(older, r#"in_ccm="0" crmd="0""#);
+    std::fs::write(shell.folder().join("cib.xml"), &text).expect("a file");
+    for (condition, id) in [
+        ("@crmd='online'", 1),
+        ("@crmd = \"offline\"", 2),
+        ("'true' != @in_ccm", 2),
+        ("@crmd='online' and @in_ccm > 0", 1),
+        ("@crmd > 0", 1),
+    ] {
+        let found = shell.out(&["cibadmin", "-Q", "--node-path", "--xpath", &format!("//node_state[{condition}]")]);
+        assert_eq!(found, format!("/cib/status/node_state[@id='{id}']\n"), "{condition}");
+    }
+    assert_eq!(std::fs::read_to_string(shell.folder().join("cib.xml")).expect("a file"), text);
+}
+
+#[test]
+fn daemons_describe_their_options() {
+    let shell = Shell::new();
+    for (daemon, option, content) in [
+        ("pacemaker-fenced", "pcmk_delay_max", "time 0s"),
+        ("pacemaker-schedulerd", "stonith-enabled", "boolean true"),
+        ("pacemaker-schedulerd", "no-quorum-policy", "select stop"),
+        ("pacemaker-controld", "stonith-max-attempts", "integer 10"),
+        ("pacemaker-based", "enable-acl", "boolean false"),
+    ] {
+        let doc = cib_core::xml::Document::parse(&shell.out(&[daemon, "metadata"])).expect("XML");
+        let parameter = doc.descendants(doc.root()).find(|&it| doc.attr(it, "name") == Some(option)).expect(option);
+        let found = doc.child(parameter, "content").expect(option);
+        assert_eq!(["type", "default"].map(|name| doc.attr(found, name).unwrap_or_default()).join(" "), content);
+    }
+    assert!(shell.out(&["crm", "ra", "info", "pengine"]).contains("no-quorum-policy"));
+    assert!(shell.out(&["pacemakerd", "--features"]).contains(&format!("Supporting v{}:", cib_core::cib::FEATURE_SET)));
+    assert_eq!(shell.metronome(&["pacemakerd", "-f"]).status.code(), Some(64));
+}
+
+#[test]
+fn hidden_options_of_pacemaker_2_are_known() {
+    let shell = Shell::new();
+    for (line, code) in [
+        ("cibadmin -Q --no-bcast", 107),
+        ("cibadmin -Q -b --force", 0),
+        ("crm_resource --list --xml-legacy", 0),
+        ("crmadmin -H", 64),
+        ("crm_report --version", 0),
+    ] {
+        let output = shell.metronome(&line.split(' ').collect::<Vec<_>>());
+        assert_eq!(output.status.code(), Some(code), "{line}");
+        assert!(!String::from_utf8_lossy(&output.stderr).contains("Unknown option"), "{line}");
+    }
+}
+
+#[test]
+fn what_is_left_of_a_node_stands_at_the_start_of_a_line() {
+    let shell = Shell::new();
+    assert!(shell.batch("node utilization n1 set cpu 4\nresource utilization A set cpu 1").1);
+    let text = shell.out(&["crm_simulate", "-LU"]);
+    assert!(text.lines().any(|line| line == "Remaining: n1 capacity: cpu=3"), "{text}");
+}
+
+#[test]
+fn remote_hosts_and_guests_are_nodes() {
+    let shell = Shell::new();
+    let text = "primitive far ocf:pacemaker:remote\nprimitive vm lsb:vm meta remote-node=guest\n\
+                location l1 A 1: far\nlocation l2 A rule 1: #uname eq guest\nlocation l3 A 1: nowhere\n\
+                primitive off stonith:fence_dummy\nfencing_topology far: off\n";
+    let file = shell.folder().join("new.crm");
+    std::fs::write(&file, text).expect("a file");
+    let output = shell.metronome(&["crm", "-F", "configure", "load", "update", file.to_str().expect("a plain path")]);
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let missed: Vec<&str> =
+        said.lines().filter(|line| line.contains("referenced node") || line.contains("not a node")).collect();
+    assert_eq!(missed, ["WARNING: l3: referenced node nowhere does not exist"], "{said}");
+}
+
+#[test]
+fn verbs_answer_to_help_without_a_cluster() {
+    let shell = Shell::new();
+    std::fs::write(shell.folder().join("cib.xml"), "no CIB").expect("a file");
+    for (line, usage) in [
+        ("crm resource move --help", "Usage: move "),
+        ("crm conf primitive -h", "Usage: primitive "),
+        ("crm report --help", "Usage: report "),
+        ("ra info --help", "Usage: ra "),
+        ("help cibadmin", "cibadmin [OPTION"),
+    ] {
+        assert!(shell.out(&line.split(' ').collect::<Vec<_>>()).contains(usage), "{line}");
+    }
+}
+
+#[test]
+fn tools_warn_of_pasted_values() {
+    let shell = Shell::new();
+    let warning = |value: &str| {
+        String::from_utf8_lossy(&shell.metronome(&["crm_attribute", "-n", "site", "-v", value]).stderr).into_owned()
+    };
+    assert!(warning("north\u{200B}").contains("the invisible character U+200B"));
+    assert!(warning("\u{201C}north\u{201D}").contains("typographic quotes"));
+    assert_eq!(warning("the \u{201C}north\u{201D} of K\u{F6}ln"), "");
+}
+
+#[test]
+fn a_page_is_for_everybody_and_a_status_is_written_in_place() {
+    use std::os::unix::fs::MetadataExt;
+    let shell = Shell::new();
+    let written = |form: &str| {
+        let line =
+            format!("umask 077; exec \"$0\" crm_mon -1 --xml-file cib.xml --output-as={form} --output-to={form}");
+        let mut sh = Command::new("sh");
+        let status = sh.args(["-c", &line, env!("CARGO_BIN_EXE_metronome")]).current_dir(shell.folder()).status();
+        assert!(status.expect("a shell").success());
+        std::fs::File::open(shell.folder().join(form)).expect("a file")
+    };
+    let about = |file: &std::fs::File| file.metadata().map(|it| (it.mode() & 0o777, it.ino())).expect("a file");
+    assert_eq!(about(&written("html")).0, 0o644);
+    let held = written("xml");
+    assert_eq!(about(&written("xml")), (0o600, about(&held).1));
+}

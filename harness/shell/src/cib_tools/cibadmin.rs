@@ -3,12 +3,14 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use super::older_words::OlderWords;
 use super::tool::{Arguments, Finished, Report, Surroundings, Unreadable};
-use crate::cluster::Silent;
+use crate::cluster::{Ended, Silent};
 use crate::command_line::{Group, Opt, Takes, Tool};
+use crate::daemons::FEATURES;
 use crate::source::{Source, Unavailable};
 use cib_core::acl::{self, Marking};
-use cib_core::cib::{self, CallOptions, Cib, Code, Operation, Request, settings};
+use cib_core::cib::{self, CallOptions, Cib, Code, Holder, Operation, Request, settings};
 use cib_core::patch::digest;
 use cib_core::xml::{Document, XPath, XPathError};
 use harness_drive::users::groups_of;
@@ -82,6 +84,7 @@ pub const TOOL: Tool = Tool {
                 Opt('t', "timeout", Takes::Value, "SECONDS", "how long to wait for the node's answer"),
                 Opt('!', "extended-version", Takes::Nothing, "", ""),
                 Opt('l', "local", Takes::Nothing, "", ""),
+                Opt('b', "no-bcast", Takes::Nothing, "", ""),
                 Opt('s', "sync-call", Takes::Nothing, "", ""),
                 Opt('N', "node", Takes::Value, "NODE", ""),
             ],
@@ -130,11 +133,7 @@ struct Call<'a> {
 impl Call<'_> {
     fn run(&self, mut report: Report) -> Finished {
         if self.args.has("extended-version") {
-            report.line(
-                concat!("Metronome ", env!("CARGO_PKG_VERSION"), ": acls cibsecrets remote systemd"),
-                "version",
-                "features",
-            );
+            report.line(&format!("Metronome {}: {FEATURES}", env!("CARGO_PKG_VERSION")), "version", "features");
             return report.finish(0);
         }
         let command = self.args.options.iter().rev().map(|(n, _)| *n).find(|n| COMMANDS.contains(n)).unwrap_or("query");
@@ -147,7 +146,8 @@ impl Call<'_> {
             let finished = report.refuse(&text, 64);
             return Finished { stderr: finished.stderr.trim_end_matches('\n').to_owned() + "\n", ..finished };
         }
-        if matches!(command, "erase" | "upgrade" | "delete-all") && !self.args.has("force") {
+        let is_dangerous = matches!(command, "erase" | "upgrade" | "delete-all") || self.args.has("no-bcast");
+        if is_dangerous && !self.args.has("force") {
             return report.refuse(DANGEROUS, 107);
         }
         let show = match self.show_access() {
@@ -236,7 +236,7 @@ impl Call<'_> {
         }
     }
 
-    fn request(&self, command: &str, scope: Option<(&str, &str)>, input: Option<Document>) -> Request {
+    fn request(&self, source: &Source, command: &str, scope: Option<(&str, &str)>, input: Option<Document>) -> Request {
         let operation = match command {
             "create" => Operation::Create,
             "modify" => Operation::Modify,
@@ -253,7 +253,7 @@ impl Call<'_> {
         if let Some((kind, name)) = scope {
             request = if kind == "xpath" { request.xpath(name) } else { request.section(name) };
         } else if operation == Operation::Create {
-            request = placed(request);
+            request = placed(request, source);
         }
         let flags = [
             ("delete-all", CallOptions::MULTIPLE),
@@ -307,9 +307,12 @@ impl Call<'_> {
                 Err(error) => unavailable(report, &error),
             };
         }
-        let request = self.request(command, scope, input);
+        let request = self.request(&source, command, scope, input);
         let before = request.input.as_ref().filter(|input| may_be_overruled(input)).and_then(|_| source.read().ok());
-        let ended = match source.perform(&request) {
+        if self.args.has("no-bcast") && source.is_live() && request.operation.modifies() {
+            report.note("--no-bcast has no effect: a change always reaches all nodes");
+        }
+        let ended = match perform(&source, &request) {
             Ok(ended) => ended,
             Err(error) => return unavailable(report, &error),
         };
@@ -349,13 +352,49 @@ impl Call<'_> {
     }
 }
 
-/// Lets the section around new elements say where they belong. It is made if need be [CB-15.7].
-fn placed(request: Request) -> Request {
+/// Carries out a request. A query in older words is answered from a copy that has them.
+fn perform(source: &Source, request: &Request) -> Result<Ended, Unavailable> {
+    let is_search = request.operation == Operation::Query && request.options.has(CallOptions::XPATH);
+    let Some(words) = request.section.as_deref().filter(|_| is_search).and_then(OlderWords::of) else {
+        return source.perform(request);
+    };
+    let mut copy = source.read()?;
+    words.put_into(&mut copy);
+    // The copy has only what the user may read.
+    let outcome = Cib::from_document(copy).perform(&Request { user: None, ..request.clone() }, Holder::File);
+    Ok(Ended { result: outcome.result, output: outcome.output })
+}
+
+/// The section of an element that belongs directly into one, and into no other.
+fn home_of(element: &str) -> Option<&'static str> {
+    Some(match element {
+        "cluster_property_set" => "crm_config",
+        "node" => "nodes",
+        "primitive" | "template" | "group" | "clone" | "master" | "bundle" => "resources",
+        "rsc_location" | "rsc_colocation" | "rsc_order" | "rsc_ticket" => "constraints",
+        "acl_role" | "acl_target" | "acl_group" => "acls",
+        "fencing-level" => "fencing-topology",
+        "tag" => "tags",
+        "alert" => "alerts",
+        "node_state" => "status",
+        _ => return None,
+    })
+}
+
+/// Lets new elements, or the section around them, say where they belong. The section is made if need be [CB-15.7].
+fn placed(request: Request, source: &Source) -> Request {
     let Some(input) = &request.input else { return request };
-    let around: &[&str] = match input.name(input.root()) {
+    let is_missing = |section: &str| {
+        let query = Request::new(Operation::Query).section(section).options(CallOptions::NO_CHILDREN);
+        source.perform(&query).is_ok_and(|ended| ended.result == Err(Code::Enxio))
+    };
+    let name = input.name(input.root());
+    let around: &[&str] = match (name, home_of(name)) {
+        (_, Some(section)) if is_missing(section) => &["configuration", section],
+        (_, Some(section)) => return request.section(section),
         _ if input.children(input.root()).next().is_none() => return request,
-        "configuration" | "status" => &[],
-        name if name != "cib" && cib::is_section(name) => &["configuration"],
+        ("configuration" | "status", _) => &[],
+        _ if name != "cib" && cib::is_section(name) => &["configuration"],
         _ => return request,
     };
     let mut whole = Document::new("cib");

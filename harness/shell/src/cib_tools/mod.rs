@@ -8,6 +8,7 @@ mod crm_diff;
 mod crm_rule;
 mod crm_verify;
 mod iso8601;
+mod older_words;
 pub mod tool;
 
 #[doc(hidden)]

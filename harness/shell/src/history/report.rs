@@ -24,7 +24,7 @@ use std::process::ExitCode;
 /// The nodes send their data over the cluster's own connections, so no SSH is needed. Passwords and other secrets are replaced by ****.
 /// `crm -H ARCHIVE history` reads the result, here and with other releases of the shell.
 #[derive(Parser)]
-#[command(name = "crm_report", disable_version_flag = true)]
+#[command(name = "crm_report", version, disable_version_flag = true)]
 #[doc(hidden)]
 pub struct Arguments {
     /// A time before the problem began: "2025-06-15 16:00", 16:00, "2 hours ago"; the default is a day ago.
@@ -72,6 +72,21 @@ pub struct Arguments {
     /// Has no effect.
     #[arg(short = 'V', action = clap::ArgAction::Count, hide = true)]
     verbose: u8,
+    /// Has no effect: there is one kind of cluster.
+    #[arg(short, long, value_name = "TYPE", hide = true)]
+    cluster: Option<String>,
+    /// Has no effect, for the same reason.
+    #[arg(short = 'C', long, hide = true)]
+    corosync: bool,
+    /// What `sos report` passes: only the node that runs here.
+    #[arg(long, hide = true)]
+    sos_mode: bool,
+    /// Print the release of this program.
+    #[arg(short = 'v', long, alias = "features", action = clap::ArgAction::Version)]
+    version: (),
+    /// The same as DEST.
+    #[arg(long = "dest", value_name = "DEST", conflicts_with = "dest")]
+    named_dest: Option<String>,
     /// The name of the report, perhaps with a path.
     #[arg(value_name = "DEST")]
     dest: Option<String>,
@@ -123,7 +138,7 @@ fn collected(arguments: &Arguments, args: &[String]) -> Result<String, String> {
     let live = Live::at(arguments.socket.as_deref());
     let mut only: Vec<String> =
         arguments.nodes.iter().flat_map(|names| names.split_whitespace()).map(str::to_owned).collect();
-    if arguments.single_node {
+    if arguments.single_node || arguments.sos_mode {
         only = vec![live.status().map_err(|error| error.to_string())?.name];
     }
     let mut history = gather(&live, period, &only)?;
@@ -133,7 +148,7 @@ fn collected(arguments: &Arguments, args: &[String]) -> Result<String, String> {
         history.missing.push(format!("there is no node '{unknown}'"));
     }
     let name = now.strftime("crm_report-%a-%d-%b-%Y").to_string();
-    let dest = arguments.dest.clone().unwrap_or(name);
+    let dest = arguments.dest.clone().or(arguments.named_dest.clone()).unwrap_or(name);
     let wish = Wish {
         period,
         patterns: arguments.patterns.clone(),

@@ -24,6 +24,7 @@ pub fn ra(args: &[String]) -> ExitCode {
     let places = places();
     let result = match args.as_slice() {
         [] | ["list"] => Ok(all(&places)),
+        [.., "--help" | "-h"] | ["help"] => Ok(USAGE.to_owned()),
         ["classes"] => Ok(classes(&places)),
         ["list", class, rest @ ..] if rest.len() <= 1 => list(&places, class, rest.first().copied()),
         ["providers", type_name, rest @ ..] if rest.len() <= 1 => {
@@ -33,10 +34,6 @@ pub fn ra(args: &[String]) -> ExitCode {
         ["info" | "meta", name] => describe(&places, &resolve(&places, name)).map_err(|error| error.to_string()),
         ["info" | "meta", name, class, rest @ ..] if rest.len() <= 1 => {
             describe(&places, &AgentName::new(class, rest.first().copied(), name)).map_err(|error| error.to_string())
-        }
-        ["help" | "--help" | "-h"] => {
-            print!("{USAGE}");
-            return ExitCode::SUCCESS;
         }
         _ => {
             eprint!("{USAGE}");
@@ -202,9 +199,13 @@ pub fn resolve(places: &Places, name: &str) -> AgentName {
 
 #[doc(hidden)]
 pub fn describe(places: &Places, agent: &AgentName) -> Result<String, Lacking> {
-    let text = metadata(places, agent)?;
+    // The names of Pacemaker's daemons stand for the options that they read [SH-14].
+    let (text, shown) = match (metadata(places, agent), crate::daemons::metadata(&agent.type_name)) {
+        (Err(_), Some(options)) => (options, AgentName::new("cluster", None, &agent.type_name)),
+        (text, _) => (text?, agent.clone()),
+    };
     let metadata = Metadata::parse(&text).map_err(|error| Lacking::Broken(agent.clone(), error.to_string()))?;
-    Ok(info::info(agent, &metadata))
+    Ok(info::info(&shown, &metadata))
 }
 
 #[cfg(test)]

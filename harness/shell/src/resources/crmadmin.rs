@@ -26,6 +26,7 @@ pub const TOOL: Tool = Tool {
             options: &[
                 Opt('S', "status", Takes::Value, "NODE", "what the controller of a node does"),
                 Opt('P', "pacemakerd", Takes::Nothing, "", "whether the cluster's services run here"),
+                Opt('H', "health", Takes::Nothing, "", ""),
                 Opt('D', "dc_lookup", Takes::Nothing, "", "which node coordinates the cluster"),
                 Opt(
                     'N',
@@ -60,6 +61,10 @@ pub fn crmadmin(args: &[String]) -> ExitCode {
 
 fn carry_out(args: &Arguments, around: &Surroundings, mut output: Output) -> Finished {
     const COMMANDS: [&str; 4] = ["status", "pacemakerd", "dc_lookup", "nodes"];
+    if args.has("health") {
+        // Pacemaker 2.1.5 knows the option, and has no more to say either.
+        return output.refuse("Cluster-wide health option not supported: `crm_mon -1` shows all nodes", USAGE);
+    }
     let command = args.options.iter().rev().find(|(name, _)| COMMANDS.contains(name));
     let Some((command, value)) = command else {
         output.complain("error: Must specify a command option");

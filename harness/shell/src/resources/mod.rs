@@ -24,6 +24,7 @@ pub use crm_error::crm_error;
 #[doc(hidden)]
 pub use crm_resource::TOOL as CRM_RESOURCE;
 pub use crm_resource::crm_resource;
+pub(crate) use crm_resource::option_lists::fencing as fencing_options;
 #[doc(hidden)]
 pub use crm_shadow::TOOL as CRM_SHADOW;
 pub use crm_shadow::crm_shadow;

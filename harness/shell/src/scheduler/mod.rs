@@ -188,7 +188,7 @@ Tells which scores, constraints and failures decided where RESOURCE runs, and wh
 /// `explain`: list what decides where a resource runs.
 pub fn explain(args: &[String]) -> ExitCode {
     let (file, resource, datetime) = match args {
-        [word, ..] if word == "--help" || word == "-h" => {
+        _ if args.iter().any(|word| word == "--help" || word == "-h") => {
             print!("{EXPLAIN}");
             return ExitCode::SUCCESS;
         }

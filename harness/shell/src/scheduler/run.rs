@@ -301,8 +301,14 @@ impl Session<'_> {
         }
         let graph = model.decide_compact();
         if listed {
-            report::scores(model, &mut self.report);
-            self.report.close();
+            if self.arguments.live && utilization && !self.arguments.xml {
+                // hawk looks for lines that begin with `Remaining:` [SM-3.3].
+                self.report.close();
+                report::scores(model, &mut self.report);
+            } else {
+                report::scores(model, &mut self.report);
+                self.report.close();
+            }
             self.printed = true;
         }
         write_graphs(self.arguments, model, &graph, &mut self.outcome);

@@ -7,7 +7,7 @@ mod delete;
 mod digests;
 mod listings;
 mod moves;
-mod option_lists;
+pub(super) mod option_lists;
 mod options;
 mod parameters;
 mod places;

@@ -4,22 +4,29 @@ use super::super::state::Failure;
 use super::Call;
 
 /// An option: its name, type, default and description, and whether it is for experts.
-struct Row {
-    name: String,
+pub(crate) struct Row {
+    pub(crate) name: String,
+    /// The name of its type, or its possible values with blanks between them.
     kind: &'static str,
-    default: Option<String>,
-    about: String,
-    advanced: bool,
+    pub(crate) default: Option<String>,
+    pub(crate) about: String,
+    pub(crate) advanced: bool,
+}
+
+impl Row {
+    /// The possible values, if there is a list of them.
+    pub(crate) fn choices(&self) -> Vec<&'static str> {
+        if self.kind.contains(' ') { self.kind.split(' ').collect() } else { Vec::new() }
+    }
+
+    pub(crate) fn type_name(&self) -> &'static str {
+        if self.choices().is_empty() { self.kind } else { "select" }
+    }
 }
 
 fn row(name: &str, kind: &'static str, default: &str, about: &str) -> Row {
     let default = (!default.is_empty()).then(|| default.to_owned());
     Row { name: name.to_owned(), kind, default, about: about.to_owned(), advanced: false }
-}
-
-/// The possible values, which are in a row's type with blanks between them.
-fn choices(kind: &str) -> Vec<&str> {
-    if kind.contains(' ') { kind.split(' ').collect() } else { Vec::new() }
 }
 
 fn primitive() -> Vec<Row> {
@@ -58,7 +65,7 @@ fn primitive() -> Vec<Row> {
     .collect()
 }
 
-fn fencing() -> Vec<Row> {
+pub(crate) fn fencing() -> Vec<Row> {
     let mut rows = vec![
         Row {
             advanced: true,
@@ -132,7 +139,7 @@ pub(super) fn show(call: &mut Call<'_>, kind: &str) -> Result<(), Failure> {
 
 fn values(row: &Row) -> String {
     let default = row.default.as_deref();
-    let choices = choices(row.kind);
+    let choices = row.choices();
     if choices.is_empty() {
         let default = default.map_or("no default".to_owned(), |default| format!("default: \"{default}\""));
         return format!("{} ({default})", row.kind);
@@ -154,11 +161,10 @@ fn elements(call: &mut Call<'_>, name: &str, (short, long): (&str, &str), rows: 
         let parameter = output.element_in(parameters, "parameter", &attributes);
         output.text_in(Some(parameter), "longdesc", &[("lang", "en")], &row.about);
         output.text_in(Some(parameter), "shortdesc", &[("lang", "en")], &row.about);
-        let choices = choices(row.kind);
-        let mut attributes = vec![("type", if choices.is_empty() { row.kind } else { "select" })];
+        let mut attributes = vec![("type", row.type_name())];
         attributes.extend(row.default.as_deref().map(|default| ("default", default)));
         let content = output.element_in(parameter, "content", &attributes);
-        for value in choices {
+        for value in row.choices() {
             output.element_in(content, "option", &[("value", value)]);
         }
     }

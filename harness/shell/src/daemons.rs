@@ -1,0 +1,171 @@
+//! What other programs ask the daemons of Pacemaker: `pacemaker-fenced metadata`, `pacemakerd --features` and the like [TD-7.7].
+//!
+//! pcs, crmsh and hawk learn from the answers which options there are. No daemon is started here: a node is one process.
+
+use crate::cib_tools::tool::Finished;
+use crate::command_line::USAGE;
+use crate::resources::fencing_options;
+use cib_core::cib::FEATURE_SET;
+use cib_core::options::{CLUSTER_OPTIONS, ClusterOption, Reader, Standing};
+use cib_core::xml::{Document, XmlNode};
+
+/// The release of Pacemaker whose place the tools take.
+const LIKE: &str = "2.1.5";
+/// What this program has of the features that Pacemaker can be built with.
+pub(crate) const FEATURES: &str = "acls cibsecrets remote systemd";
+const RELEASE: &str = env!("CARGO_PKG_VERSION");
+
+/// A daemon with options.
+struct Daemon {
+    name: &'static str,
+    /// Its name before Pacemaker 2.
+    older_name: &'static str,
+    about: &'static str,
+    parameters: fn() -> Vec<Parameter>,
+}
+
+const DAEMONS: [Daemon; 4] = [
+    Daemon {
+        name: "pacemaker-based",
+        older_name: "cib",
+        about: "Cluster options about the CIB",
+        parameters: || read_by(&[Reader::Cib, Reader::Nobody]),
+    },
+    Daemon {
+        name: "pacemaker-controld",
+        older_name: "crmd",
+        about: "Cluster options about membership, and how decisions are carried out",
+        parameters: || read_by(&[Reader::Controller]),
+    },
+    Daemon {
+        name: "pacemaker-schedulerd",
+        older_name: "pengine",
+        about: "Cluster options that decide where resources run",
+        parameters: || read_by(&[Reader::Scheduler]),
+    },
+    Daemon {
+        name: "pacemaker-fenced",
+        older_name: "stonithd",
+        about: "Parameters of all fence devices",
+        parameters: of_fence_devices,
+    },
+];
+
+/// An option as a daemon describes it.
+struct Parameter {
+    name: String,
+    /// Its type as `--list-options` calls it.
+    kind: &'static str,
+    choices: Vec<&'static str>,
+    default: String,
+    short: String,
+    long: String,
+}
+
+/// The cluster options of these readers, each under all its names. pcs recognises those for experts by the mark in their short description.
+fn read_by(readers: &[Reader]) -> Vec<Parameter> {
+    let called = |option: &ClusterOption, name: &str| Parameter {
+        name: name.to_owned(),
+        kind: option.kind.name(),
+        choices: option.kind.choices().to_vec(),
+        default: option.default.unwrap_or_default().to_owned(),
+        short: match option.standing {
+            Standing::Advanced => format!("*** Advanced Use Only *** {}", option.about),
+            _ => option.about.to_owned(),
+        },
+        long: if name == option.name {
+            option.about.to_owned()
+        } else {
+            format!("{}. The same as {}", option.about, option.name)
+        },
+    };
+    let options = CLUSTER_OPTIONS.iter().filter(|option| readers.contains(&option.reader));
+    let names = |option: &ClusterOption| std::iter::once(option.name).chain(option.older_name);
+    options.flat_map(|option| names(option).map(move |name| called(option, name))).collect()
+}
+
+fn of_fence_devices() -> Vec<Parameter> {
+    let rows = fencing_options().into_iter().map(|row| Parameter {
+        kind: row.type_name(),
+        choices: row.choices(),
+        short: if row.advanced { format!("Advanced use only: {}", row.about) } else { row.about.clone() },
+        name: row.name,
+        default: row.default.unwrap_or_default(),
+        long: row.about,
+    });
+    rows.collect()
+}
+
+/// The type as Pacemaker 2.1.5 calls it. pcs checks values by it, and knows no others.
+fn older_type(kind: &str) -> &str {
+    match kind {
+        "duration" | "timeout" => "time",
+        "score" | "nonnegative_integer" => "integer",
+        "version" => "string",
+        kind => kind,
+    }
+}
+
+impl Daemon {
+    /// Its options in the form of an agent's meta-data.
+    fn metadata(&self) -> String {
+        let mut doc = Document::new("resource-agent");
+        let agent = doc.root();
+        doc.set_attr(agent, "name", self.name);
+        doc.set_attr(agent, "version", LIKE);
+        let version = doc.append(agent, "version");
+        doc.append_text(version, "1.1");
+        describe(&mut doc, agent, self.about, self.about);
+        let parameters = doc.append(agent, "parameters");
+        for Parameter { name, kind, choices, default, short, long } in (self.parameters)() {
+            let parameter = doc.append(parameters, "parameter");
+            doc.set_attr(parameter, "name", &name);
+            describe(&mut doc, parameter, &long, &short);
+            let content = doc.append(parameter, "content");
+            doc.set_attr(content, "type", older_type(kind));
+            doc.set_attr(content, "default", &default);
+            for choice in choices {
+                let option = doc.append(content, "option");
+                doc.set_attr(option, "value", choice);
+            }
+        }
+        format!("<?xml version=\"1.0\"?>\n{}", doc.write())
+    }
+}
+
+fn describe(doc: &mut Document, parent: XmlNode, long: &str, short: &str) {
+    for (name, text) in [("longdesc", long), ("shortdesc", short)] {
+        let element = doc.append(parent, name);
+        doc.set_attr(element, "lang", "en");
+        doc.append_text(element, text);
+    }
+}
+
+/// The meta-data of the daemon with this present or older name, if there is one.
+pub(crate) fn metadata(name: &str) -> Option<String> {
+    DAEMONS.iter().find(|daemon| [daemon.name, daemon.older_name].contains(&name)).map(Daemon::metadata)
+}
+
+/// What the daemon `name` answers to these arguments; `None` if no daemon has that name.
+#[doc(hidden)]
+pub fn answer(name: &str, args: &[String]) -> Option<Finished> {
+    let daemon = DAEMONS.iter().find(|daemon| daemon.name == name);
+    if daemon.is_none() && name != "pacemakerd" {
+        return None;
+    }
+    let questions = if daemon.is_some() { "metadata|version" } else { "--version|--features" };
+    let usage = format!(
+        "Usage: {name} {questions}\n\nThis only answers other programs. `metronome node` does the daemon's work.\n"
+    );
+    let stdout = match (daemon, &args.iter().map(String::as_str).collect::<Vec<_>>()[..]) {
+        (Some(daemon), ["metadata"]) => daemon.metadata(),
+        (Some(_), ["version"]) => format!("CRM Version: {LIKE} (metronome-{RELEASE})\n"),
+        (_, ["--version" | "-$"]) => format!("Pacemaker {LIKE}\nMetronome {RELEASE} takes its place\n"),
+        (None, ["--features" | "-F"]) => {
+            format!("Pacemaker {LIKE} (Build: metronome-{RELEASE})\n Supporting v{FEATURE_SET}: {FEATURES}\n")
+        }
+        (_, ["--help" | "--help-all" | "-h" | "-?"]) => usage,
+        _ => return Some(Finished { stderr: usage, code: USAGE, ..Finished::default() }),
+    };
+    Some(Finished { stdout, ..Finished::default() })
+}
