@@ -94,7 +94,7 @@ pub struct Services {
     /// News about changes of the CIB, if the driver asks for them.
     pub(super) changes: Option<VecDeque<CibNews>>,
     pub(super) stays: fence::Stays,
-    pub(super) watchdogs: watchdog::Told,
+    pub(super) watchdogs: watchdog::Reported,
     /// The releases of the members, and the message formats they understand.
     pub(super) releases: upgrade::Members,
     /// Results of fencing operations that administrators ordered.
@@ -168,7 +168,7 @@ impl Services {
             saved: VecDeque::new(),
             changes: None,
             stays: fence::Stays::of(now),
-            watchdogs: watchdog::Told::default(),
+            watchdogs: watchdog::Reported::default(),
             releases,
             fenced: VecDeque::new(),
             records: Records::default(),

@@ -19,7 +19,7 @@ const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout
 
 /// What was reported last, so as not to repeat it.
 #[derive(Debug, Default)]
-pub(super) struct Told {
+pub(super) struct Reported {
     refusal: Option<String>,
     /// The promise that is being written.
     promise: Option<Option<String>>,

@@ -8,6 +8,7 @@ use super::{BOOT, Happening, Kind, Network, NodeIx, Simulation, Told};
 use agents::model::{Cue, Effect, Fault};
 use agents::standard::{Exit, RunId, Standard};
 use bytes::Bytes;
+use cib_core::cib::pairs;
 use harness_node::{Output, Request};
 use policy_core::coordinator::controller::CibWrite;
 use rand::seq::IndexedRandom;
@@ -208,14 +209,9 @@ impl Simulation {
             (0..self.hosts.len()).filter(|&i| self.hosts[i].node.is_some() && self.hosts[i].paused.is_none()).collect();
         if let Some(&at) = up.choose(&mut self.rng) {
             let write = CibWrite::merge("crm_config", |doc, root| {
-                let set = doc.append(root, "cluster_property_set");
-                doc.set_attr(set, "id", "marks");
-                let pair = doc.append(set, "nvpair");
-                for (name, value) in
-                    [("id", format!("mark-{number}")), ("name", format!("mark-{number}")), ("value", "1".to_owned())]
-                {
-                    doc.set_attr(pair, name, &value);
-                }
+                let set = pairs::set(doc, root, "cluster_property_set", "marks");
+                let name = format!("mark-{number}");
+                pairs::append(doc, set, &name, &name, "1");
             });
             self.ask(at, Request::Write { number, writes: vec![write] });
         }

@@ -24,7 +24,7 @@ pub(super) enum Written {
 /// The disk, with a thread that writes to it.
 pub(super) struct Writer {
     writes: Option<mpsc::Sender<Vec<Persist>>>,
-    told: to_runtime::UnboundedReceiver<Written>,
+    results: to_runtime::UnboundedReceiver<Written>,
 }
 
 impl Writer {
@@ -32,18 +32,18 @@ impl Writer {
     /// The thread cannot be made.
     pub(super) fn start(mut disk: Disk) -> io::Result<Writer> {
         let (writes, waiting) = mpsc::channel::<Vec<Persist>>();
-        let (tell, told) = to_runtime::unbounded_channel();
+        let (tell, results) = to_runtime::unbounded_channel();
         let work = move || {
             priority::ordinary();
             for steps in waiting {
                 let done = steps.iter().try_for_each(|step| disk.carry_out(step));
-                let told = done.map_or_else(|error| Written::Failed(error.words(disk.path())), |()| Written::Stored);
+                let written = done.map_or_else(|error| Written::Failed(error.words(disk.path())), |()| Written::Stored);
                 // An error means that the node has ended.
-                let _ = tell.send(told);
+                let _ = tell.send(written);
             }
         };
         thread::Builder::new().name("disk".to_owned()).spawn(work)?;
-        Ok(Writer { writes: Some(writes), told })
+        Ok(Writer { writes: Some(writes), results })
     }
 
     /// Orders the thread to carry out these steps. [`next`](Writer::next) has the result.
@@ -55,13 +55,13 @@ impl Writer {
     }
 
     pub(super) async fn next(&mut self) -> Option<Written> {
-        self.told.recv().await
+        self.results.recv().await
     }
 
     /// Waits for the last write, until the lock on the directory is released.
     pub(super) async fn finish(&mut self) {
         self.writes = None;
-        while self.told.recv().await.is_some() {}
+        while self.results.recv().await.is_some() {}
     }
 }
 

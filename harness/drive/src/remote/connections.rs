@@ -27,8 +27,8 @@ pub(crate) struct Connections {
     key: Option<Key>,
     asks: mpsc::Sender<Ask>,
     open: BTreeMap<String, Open>,
-    events: mpsc::Receiver<Told>,
-    tell: mpsc::Sender<Told>,
+    events: mpsc::Receiver<Report>,
+    tell: mpsc::Sender<Report>,
     next: u64,
     /// Connections that were given up, which the node has yet to be told.
     broken: VecDeque<String>,
@@ -42,7 +42,7 @@ struct Open {
     task: AbortHandle,
 }
 
-struct Told {
+struct Report {
     remote: String,
     number: u64,
     event: RemoteEvent,
@@ -107,14 +107,14 @@ impl Connections {
             return (remote, RemoteEvent::Closed);
         }
         loop {
-            let told = self.events.recv().await.expect("a sender is kept");
-            self.notes.extend(told.note);
-            let current = self.open.get(&told.remote).is_some_and(|open| open.number == told.number);
+            let report = self.events.recv().await.expect("a sender is kept");
+            self.notes.extend(report.note);
+            let current = self.open.get(&report.remote).is_some_and(|open| open.number == report.number);
             if current {
-                if matches!(told.event, RemoteEvent::Closed | RemoteEvent::Refused { .. }) {
-                    self.open.remove(&told.remote);
+                if matches!(report.event, RemoteEvent::Closed | RemoteEvent::Refused { .. }) {
+                    self.open.remove(&report.remote);
                 }
-                return (told.remote, told.event);
+                return (report.remote, report.event);
             }
         }
     }
@@ -129,7 +129,7 @@ impl Connections {
 struct Line {
     remote: String,
     number: u64,
-    tell: mpsc::Sender<Told>,
+    tell: mpsc::Sender<Report>,
 }
 
 impl Line {
@@ -138,9 +138,9 @@ impl Line {
     }
 
     async fn tell_why(&self, event: RemoteEvent, note: Option<String>) {
-        let told = Told { remote: self.remote.clone(), number: self.number, event, note };
+        let report = Report { remote: self.remote.clone(), number: self.number, event, note };
         // An error means that the node has ended.
-        let _ = self.tell.send(told).await;
+        let _ = self.tell.send(report).await;
     }
 }
 
