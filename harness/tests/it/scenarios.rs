@@ -1,4 +1,6 @@
 //! Every scenario succeeds, the same seed gives the same bytes, and random faults break nothing.
+//!
+//! These are samples: `.ci/run` sweeps more seeds of the same with the optimised program.
 
 use harness::sim::scenario::Script;
 use harness::sim::{Broken, Faults, Mutation, Ordinary, RunOptions};
@@ -29,12 +31,10 @@ fn all_expectations_hold() {
     let names = names();
     assert!(names.len() >= 40, "{names:?}");
     for name in names {
-        for seed in 1..=2 {
-            let outcome = read(&name).run(seed, &RunOptions::default()).expect("a valid scenario");
-            if let Some(Broken { time, line, what, .. }) = &outcome.broken {
-                let last: Vec<String> = outcome.last_moments(30).iter().map(ToString::to_string).collect();
-                panic!("{name}:{line}: {what} at {time:?}, seed {seed}\n{}", last.join("\n"));
-            }
+        let outcome = read(&name).run(1, &RunOptions::default()).expect("a valid scenario");
+        if let Some(Broken { time, line, what, .. }) = &outcome.broken {
+            let last: Vec<String> = outcome.last_moments(30).iter().map(ToString::to_string).collect();
+            panic!("{name}:{line}: {what} at {time:?}, seed 1\n{}", last.join("\n"));
         }
     }
 }
@@ -56,7 +56,7 @@ fn loss_and_a_crash_break_nothing() {
     let options =
         RunOptions { faults: Some(Faults::loss_and_one_crash()), stable_at_end: true, ..RunOptions::default() };
     let scenario = read("web-crash.scenario");
-    for seed in 0..10 {
+    for seed in 0..3 {
         let outcome = scenario.run(seed, &options).expect("a valid scenario");
         assert!(outcome.is_ok(), "seed {seed}: {:?}", outcome.broken);
     }
@@ -66,7 +66,7 @@ fn loss_and_a_crash_break_nothing() {
 #[test]
 fn an_ordinary_day_costs_the_others_nothing() {
     let script = read("ordinary-day.scenario");
-    for seed in 0..6 {
+    for seed in 0..2 {
         let day = script.with_day(seed, &Ordinary::for_one()).expect("a valid scenario");
         let outcome = day.run(seed, &RunOptions::default()).expect("a valid scenario");
         assert!(outcome.is_ok(), "seed {seed}: {:?}", outcome.broken);
