@@ -1,5 +1,6 @@
 //! Changes a document, records the changes, and checks whether the user may make them.
 
+use super::children::ChildIndex;
 use crate::acl::{Mode, Permissions};
 use crate::patch::{AttrChange, Changes, Ordered, compare};
 use crate::xml::{Document, XmlNode};
@@ -7,6 +8,7 @@ use crate::xml::{Document, XmlNode};
 /// A document under change. All changes of operations go through here, so that they are recorded and checked.
 pub(super) struct Editor<'a> {
     pub(super) doc: &'a mut Document,
+    index: &'a mut ChildIndex,
     pub(super) changes: Changes,
     /// Permissions before the operation; `None` where access control does not apply.
     pub(super) permissions: Option<Permissions>,
@@ -29,9 +31,10 @@ const MAX_DEPTH: usize = 256;
 const MAX_ATTRIBUTES: usize = 1024;
 
 impl<'a> Editor<'a> {
-    pub(super) fn new(doc: &'a mut Document, permissions: Option<Permissions>) -> Self {
+    pub(super) fn new(doc: &'a mut Document, index: &'a mut ChildIndex, permissions: Option<Permissions>) -> Self {
         Editor {
             doc,
+            index,
             changes: Changes::new(),
             permissions,
             denied: false,
@@ -40,6 +43,11 @@ impl<'a> Editor<'a> {
             beyond_status: false,
             oversized: false,
         }
+    }
+
+    /// The first child of `parent` with this name and id.
+    pub(super) fn child(&mut self, parent: XmlNode, name: &str, id: &str) -> Option<XmlNode> {
+        self.index.find(self.doc, parent, name, id)
     }
 
     fn check(&mut self, n: XmlNode, mode: Mode) {
@@ -83,6 +91,13 @@ impl<'a> Editor<'a> {
         }
         self.doc.set_attr(n, name, value);
         self.changes.set(n, name, how);
+        self.touch_attr(n, name);
+    }
+
+    fn touch_attr(&mut self, n: XmlNode, name: &str) {
+        if name == "id" {
+            self.index.renamed(self.doc, n);
+        }
         self.touch(n);
     }
 
@@ -102,7 +117,7 @@ impl<'a> Editor<'a> {
             self.check(n, Mode::Write);
             self.doc.remove_attr(n, name);
             self.changes.unset(n, name);
-            self.touch(n);
+            self.touch_attr(n, name);
         }
     }
 
@@ -111,6 +126,16 @@ impl<'a> Editor<'a> {
         let n = self.doc.append(parent, name);
         self.created(n);
         n
+    }
+
+    /// Appends a copy of an element without its children, if that is the same as setting its attributes one by one.
+    pub(super) fn append_bare(&mut self, parent: XmlNode, from: &Document, node: XmlNode) -> Option<XmlNode> {
+        if self.permissions.is_some() || from.attr_count(node) > MAX_ATTRIBUTES {
+            return None;
+        }
+        let n = self.doc.copy_bare(parent, from, node);
+        self.created(n);
+        Some(n)
     }
 
     /// Appends a deep copy of an element or comment.
@@ -129,6 +154,7 @@ impl<'a> Editor<'a> {
 
     fn created(&mut self, n: XmlNode) {
         self.measure(n);
+        self.index.appended(self.doc, n);
         self.changes.created.insert(n, ());
         self.touch(n);
     }
@@ -140,6 +166,7 @@ impl<'a> Editor<'a> {
             self.touch(parent);
         }
         self.changes.delete(self.doc, n);
+        self.index.removing(self.doc, n);
         self.doc.remove(n);
     }
 
@@ -150,6 +177,7 @@ impl<'a> Editor<'a> {
         self.measure(copy);
         self.compare(n, copy);
         self.touch(parent);
+        self.index.removing(self.doc, n);
         self.doc.remove(n);
     }
 
@@ -160,6 +188,7 @@ impl<'a> Editor<'a> {
         self.compare(old, copy);
         self.changed = true;
         self.beyond_status = true;
+        self.index.clear();
         self.doc.set_root(copy);
     }
 
@@ -210,6 +239,7 @@ impl<'a> Editor<'a> {
 
     /// Records the changes of a patch set that was applied. Moves are recorded, but do not count as a change [CB-9].
     pub(super) fn applied(&mut self, found: Changes) {
+        self.index.clear();
         found.created.keys().for_each(|&n| self.measure(n));
         let touched: Vec<XmlNode> = found.created.keys().chain(found.attrs.keys()).copied().collect();
         touched.into_iter().for_each(|n| self.touch(n));

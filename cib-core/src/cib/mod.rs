@@ -17,6 +17,7 @@
 //! # Ok::<(), cib_core::xml::XmlError>(())
 //! ```
 
+mod children;
 pub(crate) mod code;
 mod editor;
 pub mod moves;
@@ -38,7 +39,9 @@ pub use section::is_section;
 pub use version::{VERSION_ATTRIBUTES, Version, parse_int};
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::OnceLock;
 
+use self::children::ChildIndex;
 use crate::patch::digest;
 use crate::schema;
 use crate::xml::{Document, Found, Limits, XmlError};
@@ -49,6 +52,9 @@ pub struct Cib {
     doc: Document,
     /// Whether the last validation succeeded, and nothing but the status has changed since.
     valid: bool,
+    index: ChildIndex,
+    /// The versioned digest, once somebody has asked for it.
+    digest: OnceLock<String>,
 }
 
 impl Cib {
@@ -69,7 +75,7 @@ impl Cib {
     }
 
     fn of(doc: Document) -> Cib {
-        Cib { doc, valid: false }
+        Cib { doc, valid: false, index: ChildIndex::default(), digest: OnceLock::new() }
     }
 
     /// The document.
@@ -92,9 +98,14 @@ impl Cib {
         self.doc.write()
     }
 
-    /// The versioned digest, equal on all members that have the same version.
+    /// The versioned digest, equal on all members that have the same version. Linear in the document, once after each change.
     pub fn digest(&self) -> String {
-        digest::versioned(&self.doc)
+        self.digest.get_or_init(|| digest::versioned(&self.doc)).clone()
+    }
+
+    /// Answers a request that modifies nothing, as [`perform`](Self::perform) does. Others fail with [`Code::Eopnotsupp`].
+    pub fn look(&self, request: &Request) -> Outcome {
+        perform::look(&self.doc, request)
     }
 
     /// The matches of an XPath.
@@ -103,8 +114,10 @@ impl Cib {
     }
 
     /// Carries out a request. After a failure the document is as before [CB-6.2].
+    ///
+    /// A merge into the status costs as much as its input is long, whatever the size of the document, unless access control applies.
     pub fn perform(&mut self, request: &Request, holder: Holder) -> Outcome {
-        perform::perform(&mut self.doc, &mut self.valid, request, holder)
+        perform::perform(self, request, holder)
     }
 
     /// As [`perform`](Self::perform), for a request that all members carry out. If it hits a bug of this crate, the panic must not end all members at
@@ -116,6 +129,7 @@ impl Cib {
         catch_unwind(AssertUnwindSafe(|| self.perform(request, holder))).map_err(|panic| {
             if self.doc.has_checkpoint() {
                 self.doc.rollback();
+                self.index.clear();
             }
             let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
             text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_default()

@@ -193,11 +193,8 @@ fn merge(editor: &mut Editor<'_>, target: XmlNode, input: &Document, update: Xml
         for child in input.nodes(update) {
             match input.kind(child) {
                 Kind::Element => {
-                    let partner = partner(editor.doc, target, input, child);
-                    let partner = partner.unwrap_or_else(|| editor.append(target, input.name(child)));
                     // Done at once, because later children of the same name must find these attributes.
-                    merge_attributes(editor, partner, input, child, options);
-                    below.push((partner, child));
+                    below.push((merge_child(editor, target, input, child, options), child));
                 }
                 Kind::Comment => {
                     let text = input.text(child).unwrap_or_default();
@@ -217,6 +214,26 @@ fn merge(editor: &mut Editor<'_>, target: XmlNode, input: &Document, update: Xml
     }
 }
 
+/// Merges the attributes of an input child into its partner, which is created if there is none. Returns the partner.
+fn merge_child(
+    editor: &mut Editor<'_>,
+    target: XmlNode,
+    input: &Document,
+    child: XmlNode,
+    options: CallOptions,
+) -> XmlNode {
+    let partner = partner(editor, target, input, child);
+    if partner.is_none()
+        && !options.has(CallOptions::SCORE)
+        && let Some(copy) = editor.append_bare(target, input, child)
+    {
+        return copy;
+    }
+    let partner = partner.unwrap_or_else(|| editor.append(target, input.name(child)));
+    merge_attributes(editor, partner, input, child, options);
+    partner
+}
+
 fn merge_attributes(editor: &mut Editor<'_>, target: XmlNode, input: &Document, update: XmlNode, options: CallOptions) {
     for (name, value) in input.attrs(update) {
         let sum = if options.has(CallOptions::SCORE) {
@@ -229,11 +246,13 @@ fn merge_attributes(editor: &mut Editor<'_>, target: XmlNode, input: &Document, 
 }
 
 /// The child of `target` that an input child is merged into.
-fn partner(doc: &Document, target: XmlNode, input: &Document, child: XmlNode) -> Option<XmlNode> {
-    let mut same = doc.children_named(target, input.name(child));
+fn partner(editor: &mut Editor<'_>, target: XmlNode, input: &Document, child: XmlNode) -> Option<XmlNode> {
     if let Some(wanted) = id(input, child) {
-        same.find(|&c| doc.id(c) == Some(wanted))
-    } else if let Some(wanted) = input.attr(child, "id-ref").filter(|r| !r.is_empty()) {
+        return editor.child(target, input.name(child), wanted);
+    }
+    let doc = &*editor.doc;
+    let mut same = doc.children_named(target, input.name(child));
+    if let Some(wanted) = input.attr(child, "id-ref").filter(|r| !r.is_empty()) {
         same.find(|&c| doc.attr(c, "id-ref") == Some(wanted))
     } else {
         same.next()

@@ -3,7 +3,7 @@
 use super::editor::Editor;
 use super::operations::{self, Done};
 use super::request::{CallOptions, Operation, Request};
-use super::{Code, Version, parse_int, query};
+use super::{Cib, Code, Version, parse_int, query};
 use crate::acl::{Acl, Permissions};
 use crate::patch::{Patch, versions};
 use crate::schema;
@@ -53,22 +53,25 @@ impl Outcome {
 
 /// Carries out a request on a document. After a failure the document is as before.
 ///
-/// `valid`: the document is known to follow its schema. It is not validated again as long as only the status changes.
-pub(super) fn perform(doc: &mut Document, valid: &mut bool, request: &Request, holder: Holder) -> Outcome {
-    let acl = Acl::for_user(doc, request.user.as_deref(), &request.groups);
+/// A document that is known to follow its schema is not validated again as long as only the status changes.
+pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder) -> Outcome {
+    let Cib { doc, valid, index, digest } = cib;
     if !request.operation.modifies() {
-        return look(doc, request, acl.as_ref());
+        return look(doc, request);
     }
+    digest.take();
+    let acl = Acl::for_user(doc, request.user.as_deref(), &request.groups);
     let permissions = acl.as_ref().map(|acl| Permissions::of(acl, doc));
     doc.checkpoint();
     let mut still_valid = *valid;
-    let outcome = change(doc, &mut still_valid, request, holder, acl.as_ref(), permissions);
+    let outcome = change(Editor::new(doc, index, permissions), &mut still_valid, request, holder, acl.as_ref());
     let dry = request.options.has(CallOptions::DRY_RUN);
     if outcome.result.is_ok() && !dry {
         doc.commit();
         *valid = still_valid;
     } else {
         doc.rollback();
+        index.clear();
     }
     match (&acl, outcome.output) {
         (Some(acl), Some(output)) if outcome.result.is_err() => {
@@ -78,9 +81,9 @@ pub(super) fn perform(doc: &mut Document, valid: &mut bool, request: &Request, h
     }
 }
 
-fn look(doc: &Document, request: &Request, acl: Option<&Acl>) -> Outcome {
+pub(super) fn look(doc: &Document, request: &Request) -> Outcome {
     let result = match request.operation {
-        Operation::Query => match acl {
+        Operation::Query => match Acl::for_user(doc, request.user.as_deref(), &request.groups) {
             None => query::query(doc, request).map(Some),
             Some(acl) => match acl.filter(doc) {
                 None => Err(Code::Eacces),
@@ -96,17 +99,9 @@ fn look(doc: &Document, request: &Request, acl: Option<&Acl>) -> Outcome {
     }
 }
 
-fn change(
-    doc: &mut Document,
-    valid: &mut bool,
-    request: &Request,
-    holder: Holder,
-    acl: Option<&Acl>,
-    permissions: Option<Permissions>,
-) -> Outcome {
-    let source = versions(doc);
-    let before = Version::of(doc, doc.root(), 0);
-    let mut editor = Editor::new(doc, permissions);
+fn change(mut editor: Editor<'_>, valid: &mut bool, request: &Request, holder: Holder, acl: Option<&Acl>) -> Outcome {
+    let source = versions(editor.doc);
+    let before = Version::of(editor.doc, editor.doc.root(), 0);
     if let Err(failure) = run(&mut editor, request) {
         return Outcome::failure(failure.code, failure.output.map(|output| *output));
     }
@@ -134,7 +129,7 @@ fn change(
     if !request.final_versions {
         number(&mut editor, holder);
     }
-    let (changes, configuration) = (editor.changes, editor.configuration);
+    let Editor { doc, changes, configuration, .. } = editor;
     let patch = changes.patch(&source, doc);
     if let Err(code) = finish(doc, valid, request, holder, configuration) {
         return Outcome::failure(code, None);
@@ -196,7 +191,7 @@ fn track(doc: &mut Document, request: &Request) -> Result<(), Code> {
 
 fn newer_feature_set(theirs: &str) -> bool {
     let numbers = |text: &str| text.split('.').map(|f| f.parse::<u32>().unwrap_or(0)).collect::<Vec<u32>>();
-    numbers(theirs) > numbers(FEATURE_SET)
+    theirs != FEATURE_SET && numbers(theirs) > numbers(FEATURE_SET)
 }
 
 fn run(editor: &mut Editor<'_>, request: &Request) -> Done {
@@ -236,7 +231,6 @@ fn commit(editor: &mut Editor<'_>, request: &Request) -> Done {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cib::Cib;
 
     /// The name of a client whose requests panic.
     pub(super) const MISTAKEN: &str = "mistaken";

@@ -17,7 +17,11 @@ pub(super) fn query(doc: &Document, request: &Request) -> Result<Document, Code>
         None => doc.root(),
         Some(_) => Section::named(section).find(doc).ok_or(Code::Enxio)?,
     };
-    Ok(if options.has(CallOptions::NO_CHILDREN) { bare(doc, n) } else { doc.fragment(n) })
+    Ok(match options.has(CallOptions::NO_CHILDREN) {
+        true => bare(doc, n),
+        false if n == doc.root() => doc.clone(),
+        false => doc.fragment(n),
+    })
 }
 
 /// An element without its children.

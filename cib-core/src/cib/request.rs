@@ -237,7 +237,7 @@ impl Request {
 
     /// The request as element `cib_command`.
     pub fn to_message(&self) -> Document {
-        let mut doc = Document::new("cib_command");
+        let mut doc = Document::with_room("cib_command", 12);
         let root = doc.root();
         doc.set_attr(root, "t", "cib");
         doc.set_attr(root, "cib_op", self.operation.wire_name());

@@ -1,5 +1,6 @@
 //! The changes of a document, and their form as a patch set [CB-8.3].
 
+use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
@@ -132,11 +133,12 @@ impl Changes {
         if self.is_empty() {
             return None;
         }
-        let mut doc = Document::new("diff");
+        let mut doc = Document::with_room("diff", 24);
         let root = doc.root();
         doc.set_attr(root, "format", "2");
         let version = doc.append(root, "version");
-        for (name, values) in [("source", source), ("target", &super::versions(new))] {
+        for (name, values) in [("source", source.each_ref().map(String::as_str)), ("target", super::version_texts(new))]
+        {
             let n = doc.append(version, name);
             for (field, value) in VERSION_ATTRIBUTES.iter().zip(values) {
                 doc.set_attr(n, field, value);
@@ -153,50 +155,57 @@ impl Changes {
     }
 
     /// The nodes to visit: changed ones and all their ancestors.
-    fn touched(&self, new: &Document) -> Vec<bool> {
-        let mut touched = vec![false; new.table_len()];
+    fn touched(&self, new: &Document) -> FxHashMap<XmlNode, Below> {
+        let mut touched = FxHashMap::with_capacity_and_hasher(14, Default::default());
         for &n in self.created.keys().chain(self.moved.keys()).chain(self.attrs.keys()) {
-            let mut at = Some(n);
-            while let Some(n) = at.filter(|n| !touched[n.index()]) {
-                touched[n.index()] = true;
-                at = new.parent(n);
+            let (mut at, mut child) = (Some(n), None);
+            while let Some(n) = at {
+                let known = touched.contains_key(&n);
+                let below: &mut Below = touched.entry(n).or_default();
+                below.count += usize::from(child.is_some());
+                below.any = below.any.or(child);
+                (at, child) = (new.parent(n).filter(|_| !known), Some(n));
             }
         }
         touched
     }
 
-    /// Visits the changed parts of the new document in document order.
+    /// Visits the changed parts of the new document in document order. It looks at their siblings only to find that order.
     fn walk(&self, new: &Document, doc: &mut Document) {
         let touched = self.touched(new);
-        // One entry per open element: its next child, that child's place, and the place of the element itself.
-        let mut open: Vec<(Option<XmlNode>, usize, XmlNode, usize)> = Vec::new();
-        self.enter(new, new.root(), 0, doc);
-        open.push((new.first_node(new.root()), 0, new.root(), 0));
-        while let Some((next, at, n, place)) = open.last_mut() {
-            let Some(child) = *next else {
-                let (n, place) = (*n, *place);
-                open.pop();
-                self.leave(new, n, place, doc);
-                continue;
+        let mut left = Vec::with_capacity(16);
+        left.push(Visit::Enter(new.root(), Some(0)));
+        while let Some(visit) = left.pop() {
+            let (n, position) = match visit {
+                Visit::Enter(n, position) => (n, move || position.unwrap_or_else(|| new.position(n))),
+                Visit::Move(n, position) => {
+                    let change = entry(doc, "move", &path::path_of(new, n));
+                    doc.set_attr(change, "position", &position.to_string());
+                    continue;
+                }
             };
-            let position = *at;
-            *next = new.next_node(child);
-            *at += 1;
-            if !touched[child.index()] {
+            if !self.enter(new, n, position, doc) {
                 continue;
             }
-            if self.enter(new, child, position, doc) {
-                open.push((new.first_node(child), 0, child, position));
+            if self.moved.contains_key(&n) {
+                left.push(Visit::Move(n, position()));
+            }
+            match touched.get(&n).copied().unwrap_or_default() {
+                Below { count: 1, any: Some(only) } => left.push(Visit::Enter(only, None)),
+                Below { count, .. } => {
+                    let children = new.nodes_backwards(n).filter(|(_, child)| touched.contains_key(child)).take(count);
+                    left.extend(children.map(|(position, child)| Visit::Enter(child, Some(position))));
+                }
             }
         }
     }
 
     /// Writes the entries of a node that come before those of its children; false if the children are not to be visited.
-    fn enter(&self, new: &Document, n: XmlNode, position: usize, doc: &mut Document) -> bool {
+    fn enter(&self, new: &Document, n: XmlNode, position: impl Fn() -> usize, doc: &mut Document) -> bool {
         if self.created.contains_key(&n) {
             let parent = new.parent(n).map_or(String::new(), |parent| path::path_of(new, parent));
             let change = entry(doc, "create", &parent);
-            doc.set_attr(change, "position", &position.to_string());
+            doc.set_attr(change, "position", &position().to_string());
             doc.copy(change, new, n);
             return false;
         }
@@ -219,13 +228,21 @@ impl Changes {
         }
         true
     }
+}
 
-    fn leave(&self, new: &Document, n: XmlNode, position: usize, doc: &mut Document) {
-        if self.moved.contains_key(&n) {
-            let change = entry(doc, "move", &path::path_of(new, n));
-            doc.set_attr(change, "position", &position.to_string());
-        }
-    }
+/// The children of a node that are changed, or have something changed below them.
+#[derive(Clone, Copy, Default)]
+struct Below {
+    count: usize,
+    any: Option<XmlNode>,
+}
+
+/// What is left to do in a walk over changes.
+enum Visit {
+    /// A node, with its position if that is known.
+    Enter(XmlNode, Option<usize>),
+    /// The entry of a node that has moved, after those of its children.
+    Move(XmlNode, usize),
 }
 
 fn entry(doc: &mut Document, operation: &str, path: &str) -> XmlNode {

@@ -89,7 +89,7 @@ const BUFFER: usize = 16 << 10;
 
 impl Hash {
     fn new() -> Self {
-        Hash { md5: Md5::new(), buffer: String::with_capacity(BUFFER + 1024) }
+        Hash { md5: Md5::new(), buffer: String::with_capacity(512) }
     }
 
     fn finish(mut self) -> String {

@@ -196,5 +196,9 @@ pub fn diff_without_version(old: &Document, new: &Document, ordered: Ordered) ->
 
 /// The version attributes of a document as text; in patch sets a missing one is written as `1` [CB-8.1].
 pub(crate) fn versions(doc: &Document) -> [String; 3] {
-    VERSION_ATTRIBUTES.map(|name| doc.attr(doc.root(), name).unwrap_or("1").to_owned())
+    version_texts(doc).map(str::to_owned)
+}
+
+fn version_texts(doc: &Document) -> [&str; 3] {
+    VERSION_ATTRIBUTES.map(|name| doc.attr(doc.root(), name).unwrap_or("1"))
 }

@@ -7,7 +7,7 @@ use crate::xml::{Document, XmlNode};
 /// The path of a node: `/NAME`, followed by `[@id='ID']` where there is an id, for each element from the root down. The
 /// last step of a comment is `/comment`.
 pub fn path_of(doc: &Document, n: XmlNode) -> String {
-    let mut out = String::new();
+    let mut out = String::with_capacity(128);
     push_path(doc, n, &mut out);
     out
 }

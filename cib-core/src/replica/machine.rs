@@ -6,6 +6,7 @@ mod numbers;
 
 use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use self::acknowledge::Unconfirmed;
 use self::held::Held;
@@ -15,7 +16,7 @@ use super::progress::Progress;
 use super::store::{self, Finding, Stored};
 use super::{Cause, Changed, Config, MemberId, Output, Phase, RequestId, Status, View};
 use crate::cib::{Cib, Code, Holder, Operation, Request, Version};
-use crate::patch::{Ordered, digest, patch_set};
+use crate::patch::{Ordered, patch_set};
 use crate::schema;
 use crate::xml::Document;
 
@@ -23,7 +24,8 @@ use crate::xml::Document;
 #[derive(Debug)]
 pub struct Replica {
     config: Config,
-    cib: Cib,
+    /// Copied only if it changes while a reader has it.
+    cib: Arc<Cib>,
     phase: Phase,
     peers: Vec<MemberId>,
     quorate: bool,
@@ -77,7 +79,7 @@ impl Replica {
         let replica = Replica {
             next_number: (u64::from(config.incarnation) << 32) + 1,
             config,
-            cib,
+            cib: Arc::new(cib),
             phase: Phase::Alone,
             peers: Vec::new(),
             quorate: false,
@@ -110,6 +112,16 @@ impl Replica {
     /// The copy.
     pub fn cib(&self) -> &Cib {
         &self.cib
+    }
+
+    /// The copy as it is now, for a reader that takes its time. This costs nothing, unless the copy changes before the reader is done.
+    pub fn snapshot(&self) -> Arc<Cib> {
+        Arc::clone(&self.cib)
+    }
+
+    /// Whether the copy follows its schema. Otherwise all requests are refused.
+    pub fn is_usable(&self) -> bool {
+        self.usable
     }
 
     /// Its phase in making the copies equal.
@@ -205,7 +217,7 @@ impl Replica {
                 self.send(number, request);
             }
             Ok(request) => {
-                let outcome = self.cib.perform(&request, Holder::Member);
+                let outcome = self.cib.look(&request);
                 self.outputs.push_back(Output::Reply { id, result: outcome.result, output: outcome.output });
             }
         }
@@ -360,7 +372,7 @@ impl Replica {
         }
         let before = self.cib.version();
         let holder = if self.has_say() { Holder::Member } else { Holder::Minority };
-        let outcome = match self.cib.perform_guarded(request, holder) {
+        let outcome = match Arc::make_mut(&mut self.cib).perform_guarded(request, holder) {
             Ok(outcome) => outcome,
             Err(why) => {
                 self.outputs.push_back(Output::Failed { origin: from, operation: request.operation, why });
@@ -371,7 +383,9 @@ impl Replica {
             // Also if only the version rose, because an acknowledged version must not be lost.
             let after = self.cib.version();
             let rose = (before.admin_epoch, before.epoch) != (after.admin_epoch, after.epoch);
-            let writes = rose || outcome.configuration || request.operation.writes_through();
+            // The status is not stored, so a transaction on it alone would write the same file again.
+            let writes =
+                rose || outcome.configuration || (request.operation.writes_through() && !is_of_status(request));
             self.unsaved |= writes;
             self.check_at = Some(now + self.config.check_after);
             if self.has_say() {
@@ -461,7 +475,7 @@ impl Replica {
         }
         let patch = patch_set(&self.cib, &fresh, Ordered::Yes);
         if patch.is_some() {
-            self.cib = fresh;
+            self.cib = Arc::new(fresh);
             self.unsaved = true;
             self.usable = schema::validate(&self.cib).is_ok();
             self.outputs.push_back(Output::Changed(Changed {
@@ -490,9 +504,16 @@ impl Replica {
         if self.phase != Phase::Synchronized || from == self.config.member || self.cib.version() != version {
             return;
         }
-        let ours = digest::versioned(&self.cib);
+        let ours = self.cib.digest();
         if ours != theirs {
             self.broadcast(&Message::Diverged { version, digest: ours });
         }
     }
+}
+
+/// Whether a request is a transaction that can change nothing but the status.
+fn is_of_status(request: &Request) -> bool {
+    let Some(members) = request.input.as_ref().filter(|_| request.operation == Operation::Commit) else { return false };
+    let within = |section: &str| section == "status" || section.starts_with("/cib/status/");
+    members.children(members.root()).all(|member| members.attr(member, "cib_section").is_some_and(within))
 }

@@ -54,6 +54,8 @@ pub(super) struct Node {
     pub(super) last: u32,
     pub(super) prev: u32,
     pub(super) next: u32,
+    /// The number of child nodes.
+    pub(super) count: u32,
     pub(super) attrs: u32,
     pub(super) attrs_len: u16,
     pub(super) attrs_cap: u16,
@@ -81,6 +83,17 @@ impl Document {
     /// A document with an empty root element. For names that are invalid in XML, see [`set_attr`](Self::set_attr).
     pub fn new(root_name: &str) -> Document {
         let mut doc = Document::empty();
+        let name = doc.intern(root_name);
+        doc.root = doc.new_node(name).0;
+        doc
+    }
+
+    /// The same with room for about so many elements, so that a small document does not grow step by step.
+    pub(crate) fn with_room(root_name: &str, elements: usize) -> Document {
+        let mut doc = Document::empty();
+        doc.nodes.reserve(elements);
+        doc.attrs.reserve(elements * 5);
+        doc.text.reserve(elements * 60);
         let name = doc.intern(root_name);
         doc.root = doc.new_node(name).0;
         doc
@@ -162,8 +175,12 @@ impl Document {
 
     /// The interned form of `name`, if the document has ever held it: for comparing many names at once.
     pub fn find_name(&self, name: &str) -> Option<Name> {
-        let encoded = || if is_name(name) { None } else { self.names.find(&encoded_name(name)) };
-        self.names.find(name).or_else(|| if self.names.has_encoded() { encoded() } else { None })
+        self.names.find(name).or_else(|| if self.names.has_encoded() { self.find_encoded(name) } else { None })
+    }
+
+    #[cold]
+    fn find_encoded(&self, name: &str) -> Option<Name> {
+        if is_name(name) { None } else { self.names.find(&encoded_name(name)) }
     }
 
     /// The text of an interned name.
@@ -288,15 +305,29 @@ impl Document {
         self.descendants(n).find(|&d| self.id(d) == Some(id))
     }
 
-    /// The number of sibling nodes before `n`.
+    /// The number of child nodes of any kind.
+    pub(crate) fn node_count(&self, n: XmlNode) -> usize {
+        self.node(n).count as usize
+    }
+
+    /// The child nodes of any kind from the last to the first, each with its [`position`](Self::position).
+    pub(crate) fn nodes_backwards(&self, n: XmlNode) -> impl Iterator<Item = (usize, XmlNode)> {
+        let nodes = core::iter::successors(link(self.node(n).last), |&n| self.previous_node(n));
+        (0..self.node_count(n)).rev().zip(nodes)
+    }
+
+    /// The number of sibling nodes before `n`. Linear in its distance from the first or the last of them, whichever is nearer.
     pub fn position(&self, n: XmlNode) -> usize {
-        let mut at = self.node(n).prev;
-        let mut count = 0;
-        while at != NONE {
-            count += 1;
-            at = self.nodes[at as usize].prev;
+        let Node { parent, mut prev, mut next, .. } = *self.node(n);
+        let mut steps = 0;
+        while prev != NONE {
+            if next == NONE {
+                return self.node_count(XmlNode(parent)) - 1 - steps;
+            }
+            (prev, next) = (self.nodes[prev as usize].prev, self.nodes[next as usize].next);
+            steps += 1;
         }
-        count
+        steps
     }
 }
 

@@ -9,12 +9,12 @@ use super::text::{comment, encoded_name, storable};
 const COMPACT_FROM: usize = 1 << 16;
 
 /// A cache for copying: the names in this document of the first names of another one.
-type Known = [Name; 128];
-const UNKNOWN: Known = [Name::FREE; 128];
+type Known = [Name; 192];
+const UNKNOWN: Known = [Name::FREE; 192];
 
 impl Document {
     pub(super) fn intern(&mut self, name: &str) -> Name {
-        if let Some(name) = self.names.find(name) {
+        if let Some(name) = self.names.known(name) {
             return name;
         }
         if is_name(name) { self.names.intern(name) } else { self.names.intern(&encoded_name(name)) }
@@ -28,6 +28,7 @@ impl Document {
             last: NONE,
             prev: NONE,
             next: NONE,
+            count: 0,
             attrs: 0,
             attrs_len: 0,
             attrs_cap: 0,
@@ -266,6 +267,7 @@ impl Document {
         };
         let node = &mut self.nodes[n.0 as usize];
         (node.parent, node.prev, node.next) = (parent.0, prev, next);
+        self.nodes[parent.0 as usize].count += 1;
         match prev {
             NONE => self.nodes[parent.0 as usize].first = n.0,
             p => self.nodes[p as usize].next = n.0,
@@ -278,6 +280,7 @@ impl Document {
 
     pub(super) fn unlink_quietly(&mut self, n: XmlNode) {
         let Node { parent, prev, next, .. } = *self.node(n);
+        self.nodes[parent as usize].count -= 1;
         match prev {
             NONE => self.nodes[parent as usize].first = next,
             p => self.nodes[p as usize].next = next,
@@ -412,6 +415,9 @@ impl Document {
 
     /// The counterpart, in this document, of a name of another document.
     fn translate(&mut self, from: &Document, name: Name, known: &mut Known) -> Name {
+        if let Some(common) = self.names.adopt(name) {
+            return common;
+        }
         let Some(ours) = known.get_mut(name.index()) else { return self.intern(from.name_text(name)) };
         if *ours == Name::FREE {
             *ours = self.intern(from.name_text(name));

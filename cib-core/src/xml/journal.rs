@@ -30,7 +30,7 @@ impl Document {
     /// If a journal is already kept.
     pub fn checkpoint(&mut self) {
         assert!(self.journal.is_none(), "one checkpoint at a time");
-        self.journal = Some(Vec::new());
+        self.journal = Some(Vec::with_capacity(8));
     }
 
     /// Whether a journal is kept.
@@ -79,9 +79,10 @@ impl Document {
         }
     }
 
-    /// Records the attributes of `n` before they change.
+    /// Records the attributes of `n` before they change: once for changes that follow each other.
     pub(super) fn save_attrs(&mut self, n: XmlNode) {
-        if self.journal.is_some() {
+        let is_saved = |journal: &Vec<Undo>| matches!(journal.last(), Some(Undo::Attrs(last, _)) if *last == n);
+        if self.journal.as_ref().is_some_and(|journal| !is_saved(journal)) {
             let old = SmallVec::from_slice(self.attr_slice(n));
             self.record(Undo::Attrs(n, old));
         }

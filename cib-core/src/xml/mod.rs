@@ -29,6 +29,7 @@
 
 mod attributes;
 mod characters;
+mod common;
 mod document;
 mod edit;
 mod equal;

@@ -4,6 +4,8 @@ use core::hash::Hasher;
 use hashbrown::HashTable;
 use rustc_hash::FxHasher;
 
+use super::common;
+
 /// An interned element or attribute name of one document; see [`Document::find_name`](super::Document::find_name).
 ///
 /// Two `Name`s of the same document are equal if the names are. `Name`s of different documents cannot be compared, except
@@ -14,7 +16,7 @@ pub struct Name(pub(super) u32);
 impl Name {
     /// The name `id`, the same in every document.
     pub const ID: Name = Name(0);
-    /// The number of the name in its document, counted from 0.
+    /// The number of the name in its document, for small side tables.
     pub(crate) fn index(self) -> usize {
         self.0 as usize
     }
@@ -34,10 +36,15 @@ impl Name {
     }
 }
 
+/// The number of the first name that is not a [common] one.
+const OWN: u32 = common::NAMES.len() as u32;
+
 /// The table of names of one document.
 #[derive(Clone)]
 pub(super) struct Names {
-    /// All names, one after the other.
+    /// The [common] names that it has, a bit for each.
+    common: u128,
+    /// All other names, one after the other.
     text: String,
     /// Where each of them ends.
     ends: Vec<u32>,
@@ -60,31 +67,58 @@ fn hash(name: &str) -> u64 {
 
 impl Names {
     pub(super) fn new() -> Self {
-        let mut names = Names {
-            text: String::with_capacity(512),
-            ends: Vec::with_capacity(64),
-            table: HashTable::with_capacity(64),
+        Names {
+            common: 1 << Name::ID.0,
+            text: String::new(),
+            ends: Vec::new(),
+            table: HashTable::new(),
             encoded: false,
-        };
-        names.intern("id");
-        names
+        }
     }
 
+    #[inline]
     pub(super) fn find(&self, name: &str) -> Option<Name> {
-        self.table.find(hash(name), |&i| part(&self.text, &self.ends, i) == name).map(|&i| Name(i))
+        match common::number(name) {
+            Some(number) => (self.common >> number & 1 == 1).then_some(Name(number)),
+            None => self.find_own(name),
+        }
+    }
+
+    fn find_own(&self, name: &str) -> Option<Name> {
+        self.table.find(hash(name), |&i| part(&self.text, &self.ends, i) == name).map(|&i| Name(OWN + i))
+    }
+
+    /// Takes a name of any document, if it is a common one.
+    pub(super) fn adopt(&mut self, name: Name) -> Option<Name> {
+        (name.0 < OWN).then(|| {
+            self.common |= 1 << name.0;
+            name
+        })
+    }
+
+    /// The name, if it is a common one or known already.
+    #[inline]
+    pub(super) fn known(&mut self, name: &str) -> Option<Name> {
+        match common::number(name) {
+            Some(number) => self.adopt(Name(number)),
+            None => self.find_own(name),
+        }
     }
 
     pub(super) fn intern(&mut self, name: &str) -> Name {
-        let h = hash(name);
-        if let Some(&i) = self.table.find(h, |&i| part(&self.text, &self.ends, i) == name) {
-            return Name(i);
+        if let Some(known) = self.known(name) {
+            return known;
+        }
+        if self.ends.is_empty() {
+            (self.text, self.ends, self.table) =
+                (String::with_capacity(512), Vec::with_capacity(56), HashTable::with_capacity(56));
         }
         self.encoded |= name == "_" || name.contains("_x");
         let i = self.ends.len() as u32;
         self.text.push_str(name);
         self.ends.push(u32::try_from(self.text.len()).expect("less than 4 GiB of names"));
-        self.table.insert_unique(h, i, |&i| hash(part(&self.text, &self.ends, i)));
-        Name(i)
+        self.table.insert_unique(hash(name), i, |&i| hash(part(&self.text, &self.ends, i)));
+        Name(OWN + i)
     }
 
     /// Whether some names are stored only in their encoded form.
@@ -92,12 +126,13 @@ impl Names {
         self.encoded
     }
 
+    #[inline]
     pub(super) fn text(&self, name: Name) -> &str {
-        part(&self.text, &self.ends, name.0)
+        common::NAMES.get(name.index()).copied().unwrap_or_else(|| part(&self.text, &self.ends, name.0 - OWN))
     }
 
     pub(super) fn len(&self) -> usize {
-        self.ends.len()
+        self.common.count_ones() as usize + self.ends.len()
     }
 }
 

@@ -34,8 +34,8 @@ pub(super) struct Parser<'a> {
 impl<'a> Parser<'a> {
     pub(super) fn new(source: &'a str, limits: &'a Limits) -> Self {
         let mut doc = Document::empty();
-        doc.nodes.reserve(source.len() / 128);
-        doc.attrs.reserve(source.len() / 28);
+        doc.nodes.reserve(source.len() / 128 + 8);
+        doc.attrs.reserve(source.len() / 28 + 16);
         Parser {
             source,
             limits,
@@ -200,6 +200,7 @@ impl<'a> Parser<'a> {
             last => self.doc.nodes[last as usize].next = n.0,
         }
         self.doc.nodes[parent].last = n.0;
+        self.doc.nodes[parent].count += 1;
     }
 
     pub(super) fn name(&mut self, name: &str, at: usize) -> Result<Name, Fault> {

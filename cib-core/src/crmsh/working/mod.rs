@@ -237,6 +237,15 @@ impl<'a> Configuration<'a> {
         text
     }
 
+    /// Each object with its text in the language, with the values of secret names hidden. Linear in the configuration.
+    #[must_use]
+    pub fn show_each(&self) -> Vec<(Object, String)> {
+        let rules = self.referred_rules();
+        let printer = self.printer(&rules, &self.preferences.obscured, self.objects_of(Keyword::Node).count());
+        let text = |object: Object| printer.show(object.keyword, object.node, self.only_xml.contains(&object.node));
+        self.objects().into_iter().map(|object| (object, text(object))).collect()
+    }
+
     /// The whole configuration in the language, with the values of secret names hidden.
     #[must_use]
     pub fn show(&self) -> String {

@@ -158,9 +158,17 @@ impl Evaluation<'_> {
     fn axis(&mut self, step: &Step, item: Item, out: &mut Vec<Item>) -> Result<(), XPathError> {
         let doc = self.doc;
         let mut visited = 0;
+        let name = match &step.test {
+            Test::Name(name) => doc.find_name(name).filter(|&found| doc.name_text(found) == name),
+            _ => None,
+        };
         let mut push = |candidate: Item| {
             visited += 1;
-            if passes(doc, &step.test, step.axis, candidate) {
+            let passes = match (&step.test, candidate) {
+                (Test::Name(_), Item::Node(n)) => name.is_some() && doc.name_ix(n) == name,
+                _ => passes(doc, &step.test, step.axis, candidate),
+            };
+            if passes {
                 out.push(candidate);
             }
         };
