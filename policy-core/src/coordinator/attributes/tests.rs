@@ -143,7 +143,7 @@ fn a_lost_writer_is_replaced_and_its_values_go() {
     net.settle();
     assert!(net.managers[0].is_writer());
     assert_eq!(net.value(0, "A", "n1"), None);
-    let erased = CibWrite::Delete { xpath: "//node_state[@uname='n1']/transient_attributes".into() };
+    let erased = CibWrite::Delete { xpath: "/cib/status/node_state[@uname='n1']/transient_attributes".into() };
     assert!(net.writes.iter().any(|(from, w)| *from == 2 && w.contains(&erased)));
 }
 

@@ -143,7 +143,7 @@ impl Attributes {
 }
 
 fn erasure(node: &str) -> CibWrite {
-    CibWrite::Delete { xpath: format!("//node_state[@uname='{node}']/transient_attributes") }
+    CibWrite::Delete { xpath: format!("/cib/status/node_state[@uname='{node}']/transient_attributes") }
 }
 
 fn write_value(name: &str, attribute: &Attribute, id: &str, of: &Value) -> CibWrite {
@@ -157,7 +157,7 @@ fn write_value(name: &str, attribute: &Attribute, id: &str, of: &Value) -> CibWr
         // Selects exactly one pair by the ids and the name. The name is in the kind of quotes that it does not contain.
         let quoted = ['\'', '"'].into_iter().find(|quote| !name.contains(*quote));
         let named = quoted.map_or_else(String::new, |quote| format!(" and @name={quote}{name}{quote}"));
-        let set = format!("//node_state[@id='{id}']/transient_attributes/{kind}[@id='{set}']");
+        let set = format!("/cib/status/node_state[@id='{id}']/transient_attributes/{kind}[@id='{set}']");
         return CibWrite::Delete { xpath: format!("{set}/nvpair[@id='{pair}'{named}]") };
     };
     CibWrite::merge("status", |doc, root| {

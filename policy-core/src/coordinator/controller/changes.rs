@@ -238,7 +238,10 @@ impl Controller {
                 self.abort(now, Abort::restart("Resource operation removal"));
             }
         } else if path.contains("/lrm[") && !expected_down {
-            self.abort(now, Abort::restart("Resource state removal"));
+            // The history of a remote node is deleted whenever it is connected.
+            let comes = node_state_of(path).is_some_and(|node| self.transition.is_connecting(node));
+            let abort = if comes { Abort::for_remote } else { Abort::restart };
+            self.abort(now, abort("Resource state removal"));
         } else if path.contains("/node_state[") && !path.contains("/lrm[") && !expected_down {
             self.abort(now, Abort::restart("Node state removal"));
         }

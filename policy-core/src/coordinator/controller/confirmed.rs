@@ -23,6 +23,11 @@ impl SinceConfirmed {
         self.0 = to_another.then(Vec::new);
     }
 
+    /// Whether a confirmation is on its way.
+    pub(super) fn keeps(&self) -> bool {
+        self.0.is_some()
+    }
+
     fn keep(&mut self, about: String, write: &CibWrite) {
         if let Some(writes) = &mut self.0 {
             writes.retain(|(known, _)| *known != about);
@@ -37,26 +42,27 @@ impl SinceConfirmed {
 
 impl Controller {
     /// Writes to the history of a node; `about` are the names of the entries.
-    pub(super) fn write_history(&mut self, node: &str, about: String, write: CibWrite) {
-        if node == self.own.place.uuid {
-            self.since_confirmed.keep(about, &write);
+    pub(super) fn write_history(&mut self, node: &str, about: impl FnOnce() -> String, write: CibWrite) {
+        if self.since_confirmed.keeps() && node == self.own.place.uuid {
+            self.since_confirmed.keep(about(), &write);
         }
         self.write(vec![write], WriteEnd::Nothing);
     }
 
     /// Deletes the matches of a path from the history of a node.
     pub(super) fn delete_in_history(&mut self, node: &str, xpath: String) {
-        self.write_history(node, xpath.clone(), CibWrite::Delete { xpath });
+        self.write_history(node, || xpath.clone(), CibWrite::Delete { xpath: xpath.clone() });
     }
 
     /// The CIB has changed. If the coordinator has replaced the history by the confirmed one, writes the later results again. A
     /// completely new CIB (`patch` is `None`) may or may not have them, so they are written again, too.
     pub(super) fn renew_history(&mut self, changes: &[CibChange], patch: Option<&Document>) {
+        let replaced = |patch: &Document| changes.iter().any(|change| self.replaces_history(change, patch));
+        if !self.since_confirmed.keeps() || !patch.is_none_or(replaced) {
+            return;
+        }
         let writes = self.since_confirmed.writes();
-        if let Some(patch) = patch {
-            if self.since_confirmed.0.is_none() || !changes.iter().any(|change| self.replaces_history(change, patch)) {
-                return;
-            }
+        if patch.is_some() {
             self.since_confirmed.0 = None;
         }
         if !writes.is_empty() {

@@ -115,10 +115,7 @@ impl Connection {
 impl Operation {
     /// Whether it is an operation on a connection to a remote node.
     pub(super) fn is_connection(&self) -> bool {
-        let agent = &self.agent;
-        agent.class.as_deref() == Some("ocf")
-            && agent.provider.as_deref() == Some("pacemaker")
-            && agent.agent.as_deref() == Some("remote")
+        self.agent.is_connection()
     }
 
     fn parameter(&self, names: &[&str]) -> Option<&str> {
@@ -135,7 +132,7 @@ impl Controller {
     pub(super) fn run_connection(&mut self, now: Duration, operation: &Operation) {
         let name = operation.resource.clone();
         let call = operation.call;
-        let connection = self.connections.entry(name.clone()).or_default();
+        let connection = self.connections.get_or_new(&name);
         let timeout = Duration::from_millis(operation.timeout_ms);
         let going = |until| Going { call, task: operation.task.clone(), until, began: now };
         match operation.task.as_str() {
@@ -224,7 +221,7 @@ impl Controller {
             self.remote_lrms.remove(name);
             self.remote_down(name, false);
         }
-        self.connections.insert(name.to_owned(), Connection { going: connection.going, ..Connection::default() });
+        self.connections.get_or_new(name).going = connection.going;
         self.end_connection(now, name, call, 0, op_status::DONE, "");
         self.connections.remove(name);
     }
@@ -321,9 +318,7 @@ impl Controller {
 
     /// Handles the timers of all connections that are due.
     pub(super) fn connections_due(&mut self, now: Duration) {
-        let due = |c: &Connection| c.wakes_at().is_some_and(|at| at <= now);
-        let names: Vec<String> = self.connections.iter().filter(|(_, c)| due(c)).map(|(n, _)| n.clone()).collect();
-        for name in names {
+        for name in self.connections.due(now) {
             self.connection_due(now, &name);
         }
     }

@@ -18,16 +18,23 @@ pub(super) struct Abort {
     priority: i32,
     completion: Completion,
     reason: String,
+    /// Whether connections to remote nodes are still started.
+    connects: bool,
 }
 
 impl Abort {
     pub(super) fn new(priority: i32, completion: Completion, reason: &str) -> Self {
-        Abort { priority, completion, reason: reason.to_owned() }
+        Abort { priority, completion, reason: reason.to_owned(), connects: false }
     }
 
     /// Highest priority, schedule again.
     pub(super) fn restart(reason: &str) -> Self {
         Abort::new(INFINITY, Completion::Restart, reason)
+    }
+
+    /// The same because a remote node has come, which is no reason to keep others waiting.
+    pub(super) fn for_remote(reason: &str) -> Self {
+        Abort { connects: true, ..Abort::restart(reason) }
     }
 }
 
@@ -351,7 +358,7 @@ impl Controller {
     }
 
     pub(super) fn drop_action_timers(&mut self) {
-        self.timers.retain(|timer, _| !matches!(timer, Timer::Action(_)));
+        self.timers.retain(|timer| !matches!(timer, Timer::Action(_)));
     }
 
     // --- aborts ------------------------------------------------------------------------------------------------------
@@ -364,7 +371,11 @@ impl Controller {
         self.schedule.delayed = None;
         self.schedule.forget();
         self.log(Event::Aborted { number: self.transition.number(), reason: abort.reason.clone() });
-        if self.transition.abort(abort.priority, abort.completion, &abort.reason) {
+        let runs = match abort.connects {
+            true => self.transition.abort_but_connect(&abort.reason),
+            false => self.transition.abort(abort.priority, abort.completion, &abort.reason),
+        };
+        if runs {
             self.pass_wanted = true;
         } else {
             self.schedule_later(now);

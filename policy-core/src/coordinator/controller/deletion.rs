@@ -64,7 +64,7 @@ impl Controller {
             }
         }
         for uuid in places {
-            let lrm = format!("//node_state[@id='{uuid}']/lrm");
+            let lrm = format!("/cib/status/node_state[@id='{uuid}']/lrm");
             let xpath = match &deletion.resource {
                 Some(name) => format!("{lrm}/lrm_resources/lrm_resource[@id='{name}']"),
                 None => lrm,
@@ -91,7 +91,7 @@ impl Controller {
         };
         for name in forgotten {
             self.cancel_recurring_of(remote, &name);
-            let connection = self.connections.contains_key(&name);
+            let connection = self.connections.get(&name).is_some();
             let Some(lrm) = self.lrm(remote) else { return };
             lrm.operations.retain(|_, r| r.operation.resource != name);
             lrm.remembered.remove(&name);

@@ -237,7 +237,7 @@ impl Controller {
         peer.set_phase(JoinPhase::Confirmed);
         let name = peer.name.clone();
         let xml = if *from == self.me.id { self.my_node_state() } else { node_state.clone() };
-        let state = format!("//node_state[@uname='{name}']");
+        let state = format!("/cib/status/node_state[@uname='{name}']");
         let mut writes = if self.options.shutdown_lock {
             vec![
                 CibWrite::Delete { xpath: format!("{state}/lrm/lrm_resources/lrm_resource[not(@shutdown-lock)]") },
@@ -357,6 +357,7 @@ impl Controller {
         let me = self.me.name.clone();
         let features = self.me.feature_set.to_string();
         self.outputs.push_back(Output::Attribute(attributes::Request::update("#feature-set", Some(&features), &me)));
+        self.write_results();
         let node_state = self.my_node_state();
         self.join.confirmed = self.join.asked;
         self.send(Receiver::Node(*from), Message::JoinConfirm { join: *join, node_state });

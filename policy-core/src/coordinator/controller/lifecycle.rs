@@ -150,7 +150,9 @@ impl Controller {
         let Some(peer) = self.peers.get(id) else { return };
         let (active, node) = (peer.is_active(), peer.name.clone());
         self.repetitions.forget();
-        if change == Change::Online && !self.is_dc && id != self.me.id {
+        // Every member takes note of a greeting, whomever it is for. So one is enough for all that come together.
+        let greets = |output: &Output| matches!(output, Output::Send { message: Message::Hello, .. });
+        if change == Change::Online && !self.is_dc && id != self.me.id && !self.outputs.iter().any(greets) {
             self.send(Receiver::Node(id), Message::Hello);
         }
         if change == Change::Member {

@@ -6,6 +6,7 @@ use super::{Alert, CibWrite, Controller, Event, Message, NodeId, Operation, Outp
 use crate::coordinator::attributes;
 use crate::coordinator::transition::TransitionKey;
 use crate::scheduler::graph::{Action, Place, Primitive};
+use cib_core::xml::{Document, XmlNode};
 use std::time::Duration;
 
 /// A recurring operation with a longer start delay than this is answered at once ([CT-6.1]).
@@ -116,7 +117,9 @@ impl Controller {
         if operation.interval_ms > 0 {
             self.cancel_same(&operation);
         }
-        self.write_pending(now, &operation);
+        if !self.puts_off_pending(now, &operation) {
+            self.write_pending(now, &operation);
+        }
         self.log(Event::Executing {
             task: operation.task.clone(),
             resource: operation.resource.clone(),
@@ -220,7 +223,7 @@ impl Controller {
     pub(super) fn delete_entry(&mut self, remote: Option<&str>, key: &str, call: Option<u32>) {
         let place = self.place_of(remote);
         let of_call = call.map_or_else(String::new, |call| format!(" and @call-id='{call}'"));
-        let xpath = format!("//node_state[@uname='{}']//lrm_rsc_op[@id='{key}'{of_call}]", place.name);
+        let xpath = format!("/cib/status/node_state[@uname='{}']//lrm_rsc_op[@id='{key}'{of_call}]", place.name);
         self.delete_in_history(&place.uuid, xpath);
     }
 
@@ -236,7 +239,7 @@ impl Controller {
     }
 
     /// [CT-6.4]
-    fn write_pending(&mut self, now: Duration, operation: &Operation) {
+    pub(super) fn write_pending(&mut self, now: Duration, operation: &Operation) {
         let recorded = operation.meta("record_pending").is_none_or(|v| cib_core::rules::is_true(Some(v)));
         if !Record::is_recordable(&operation.task) || !recorded {
             return;
@@ -254,31 +257,49 @@ impl Controller {
 
     /// Merges one result into the history of a node ([CT-6.2]).
     pub(super) fn write_record(&mut self, record: &Record, place: &Place) {
-        let operation = &record.operation;
-        let me = self.me.name.clone();
-        let remote = self.is_remote(&place.name);
-        let write = CibWrite::merge("status", |doc, root| {
-            let state = doc.append(root, "node_state");
-            doc.set_attr(state, "id", &place.uuid);
-            doc.set_attr(state, "uname", &place.name);
-            if remote {
-                doc.set_attr(state, "remote_node", "true");
+        let write = self.history_write([(place, record)]);
+        self.write_history(
+            &place.uuid,
+            || format!("{} {}", record.operation.resource, record.entries().join(" ")),
+            write,
+        );
+    }
+
+    /// The write that merges results into the histories of their nodes. Those of one node should follow each other.
+    pub(super) fn history_write<'r>(&self, results: impl IntoIterator<Item = (&'r Place, &'r Record)>) -> CibWrite {
+        CibWrite::merge("status", |doc, root| {
+            let mut last = None;
+            for (place, record) in results {
+                let known = last.filter(|(of, _)| *of == place).map(|(_, resources)| resources);
+                let resources = known.unwrap_or_else(|| self.append_history(doc, root, place));
+                last = Some((place, resources));
+                let operation = &record.operation;
+                let container = operation.meta("container");
+                let element =
+                    Remembered::write_resource(&operation.agent, &operation.resource, container, doc, resources);
+                if let Some(lock) = operation.shutdown_lock {
+                    let ok = record.report.op_status == op_status::DONE;
+                    let locked = (operation.task == "stop" && ok && record.report.rc == 0)
+                        || (operation.task == "monitor" && record.report.rc == 7);
+                    doc.set_attr(element, "shutdown-lock", &if locked { lock } else { 0 }.to_string());
+                }
+                record.write(doc, element, &self.me.name, ORIGIN);
             }
-            doc.set_attr(state, "crm-debug-origin", ORIGIN);
-            let lrm = doc.append(state, "lrm");
-            doc.set_attr(lrm, "id", &place.uuid);
-            let resources = doc.append(lrm, "lrm_resources");
-            let container = operation.meta("container");
-            let element = Remembered::write_resource(&operation.agent, &operation.resource, container, doc, resources);
-            if let Some(lock) = operation.shutdown_lock {
-                let ok = record.report.op_status == op_status::DONE;
-                let locked = (operation.task == "stop" && ok && record.report.rc == 0)
-                    || (operation.task == "monitor" && record.report.rc == 7);
-                doc.set_attr(element, "shutdown-lock", &if locked { lock } else { 0 }.to_string());
-            }
-            record.write(doc, element, &me, ORIGIN);
-        });
-        self.write_history(&place.uuid, format!("{} {}", operation.resource, record.entries().join(" ")), write);
+        })
+    }
+
+    /// Appends the state of a node with an empty history, and returns its `lrm_resources`.
+    fn append_history(&self, doc: &mut Document, status: XmlNode, place: &Place) -> XmlNode {
+        let state = doc.append(status, "node_state");
+        doc.set_attr(state, "id", &place.uuid);
+        doc.set_attr(state, "uname", &place.name);
+        if self.is_remote(&place.name) {
+            doc.set_attr(state, "remote_node", "true");
+        }
+        doc.set_attr(state, "crm-debug-origin", ORIGIN);
+        let lrm = doc.append(state, "lrm");
+        doc.set_attr(lrm, "id", &place.uuid);
+        doc.append(lrm, "lrm_resources")
     }
 
     /// Handles a report of this node's executor: the end of an operation, or a new result of a recurring one ([CT-6.1]).
@@ -327,7 +348,9 @@ impl Controller {
             }
         } else if !cancelled && Record::is_recordable(&operation.task) {
             let place = self.place_of(operation.remote.as_deref());
-            self.write_record(record, &place);
+            if !self.puts_off_result(record, &place) {
+                self.write_record(record, &place);
+            }
         } else {
             self.reply(operation, record.report.clone());
         }
@@ -360,8 +383,8 @@ impl Controller {
             target_rc: operation.target_rc,
             report: report.clone(),
         });
-        let probe = operation.task == "monitor" && operation.interval_ms == 0;
-        if matches!(operation.task.as_str(), "meta-data") || (probe && report.rc == operation.target_rc) {
+        if matches!(operation.task.as_str(), "meta-data") || (operation.is_probe() && report.rc == operation.target_rc)
+        {
             return;
         }
         let alert = Alert::Resource {
@@ -434,7 +457,7 @@ impl Controller {
         if let Some((task, interval)) = operation {
             entry.push_str(&format!(" and @operation_key='{resource}_{task}_{interval}'"));
         }
-        let xpath = format!("//node_state[@id='{}']//lrm_rsc_op[{entry}]", place.uuid);
+        let xpath = format!("/cib/status/node_state[@id='{}']//lrm_rsc_op[{entry}]", place.uuid);
         self.delete_in_history(&place.uuid, xpath);
         let remote = (place.name != self.me.name).then_some(place.name.as_str());
         if let Some(remembered) = self.lrm(remote).and_then(|lrm| lrm.remembered.get_mut(resource)) {

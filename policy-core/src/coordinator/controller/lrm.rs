@@ -89,7 +89,7 @@ impl Controller {
         let keys: Vec<String> = lrm.operations.values().filter(left).map(|r| r.operation.operation_key()).collect();
         for key in keys {
             let entry = format!("lrm_rsc_op[@id='{key}' and @op-status='{}']", op_status::PENDING);
-            self.delete_in_history(&place.uuid, format!("//node_state[@uname='{}']//{entry}", place.name));
+            self.delete_in_history(&place.uuid, format!("/cib/status/node_state[@uname='{}']//{entry}", place.name));
         }
     }
 

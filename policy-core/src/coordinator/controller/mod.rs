@@ -32,6 +32,7 @@ mod alert_targets;
 mod changes;
 mod confirmed;
 mod connection;
+mod connections;
 mod coordinate;
 mod deletion;
 mod election;
@@ -51,6 +52,7 @@ mod options;
 mod output;
 mod peers;
 mod perform;
+mod probes;
 mod queue;
 mod record;
 mod remote;
@@ -58,6 +60,7 @@ mod repetition;
 mod roll_call;
 mod status;
 mod throttle;
+mod timers;
 mod unfit;
 
 pub use crate::scheduler::ScheduleRequest;
@@ -104,6 +107,8 @@ enum Timer {
     ScheduleRetry,
     SchedulerReply,
     FencingHistory,
+    ProbeResults,
+    LongProbes,
     PendingNode(NodeId),
     Action(u32),
 }
@@ -132,7 +137,7 @@ pub struct Controller {
     /// Whether to make a pass over the graph after the present input.
     pass_wanted: bool,
     outputs: VecDeque<Output>,
-    timers: BTreeMap<Timer, Duration>,
+    timers: timers::Timers,
     peers: PeerTable,
     options: ControllerOptions,
     elector: Elector,
@@ -173,9 +178,10 @@ pub struct Controller {
     fencing: fencing::FencingBook,
     /// This node's executor.
     own: lrm::Lrm,
+    probes: probes::Probes,
     /// Executors of remote nodes that are connected here, by name.
     remote_lrms: BTreeMap<String, lrm::Lrm>,
-    connections: BTreeMap<String, connection::Connection>,
+    connections: connections::Connections,
     /// All remote nodes that were ever known, by name.
     remotes: BTreeMap<String, RemoteNode>,
     agents: agent::Known,
@@ -206,7 +212,7 @@ impl Controller {
             stalled: false,
             pass_wanted: false,
             outputs: VecDeque::new(),
-            timers: BTreeMap::new(),
+            timers: timers::Timers::default(),
             peers,
             options: ControllerOptions::default(),
             elector: Elector::new(Duration::from_secs(120)),
@@ -242,8 +248,9 @@ impl Controller {
             handled_outside: BTreeSet::new(),
             fencing: fencing::FencingBook::default(),
             own: lrm::Lrm::new(&me.name, &me.id.to_string()),
+            probes: probes::Probes::default(),
             remote_lrms: BTreeMap::new(),
-            connections: BTreeMap::new(),
+            connections: connections::Connections::default(),
             remotes: BTreeMap::new(),
             agents: BTreeMap::new(),
             waiting: BTreeMap::new(),
@@ -266,8 +273,8 @@ impl Controller {
 
     /// When to call [`Controller::handle_timeout`] at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let connections = self.connections.values().filter_map(connection::Connection::wakes_at);
-        self.timers.values().copied().chain(self.elector.deadline()).chain(connections).min()
+        let timer = self.timers.first().map(|(at, _)| at);
+        [timer, self.elector.deadline(), self.connections.wakes_at()].into_iter().flatten().min()
     }
 
     /// Whether this node coordinates.
@@ -298,8 +305,7 @@ impl Controller {
             self.append(Input::ElectionDc);
             self.run(now);
         }
-        while let Some((&timer, _)) = self.timers.iter().filter(|(_, at)| **at <= now).min_by_key(|(t, at)| (**at, **t))
-        {
+        while let Some((_, timer)) = self.timers.first().filter(|(at, _)| *at <= now) {
             self.timers.remove(&timer);
             self.fire(now, timer);
             self.run(now);
@@ -372,6 +378,8 @@ impl Controller {
                 }
             }
             Timer::FencingHistory => self.outputs.push_back(Output::SyncFencing),
+            Timer::ProbeResults => self.write_results(),
+            Timer::LongProbes => self.record_long_probes(now),
             Timer::PendingNode(_) => self.abort(now, coordinate::Abort::restart("Node pending timed out")),
             Timer::Action(id) => self.action_lost(now, id),
         }
@@ -389,8 +397,8 @@ impl Controller {
 
     /// Starts a timer, unless it is running or the period is 0 ([CT-2.7]).
     fn start_timer(&mut self, timer: Timer, now: Duration, period: Duration) {
-        if !period.is_zero() {
-            self.timers.entry(timer).or_insert(now + period);
+        if !period.is_zero() && !self.timers.contains_key(&timer) {
+            self.timers.insert(timer, now + period);
         }
     }
 
@@ -409,6 +417,7 @@ impl Controller {
     }
 
     fn write(&mut self, writes: Vec<CibWrite>, end: WriteEnd) {
+        self.write_results();
         self.calls += 1;
         self.writing.insert(self.calls, end);
         self.outputs.push_back(Output::Write { call: self.calls, writes });

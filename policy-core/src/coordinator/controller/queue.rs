@@ -61,6 +61,8 @@ impl Controller {
     /// the CIB is handled as a whole.
     pub(super) fn run(&mut self, now: Duration) {
         self.delete_waiting(now);
+        self.batch_results(now);
+        self.connections.note_times();
         loop {
             self.run_queue(now);
             if !std::mem::take(&mut self.pass_wanted) {

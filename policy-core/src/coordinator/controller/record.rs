@@ -69,6 +69,11 @@ impl Operation {
         operation_key(&self.resource, self.recorded_task(0), self.interval_ms, &self.parameters)
     }
 
+    /// Whether it asks once if its resource is active.
+    pub(super) fn is_probe(&self) -> bool {
+        self.task == "monitor" && self.interval_ms == 0
+    }
+
     fn recorded_task(&self, op_status: i32) -> &str {
         match self.task.as_str() {
             "reload" | "reload-agent" if op_status == 0 => "start",
@@ -79,8 +84,7 @@ impl Operation {
 
     /// A `CRM_meta_*` attribute.
     pub fn meta(&self, name: &str) -> Option<&str> {
-        let full = format!("CRM_meta_{name}");
-        self.parameters.iter().find(|(n, _)| *n == full).map(|(_, v)| v.as_str())
+        self.parameters.iter().find(|(n, _)| n.strip_prefix("CRM_meta_") == Some(name)).map(|(_, v)| v.as_str())
     }
 
     /// Status and exit code with which a result of it is told to the coordinator and recorded. Whatever an agent answers to `notify`, it counts as

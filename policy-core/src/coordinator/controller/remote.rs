@@ -95,7 +95,7 @@ impl Controller {
             if !self.only_connection_lost(now, before.as_ref(), uptime) {
                 self.purge_attributes(name);
             }
-            let lrm = format!("//node_state[@id='{name}']/lrm");
+            let lrm = format!("/cib/status/node_state[@id='{name}']/lrm");
             let mut writes = match self.options.shutdown_lock {
                 true => vec![
                     CibWrite::Delete { xpath: format!("{lrm}/lrm_resources/lrm_resource[not(@shutdown-lock)]") },
@@ -127,7 +127,7 @@ impl Controller {
         self.purge_attributes(name);
         let mut writes = vec![remote_state(name, &[("in_ccm", 0)], "remote_node_down")];
         if with_history {
-            writes.push(CibWrite::Delete { xpath: format!("//node_state[@id='{name}']/lrm") });
+            writes.push(CibWrite::Delete { xpath: format!("/cib/status/node_state[@id='{name}']/lrm") });
         }
         self.write(writes, WriteEnd::Nothing);
         let host = self.remotes.get(name).and_then(|r| r.host);
@@ -154,7 +154,7 @@ impl Controller {
         let write = remote_state(&name, &[("in_ccm", since)], "peer_update_callback");
         self.write(vec![write], WriteEnd::Nothing);
         if member {
-            self.abort(now, Abort::restart("Pacemaker Remote node integrated"));
+            self.abort(now, Abort::for_remote("Pacemaker Remote node integrated"));
         } else if self.transition.takes_down(&name).is_none() {
             self.abort(now, Abort::restart("Node failure"));
             self.fail_actions_of(now, &name);
@@ -170,7 +170,7 @@ impl Controller {
     pub(super) fn mark_remote_fenced(&mut self, now: Duration, name: &str) {
         let epoch = self.epoch_seconds(now);
         let state = remote_state(name, &[("node_fenced", epoch)], "send_stonith_update");
-        let history = CibWrite::Delete { xpath: format!("//node_state[@id='{name}']/lrm") };
+        let history = CibWrite::Delete { xpath: format!("/cib/status/node_state[@id='{name}']/lrm") };
         self.write(vec![state, history], WriteEnd::Fenced);
         self.purge_attributes(name);
         self.fencing.failures.remove(name);

@@ -1,6 +1,6 @@
 //! Properties of one action of a graph that the coordinator needs.
 
-use crate::scheduler::graph::{Action, Element, ElementKind, Place};
+use crate::scheduler::graph::{Action, Element, ElementKind, Place, Primitive};
 
 impl Action {
     /// An action without node, resource or attributes.
@@ -35,7 +35,8 @@ impl Action {
 
     /// A `CRM_meta_*` attribute, `name` without the prefix.
     pub fn meta(&self, name: &str) -> Option<&str> {
-        self.attribute(&format!("CRM_meta_{name}"))
+        let is_it = |(full, _): &&(String, String)| full.strip_prefix("CRM_meta_") == Some(name);
+        self.attributes.iter().find(is_it).map(|(_, value)| value.as_str())
     }
 
     /// A numeric `CRM_meta_*` attribute.
@@ -88,6 +89,27 @@ impl Action {
         if self.element.router.is_none() && self.is_migration() {
             return [self.meta("migrate_source"), self.meta("migrate_target")].into_iter().flatten().collect();
         }
-        self.receiver().into_iter().collect()
+        match &self.element.node {
+            // The member that passes a probe on has next to no work with it. A guest has no processors of its own.
+            Some(host) if self.is_probe() && self.meta("physical_host").is_none() => vec![&host.name],
+            _ => self.receiver().into_iter().collect(),
+        }
+    }
+
+    fn is_probe(&self) -> bool {
+        self.element.operation == "monitor" && self.interval_ms() == 0
+    }
+
+    /// Whether it probes, starts or monitors the connection to a remote node.
+    pub(super) fn connects(&self) -> bool {
+        matches!(self.element.operation.as_str(), "start" | "monitor")
+            && self.primitive.as_ref().is_some_and(Primitive::is_connection)
+    }
+}
+
+impl Primitive {
+    /// Whether it is the connection to a remote node.
+    pub(in crate::coordinator) fn is_connection(&self) -> bool {
+        [&self.class, &self.provider, &self.agent].map(Option::as_deref) == ["ocf", "pacemaker", "remote"].map(Some)
     }
 }

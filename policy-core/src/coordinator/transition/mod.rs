@@ -140,6 +140,8 @@ pub struct Transition {
     /// The synapses that cancel an operation, by its key.
     cancelling: BTreeMap<String, Vec<usize>>,
     abort_priority: i32,
+    /// The same for actions that connect remote nodes.
+    connection_priority: i32,
     completion: Completion,
     reason: Option<String>,
     complete: bool,
@@ -200,6 +202,7 @@ impl Transition {
             downing,
             cancelling,
             abort_priority: 0,
+            connection_priority: 0,
             completion: Completion::Done,
             reason: None,
             complete: false,
@@ -371,7 +374,8 @@ impl Transition {
     /// Whether an abort keeps a synapse from starting. Nothing holds back a pseudo-action.
     fn is_held_back(&self, i: usize) -> bool {
         let Step { priority, action, .. } = &self.synapses[i];
-        *priority < self.abort_priority && action.element.kind != ElementKind::Pseudo
+        let least = if action.connects() { self.connection_priority } else { self.abort_priority };
+        *priority < least && action.element.kind != ElementKind::Pseudo
     }
 
     /// The end of an action ([CT-5.5]); `failed` stops what depends on it, except bookkeeping of priority INFINITY.
@@ -420,12 +424,31 @@ impl Transition {
 
     /// Raises priority and completion action of a running graph; `true` if the graph runs ([CT-5.10]).
     pub fn abort(&mut self, priority: i32, completion: Completion, reason: &str) -> bool {
+        self.hold_back(priority, priority, completion, reason)
+    }
+
+    /// Aborts a running graph because a remote node has come; `true` if the graph runs. Other remote nodes are still connected, so that one plan
+    /// takes them all in, and not one plan each.
+    pub(super) fn abort_but_connect(&mut self, reason: &str) -> bool {
+        self.hold_back(INFINITY, 0, Completion::Restart, reason)
+    }
+
+    /// Whether the connection to this remote node is being started.
+    pub(super) fn is_connecting(&self, node: &str) -> bool {
+        let of_node = |action: &Action| action.primitive.as_ref().is_some_and(|primitive| primitive.id == node);
+        self.in_flight().any(|action| action.element.operation == "start" && of_node(action) && action.connects())
+    }
+
+    fn hold_back(&mut self, priority: i32, of_connections: i32, completion: Completion, reason: &str) -> bool {
         if self.complete {
             return false;
         }
         if priority > self.abort_priority {
-            self.abort_priority = priority;
             self.reason = Some(reason.to_owned());
+        }
+        if priority > self.abort_priority || of_connections > self.connection_priority {
+            self.abort_priority = self.abort_priority.max(priority);
+            self.connection_priority = self.connection_priority.max(of_connections);
             let held_back: Vec<usize> = self.queue.iter().filter(|&i| self.is_held_back(i)).collect();
             for i in held_back {
                 self.queue.withdraw(i);

@@ -2,9 +2,10 @@
 //! [CT-7.10]).
 
 use super::fixture::{Cluster, DUMMY, EPOCH};
+use cib_core::xml::Document;
 use policy_core::coordinator::controller::{
-    AgentMeta, AgentParameter, CibWrite, Controller, Deletion, Identity, Message, NodeId, Output, Receiver, Report,
-    View, op_status,
+    AgentMeta, AgentParameter, ChangeKind, CibChange, CibWrite, Controller, Deletion, Identity, Message, NodeId,
+    Output, Receiver, Report, View, op_status,
 };
 use policy_core::scheduler::graph::{Action, ElementKind, Primitive};
 use std::time::Duration;
@@ -246,7 +247,7 @@ fn operations_are_cancelled_by_call_or_key() {
             _ => None,
         });
         assert_eq!(cancelled, found.then_some((1, 10_000)), "{asked} {call:?}");
-        let entry = format!("//node_state[@uname='n1']//lrm_rsc_op[@id='{key}'");
+        let entry = format!("/cib/status/node_state[@uname='n1']//lrm_rsc_op[@id='{key}'");
         if found {
             assert_eq!(ends(&told), (vec![], 0), "the answer is the end of the operation");
             let report = Report { op_status: op_status::CANCELLED, ..Report::default() };
@@ -269,7 +270,7 @@ fn what_waits_for_its_agent_is_cancelled_at_once() {
     controller.handle_message(NOW, 2, Receiver::Node(1), cancel(10_000, None));
     let told = outputs(&mut controller);
     assert!(!told.iter().any(|o| matches!(o, Output::Cancel { .. })));
-    assert_eq!(ends(&told), (vec!["//node_state[@uname='n1']//lrm_rsc_op[@id='d_monitor_10000']"], 0));
+    assert_eq!(ends(&told), (vec!["/cib/status/node_state[@uname='n1']//lrm_rsc_op[@id='d_monitor_10000']"], 0));
     controller.handle_agent(NOW, ("ocf".into(), "pacemaker".into(), "Dummy".into()), None);
     assert!(!outputs(&mut controller).iter().any(|o| matches!(o, Output::Execute(_))));
 }
@@ -346,4 +347,43 @@ fn a_history_is_not_deleted_under_a_running_operation() {
         assert_eq!(cluster.logged("is lost"), 0);
         assert_eq!(cluster.runs_on("d").len(), 1);
     }
+}
+
+/// For each write: its pending entries, and its results.
+fn entries_written(controller: &mut Controller) -> Vec<(usize, usize)> {
+    let count = |output| {
+        let Output::Write { writes, .. } = output else { return None };
+        let [CibWrite::Merge { xml }] = &writes[..] else { return None };
+        Some((xml.matches(r#"op-status="-1""#).count(), xml.matches(r#"op-status="0""#).count()))
+    };
+    outputs(controller).into_iter().filter_map(count).collect()
+}
+
+#[test]
+fn a_long_series_of_probes_is_written_in_batches() {
+    let (controller, now) = (&mut joined(), NOW);
+    // The join ends when the coordinator has written the confirmed history.
+    let history = Document::parse(r#"<lrm crm-debug-origin="build_active_RAs"/>"#).unwrap();
+    let path = "/cib/status/node_state[@id='1']".to_owned();
+    let written = CibChange { kind: ChangeKind::Create, path, object: Some(history.root()) };
+    controller.handle_cib(now, &cib_core::cib::empty(None, 1), &[written], Some(&history));
+    controller.handle_agent(now, ("ocf".into(), "pacemaker".into(), "Dummy".into()), None);
+    for n in 1..=14 {
+        let mut probe = action("monitor", 0, ("n1", "1"), &[("CRM_meta_op_target_rc", "7")]);
+        probe.primitive = Some(Primitive { id: format!("d{n}"), ..dummy("Dummy") });
+        controller.handle_message(now, 2, Receiver::Node(1), invoke(probe, "3.20.5"));
+    }
+    assert_eq!(entries_written(controller), [(1, 0); 8], "the first are recorded one by one");
+    let end =
+        |controller: &mut Controller, call, rc| controller.handle_report(now, call, Report { rc, ..Report::default() });
+    (9..=10).for_each(|call| end(controller, call, 7));
+    assert_eq!(entries_written(controller), []);
+    end(controller, 11, 0);
+    assert_eq!(entries_written(controller), [(0, 2), (0, 2)], "a surprise has two entries, and takes along what waits");
+    (12..=13).for_each(|call| end(controller, call, 7));
+    assert_eq!(controller.poll_timeout(), Some(now + Duration::from_millis(20)));
+    controller.handle_timeout(now + Duration::from_millis(20));
+    assert_eq!(entries_written(controller), [(0, 2)]);
+    controller.handle_timeout(now + Duration::from_secs(1));
+    assert_eq!(entries_written(controller), [(1, 0)], "the last one takes long");
 }
