@@ -267,6 +267,7 @@ impl World {
     /// Crashes a service: the next monitor finds it stopped. `false` if it was not active there.
     pub fn fail_instance(&mut self, now: Duration, node: &str, resource: &str) -> bool {
         let Some((_, call)) = self.state.node_mut(node).instances.remove(resource) else { return false };
+        self.state.changes += 1;
         let call = Call { action: "stop".to_owned(), interval_ms: 0, ..call };
         let mut scene = Scene::new(now, node, &call, 0, &mut self.state);
         // Nobody is left to take back scores and other attributes: the effects are lost.
@@ -277,6 +278,11 @@ impl World {
     /// All instances that are really active, with which tests prove that no resource ever runs twice.
     pub fn instances(&self) -> impl Iterator<Item = Instance<'_>> {
         self.state.instances()
+    }
+
+    /// A number that grows whenever [`instances`](Self::instances) gives something else than before, and at times without that.
+    pub fn changes(&self) -> u64 {
+        self.state.changes
     }
 
     /// The shared things that are used in a way that destroys data or service.

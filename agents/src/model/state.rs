@@ -140,11 +140,13 @@ pub(super) struct State {
     pub(super) nodes: BTreeMap<String, Node>,
     pub(super) attributes: BTreeMap<String, BTreeMap<String, String>>,
     pub(super) shared: Shared,
+    /// Grows whenever the instances or their roles change.
+    pub(super) changes: u64,
 }
 
 impl State {
     pub(super) fn new() -> Self {
-        Self { nodes: BTreeMap::new(), attributes: BTreeMap::new(), shared: Shared::default() }
+        Self { nodes: BTreeMap::new(), attributes: BTreeMap::new(), shared: Shared::default(), changes: 0 }
     }
 
     pub(super) fn node_mut(&mut self, name: &str) -> &mut Node {
@@ -153,12 +155,14 @@ impl State {
 
     pub(super) fn node_down(&mut self, now: Duration, name: &str) {
         self.nodes.insert(name.to_owned(), Node { down: true, ..Node::default() });
+        self.changes += 1;
         self.attributes.remove(name);
         self.shared.drbd.node_down(now, name, &self.shared.cut);
     }
 
     pub(super) fn node_up(&mut self, _now: Duration, name: &str) {
         self.nodes.insert(name.to_owned(), Node::default());
+        self.changes += 1;
         self.shared.powered_off.remove(name);
         self.shared.slots.remove(name);
     }
@@ -209,10 +213,11 @@ impl State {
     /// Records the real role after a run.
     pub(super) fn observe(&mut self, node: &str, call: &Call, role: Option<Role>) {
         let instances = &mut self.node_mut(node).instances;
-        match role {
+        let before = match role {
             Some(role) => instances.insert(call.resource.clone(), (role, call.clone())),
             None => instances.remove(&call.resource),
         };
+        self.changes += u64::from(before.map(|(role, _)| role) != role);
     }
 
     pub(super) fn instances(&self) -> impl Iterator<Item = Instance<'_>> {

@@ -52,7 +52,7 @@ impl Services {
         let uuid =
             |(id, place): &(u32, Option<Place>)| place.as_ref().map_or_else(|| id.to_string(), |p| p.uuid.clone());
         let uuids: Vec<String> = places.iter().map(uuid).collect();
-        let history = |uuid, resource| format!("//node_state[@id='{uuid}']//lrm_resource[@id='{resource}']");
+        let history = |uuid, resource| format!("/cib/status/node_state[@id='{uuid}']//lrm_resource[@id='{resource}']");
         let deletions = resources.iter().flat_map(|r| uuids.iter().map(move |uuid| history(uuid, r)));
         self.permit_writes(&deletions.map(|xpath| CibWrite::Delete { xpath }).collect::<Vec<_>>())?;
         let failures = attributes::Request::ClearFailure { resource, operation: None, node };

@@ -497,6 +497,12 @@ impl Node {
         self.services.cib_changes()
     }
 
+    /// See [`Services::last_patch`].
+    #[doc(hidden)]
+    pub fn last_patch(&self) -> Option<&cib_core::patch::Patch> {
+        self.services.last_patch()
+    }
+
     /// Number of inputs so far that concerned more than the ring. While it stays the same, so does everything that [`Node`] shows, except timers of the
     /// ring.
     pub fn turns(&self) -> u64 {

@@ -385,7 +385,7 @@ impl Services {
         match output {
             replica::Output::Broadcast(bytes) => self.broadcast(Envelope::Cib(bytes)),
             replica::Output::Persist(step) => self.outputs.push_back(Output::Persist(step)),
-            replica::Output::Changed(changed) => self.cib_changed(now, &changed),
+            replica::Output::Changed(changed) => self.cib_changed(now, changed),
             replica::Output::Reply { id, result, output } => {
                 if let Some(&Writer::Tool { number, .. }) = self.writing.get(&id.0) {
                     self.writing.remove(&id.0);
@@ -424,7 +424,7 @@ impl Services {
         }
     }
 
-    fn cib_changed(&mut self, now: Duration, changed: &replica::Changed) {
+    fn cib_changed(&mut self, now: Duration, changed: replica::Changed) {
         self.cib_changes += 1;
         let doc = self.replica.cib().document();
         match &changed.patch {
@@ -437,11 +437,13 @@ impl Services {
         if matches!(changed.cause, replica::Cause::Synchronization { owner } if owner.0 != self.config.id) {
             self.controller.handle_foreign_copy(now);
         }
-        self.note_change(changed);
+        self.note_change(&changed);
         if changed.configuration {
             self.configure_fencer(now);
             self.quorum_of_cib(now);
         }
+        let requested = matches!(changed.cause, replica::Cause::Request { .. });
+        self.last_patch = changed.patch.filter(|_| requested && self.config.observed);
     }
 
     /// All copies are equal: parts that waited for that continue.

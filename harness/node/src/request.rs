@@ -399,6 +399,10 @@ impl Services {
                 self.accept(now, Request::Fence { number: 0, target, action })
             }
             ["node", "clearstate", node] => self.clear_state(now, node),
+            ["site", "ticket", word @ ("grant" | "revoke"), id] => {
+                let since = (*word == "grant").then(|| (self.config.epoch + now).as_secs());
+                self.write_for_client(now, 0, vec![ticket(id, since)])
+            }
             ["resource", "cleanup", resource] => self.clean_up(Some((*resource).to_owned()), None),
             ["resource", "fail", resource, node] => self.fail_resource(resource, node),
             words => self.on_document(now, line, words),
@@ -434,8 +438,8 @@ impl Services {
                 return self.outputs.push_back(super::Output::Reply { number, reply });
             }
         };
-        if !modifies && self.lends {
-            let cib = Box::new(self.replica.cib().clone());
+        if !modifies && self.lends && self.replica.is_usable() {
+            let cib = self.replica.snapshot();
             return self.lend(now, Task::Query { number, cib, request: Box::new(request) });
         }
         self.next_request += 1;
@@ -460,6 +464,19 @@ pub(super) fn node_attribute(id: &str, node: &str, remote: bool, name: &str, val
             doc.set_attr(element, "type", "remote");
         }
         pairs::put(doc, element, "instance_attributes", &set, name, value);
+    })
+}
+
+/// Grants a ticket, since this second of the calendar, or revokes it.
+fn ticket(id: &str, since: Option<u64>) -> CibWrite {
+    CibWrite::merge("status", |doc, root| {
+        let tickets = doc.append(root, "tickets");
+        let ticket = doc.append(tickets, "ticket_state");
+        doc.set_attr(ticket, "id", id);
+        doc.set_attr(ticket, "granted", &since.is_some().to_string());
+        if let Some(since) = since {
+            doc.set_attr(ticket, "last-granted", &since.to_string());
+        }
     })
 }
 

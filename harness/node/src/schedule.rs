@@ -12,6 +12,7 @@ use policy_core::scheduler::graph::CompactGraph;
 use policy_core::scheduler::model::{Level, Model};
 use policy_core::{Options, prepare, prepare_for};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Whether an action cancels an operation that has long ended: only its failure is left in the history. Like the released scheduler, ours orders
@@ -180,7 +181,7 @@ impl Services {
             no_quorum_panic: false,
             leaving: Vec::new(),
         };
-        Snapshot { stored: self.cib().clone(), request, options: self.scheduling(now) }
+        Snapshot { stored: self.replica.snapshot(), request, options: self.scheduling(now) }
     }
 
     /// How many actions the scheduler would order now; 0 if the cluster is as configured.
@@ -190,9 +191,15 @@ impl Services {
 }
 
 impl Snapshot {
+    /// The digest of the node's copy of the CIB, as [`Services::cib_digest`].
+    pub fn cib_digest(&self) -> String {
+        self.stored.digest()
+    }
+
     /// The actions that the scheduler would order, as operation keys with nodes; empty if the cluster is as configured.
     pub fn wanted(self) -> Vec<String> {
-        let Ok(Plan { input, graph, .. }) = plan(self.stored, &self.request, &self.options) else {
+        let stored = Arc::unwrap_or_clone(self.stored).into_document();
+        let Ok(Plan { input, graph, .. }) = plan(stored, &self.request, &self.options) else {
             return vec!["another configuration".to_owned()];
         };
         let elements = graph.steps.iter().map(|s| &s.action.element);

@@ -14,6 +14,7 @@ use super::{
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
 use agents::standard::{Exit, RunId};
+use cib_core::patch::Patch;
 use cib_core::replica::store::Stored as CibFile;
 use cib_core::replica::{self, MemberId, Replica};
 use cib_core::xml::Document;
@@ -73,6 +74,8 @@ pub struct Services {
     pub(super) sent: u32,
     /// Number of changes of the CIB so far.
     pub(super) cib_changes: u64,
+    /// The last of them, if it came from a request and the node is [observed](NodeConfig::observed).
+    pub(super) last_patch: Option<Patch>,
     pub(super) runs: OwnRuns,
     /// Remote nodes whose connection this node takes over from another one.
     pub(super) taking_over: BTreeSet<String>,
@@ -159,6 +162,7 @@ impl Services {
             described_by: Vec::new(),
             sent: 0,
             cib_changes: 0,
+            last_patch: None,
             ending: None,
             wake: None,
             turns: 0,
@@ -341,6 +345,12 @@ impl Services {
     /// How often its copy has changed since it started.
     pub fn cib_changes(&self) -> u64 {
         self.cib_changes
+    }
+
+    /// The last change of its copy, if a request has made it and the node is [observed](NodeConfig::observed).
+    #[doc(hidden)]
+    pub fn last_patch(&self) -> Option<&Patch> {
+        self.last_patch.as_ref()
     }
 
     /// Number of inputs so far that concerned more than the ring. While it stays the same, so does everything that a node shows, except timers of the ring.

@@ -3,11 +3,11 @@
 use super::schedule::{Plan, plan};
 use super::services::Services;
 use super::{Output, Reply};
-use cib_core::cib::{Cib, Code, Holder, Request};
-use cib_core::schema;
+use cib_core::cib::{Cib, Code, Request};
 use cib_core::xml::Document;
 use policy_core::Options;
 use policy_core::coordinator::controller::ScheduleRequest;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A computation that can run in any thread.
@@ -20,7 +20,7 @@ pub(super) enum Task {
     /// Run the scheduler.
     Schedule { request: Box<ScheduleRequest>, stored: Document, options: Options },
     /// A question about the CIB.
-    Query { number: u64, cib: Box<Cib>, request: Box<Request> },
+    Query { number: u64, cib: Arc<Cib>, request: Box<Request> },
 }
 
 /// The result of a [`Work`].
@@ -64,15 +64,9 @@ impl Work {
                 let plan = Box::new(plan(stored, &request, &options));
                 Outcome::Schedule { request, plan }
             }
-            Task::Query { number, mut cib, request } => {
-                // The copy of the CIB answers in the same way: a document that does not follow its schema cannot be trusted.
-                let reply = if schema::validate(cib.document()).is_err() {
-                    Reply::Cib { result: Err(Code::SchemaValidation), output: None }
-                } else {
-                    let outcome = cib.perform(&request, Holder::Member);
-                    Reply::Cib { result: outcome.result, output: outcome.output }
-                };
-                Outcome::Query { number, reply }
+            Task::Query { number, cib, request } => {
+                let outcome = cib.look(&request);
+                Outcome::Query { number, reply: Reply::Cib { result: outcome.result, output: outcome.output } }
             }
         })
     }
@@ -81,7 +75,7 @@ impl Work {
 /// The state of a node at one moment, to ask what the scheduler would order then.
 #[derive(Debug)]
 pub struct Snapshot {
-    pub(super) stored: Document,
+    pub(super) stored: Arc<Cib>,
     pub(super) request: ScheduleRequest,
     pub(super) options: Options,
 }

@@ -572,6 +572,7 @@ impl Builder {
             rng,
             hosts,
             remotes: self.remotes.iter().map(|(n, c)| RemoteHost::new(n, c.as_deref())).collect(),
+            remote_index: super::remote::RemoteIndex::of(self.remotes.iter().map(|(name, _)| name)),
             links: std::collections::BTreeMap::new(),
             next_connection: 0,
             alerts: Vec::new(),

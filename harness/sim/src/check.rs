@@ -1,6 +1,7 @@
 //! The safety invariants, read from public status only. `ARCHITECTURE.md` lists them.
 
 use super::NodeIx;
+use super::equal_copies::EqualCopies;
 use super::flight::Flights;
 use super::host::Host;
 use super::joins::Joins;
@@ -12,9 +13,7 @@ use agents::model::Role;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::Order;
 use policy_core::coordinator::controller::{Event, State};
-use rustc_hash::FxHasher;
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::Hasher;
 use std::time::Duration;
 
 /// The number for rules of the test itself.
@@ -82,18 +81,6 @@ impl Mutation {
 
 /// How long a new ring may take until only one node coordinates.
 const SETTLING: Duration = Duration::from_secs(3);
-/// Copies are compared at every version of the configuration, and in a small cluster after so many changes of the status.
-const COMPARE_EVERY: i64 = 16;
-
-/// After how many changes of the status copies are compared. A comparison reads the history of each resource on each node, so in a large cluster it waits
-/// for as many changes.
-fn compare_every(cib: &Document, members: usize) -> i64 {
-    let hosts = members + resources(cib).filter(|&n| cib.attr(n, "type") == Some("remote")).count();
-    COMPARE_EVERY.max((hosts * resources(cib).count() / 2) as i64)
-}
-
-/// The ring that a copy of the CIB belongs to, and its version.
-type CopyName = (String, (i64, i64, i64));
 
 /// Checks the invariants after every step.
 #[derive(Debug)]
@@ -102,14 +89,11 @@ pub(super) struct Checker {
     /// Primitives that may run only once.
     single: BTreeSet<String>,
     fencing: bool,
-    compare_every: i64,
     ring_since: Vec<Duration>,
     fenced: Vec<bool>,
     fenced_remotes: BTreeSet<String>,
-    versions: Vec<Option<(i64, i64, i64)>>,
-    changes_seen: Vec<u64>,
     marks: BTreeSet<u64>,
-    digests: BTreeMap<CopyName, (u64, NodeIx)>,
+    copies: EqualCopies,
     pub(super) order: TotalOrder,
     pub(super) flights: Flights,
     starts: Starts,
@@ -126,14 +110,11 @@ impl Checker {
             violations: Vec::new(),
             single: single_primitives(cib),
             fencing: has_fencing(cib),
-            compare_every: compare_every(cib, nodes.len()),
             ring_since: vec![Duration::ZERO; nodes.len()],
             fenced: vec![false; nodes.len()],
             fenced_remotes: BTreeSet::new(),
-            versions: vec![None; nodes.len()],
-            changes_seen: vec![u64::MAX; nodes.len()],
             marks: BTreeSet::new(),
-            digests: BTreeMap::new(),
+            copies: EqualCopies::new(nodes.len(), history_size(cib, nodes.len())),
             order: TotalOrder::default(),
             flights: Flights::default(),
             starts: Starts::new(nodes.len()),
@@ -187,8 +168,7 @@ impl Checker {
     }
 
     pub(super) fn down(&mut self, now: Duration, node: NodeIx, name: &str) {
-        self.versions[node] = None;
-        self.changes_seen[node] = u64::MAX;
+        self.copies.down(node);
         self.flights.down(now, node, name);
         self.starts.down(node, name);
     }
@@ -294,64 +274,16 @@ impl Checker {
 
     /// Invariant 2: on a node that stays up, the version never goes back, and two copies of the same version are equal.
     pub(super) fn copies(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
-        let Some(node) = hosts[at].node() else { return };
-        if std::mem::replace(&mut check.changes_seen[at], node.cib_changes()) == node.cib_changes() {
-            return;
-        }
-        let version = node.cib_version();
-        let before = check.versions[at].replace(version);
-        if before == Some(version) {
-            return;
-        }
-        if before.is_some_and(|before| version < before) {
-            let text = format!("the CIB of {} went back from {before:?} to {version:?}", hosts[at].name);
-            check.broken(now, 2, text);
-        }
-        // Only synchronized copies can be compared: separated parts of a cluster may use the same version for different changes.
-        if version.2 % check.compare_every != 0 || !node.cib_is_synchronized() {
-            return;
-        }
-        let digest = quick_digest(node.cib());
-        let first = *check.digests.entry((node.ring().to_owned(), version)).or_insert((digest, at));
-        if first.0 != digest {
-            let other = &hosts[first.1];
-            let same = other.node().filter(|o| o.cib_version() == version);
-            let text = format!(
-                "{} holds another CIB of version {version:?} than {}{}",
-                hosts[at].name,
-                other.name,
-                same.map_or_else(String::new, |o| difference(o.cib(), node.cib()))
-            );
+        if let Some(text) = check.copies.look(hosts, at) {
             check.broken(now, 2, text);
         }
     }
 }
 
-/// A number that differs where the versioned digest differs, except for how elements are nested. It is cheaper, and so can be computed often.
-pub(super) fn quick_digest(doc: &Document) -> u64 {
-    const TRACKING: [&str; 5] =
-        ["crm-debug-origin", "cib-last-written", "update-origin", "update-client", "update-user"];
-    // Comparing lengths first is faster, since few other names have these.
-    let tracks = |name: &str| matches!(name.len(), 11 | 13 | 16) && TRACKING.contains(&name);
-    let mut hasher = FxHasher::default();
-    for element in std::iter::once(doc.root()).chain(doc.descendants(doc.root())) {
-        hasher.write(doc.name(element).as_bytes());
-        hasher.write_u8(0);
-        for (name, value) in doc.attrs(element).filter(|(name, _)| !tracks(name)) {
-            hasher.write(name.as_bytes());
-            hasher.write_u8(1);
-            hasher.write(value.as_bytes());
-            hasher.write_u8(2);
-        }
-    }
-    hasher.finish()
-}
-
-/// The first lines of the patch from one copy to another.
-fn difference(from: &Document, to: &Document) -> String {
-    let patch = cib_core::patch::diff_without_version(from, to, cib_core::patch::Ordered::Yes)
-        .map_or_else(String::new, |p| p.write());
-    patch.lines().take(12).map(|line| format!("\n    {line}")).collect()
+/// How many histories the status will have: one for each resource on each node.
+fn history_size(cib: &Document, members: usize) -> usize {
+    let hosts = members + resources(cib).filter(|&n| cib.attr(n, "type") == Some("remote")).count();
+    hosts * resources(cib).count()
 }
 
 /// Ids of all primitives.

@@ -31,7 +31,8 @@ type FlightName = (NodeIx, i64, u32);
 #[derive(Debug, Default)]
 pub(super) struct Flights {
     open: BTreeMap<FlightName, Flight>,
-    next_due: Option<Duration>,
+    /// Those that have a timer, by the time at which they are overdue.
+    dues: BTreeSet<(Duration, FlightName)>,
     /// When something last kept a machine from working, by name.
     disturbed: BTreeMap<String, Duration>,
     /// Agents that hang, by machine and run, with their resource.
@@ -91,11 +92,15 @@ impl Flights {
     /// A node is no longer the coordinator, or begins a new graph, which takes care of actions that have not ended.
     pub(super) fn forget(&mut self, at: NodeIx) {
         self.open.retain(|(a, ..), _| *a != at);
-        self.note_due();
+        self.dues.retain(|(_, (a, ..))| *a != at);
     }
 
-    fn note_due(&mut self) {
-        self.next_due = self.open.values().filter_map(|f| f.due).min();
+    fn end(&mut self, name: FlightName) -> Option<Flight> {
+        let flight = self.open.remove(&name)?;
+        if let Some(due) = flight.due {
+            self.dues.remove(&(due, name));
+        }
+        Some(flight)
     }
 
     /// Checks an event of the controller on the machine `me`. Returns what is wrong.
@@ -104,15 +109,16 @@ impl Flights {
             Event::Initiating { number, action, operation_key, node, awaited: true, within, .. } => {
                 let due = within.map(|within| now + within + LATE);
                 let flight = Flight { asked: now, due, node: node.clone(), key: operation_key.clone() };
-                self.next_due = self.next_due.into_iter().chain(due).min();
-                let before = self.open.insert((at, *number, *action), flight);
+                let name = (at, *number, *action);
+                let before = self.end(name);
+                self.dues.extend(due.map(|due| (due, name)));
+                self.open.insert(name, flight);
                 before.map(|f| format!("{me} asks for {} on {} twice in transition {number}", f.key, f.node))
             }
             Event::ActionEnded { number, action, end } => {
-                let Some(flight) = self.open.remove(&(at, *number, *action)) else {
+                let Some(flight) = self.end((at, *number, *action)) else {
                     return Some(format!("action {action} of transition {number} of {me} ends a second time"));
                 };
-                self.note_due();
                 self.unexplained(me, &flight, *end)
             }
             Event::TransitionEnd { number, .. } => {
@@ -152,14 +158,8 @@ impl Flights {
 
     /// Call this after every input to a node. Reports an action that its timer should have ended.
     pub(super) fn overdue(&mut self, now: Duration, at: NodeIx, me: &str) -> Option<String> {
-        if self.next_due.is_none_or(|due| now <= due) {
-            return None;
-        }
-        let late = |(name, f): &(&FlightName, &Flight)| name.0 == at && f.due.is_some_and(|due| due < now);
-        let (name, flight) = self.open.iter().find(late)?;
-        let (name, flight) = (*name, flight.clone());
-        self.open.remove(&name);
-        self.note_due();
+        let &(_, name) = self.dues.iter().take_while(|(due, _)| *due < now).find(|(_, name)| name.0 == at)?;
+        let flight = self.end(name)?;
         if self.kept(me, flight.asked) {
             return None;
         }

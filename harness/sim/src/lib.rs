@@ -139,6 +139,7 @@ mod check;
 mod clock;
 mod corosync;
 mod disk;
+mod equal_copies;
 pub mod evs;
 mod faults;
 mod flight;
@@ -282,6 +283,7 @@ pub struct Simulation {
     rng: ChaCha8Rng,
     hosts: Vec<Host>,
     remotes: Vec<remote::RemoteHost>,
+    remote_index: remote::RemoteIndex,
     /// Connections of nodes to remote hosts.
     links: std::collections::BTreeMap<(NodeIx, String), ConnectionId>,
     next_connection: ConnectionId,

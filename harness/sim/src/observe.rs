@@ -22,6 +22,8 @@ pub(super) struct Observer {
     /// When the last of them formed.
     ring_at: Option<Duration>,
     instances: BTreeMap<(String, String), Role>,
+    /// The changes of the agents' world up to then.
+    changes: u64,
     coordinators: BTreeSet<NodeIx>,
 }
 
@@ -102,15 +104,18 @@ impl Simulation {
 
     /// Reports which resources have started and stopped, and where. Called after every change of the agents' world.
     pub(super) fn watch_resources(&mut self) {
+        if std::mem::replace(&mut self.observer.changes, self.world.changes()) == self.world.changes() {
+            return;
+        }
         let seen: BTreeMap<(String, String), Role> =
             self.world.instances().map(|i| ((i.resource.to_owned(), i.node.to_owned()), i.role)).collect();
         if seen == self.observer.instances {
             return;
         }
         self.world_changes += 1;
-        let before = std::mem::replace(&mut self.observer.instances, seen.clone());
-        for ((resource, node), role) in &seen {
-            let text = match (before.get(&(resource.clone(), node.clone())), role) {
+        let before = std::mem::take(&mut self.observer.instances);
+        for (place @ (resource, node), role) in &seen {
+            let text = match (before.get(place), role) {
                 (None, Role::Started) => "started",
                 (None, Role::Promoted) | (Some(Role::Started), Role::Promoted) => "promoted",
                 (Some(Role::Promoted), Role::Started) => "demoted",
@@ -119,14 +124,15 @@ impl Simulation {
             let at = self.index(node);
             self.note(at, Kind::Resource, format!("{resource} {text}"));
         }
-        for (resource, node) in before.keys() {
-            if !seen.contains_key(&(resource.clone(), node.clone())) {
+        for place @ (resource, node) in before.keys() {
+            if !seen.contains_key(place) {
                 let at = self.index(node);
                 self.note(at, Kind::Resource, format!("{resource} stopped"));
             }
         }
         let now = self.now;
         self.check.instances(now, &seen);
+        self.observer.instances = seen;
         self.watch_guests();
     }
 
@@ -255,7 +261,8 @@ impl Simulation {
         if !lost.is_empty() {
             return Some((2, format!("acknowledged writes are lost: {lost:?}")));
         }
-        let copies = self.hosts.iter().filter_map(|h| h.node()).map(|node| super::check::quick_digest(node.cib()));
+        let copies =
+            self.hosts.iter().filter_map(|h| h.node()).map(|node| super::equal_copies::quick_digest(node.cib()));
         if copies.collect::<BTreeSet<u64>>().len() > 1 {
             return Some((2, "copies of the CIB differ at the end".to_owned()));
         }

@@ -79,28 +79,31 @@ fn actions(graph: &CompactGraph) -> Option<String> {
 
 /// A number for a plan and all that it rests on: the document without versions, times and the names of transitions.
 fn fingerprint(input: &Document, actions: &str) -> u64 {
-    const PASSING: [&str; 14] = [
-        "num_updates",
-        "execution-date",
-        "cib-last-written",
-        "update-origin",
-        "update-client",
-        "update-user",
-        "crm-debug-origin",
-        "transition-key",
-        "transition-magic",
-        "call-id",
-        "last-rc-change",
-        "exec-time",
-        "queue-time",
-        "epoch",
-    ];
+    let passes = |name: &str| {
+        matches!(
+            name,
+            "num_updates"
+                | "execution-date"
+                | "cib-last-written"
+                | "update-origin"
+                | "update-client"
+                | "update-user"
+                | "crm-debug-origin"
+                | "transition-key"
+                | "transition-magic"
+                | "call-id"
+                | "last-rc-change"
+                | "exec-time"
+                | "queue-time"
+                | "epoch"
+        )
+    };
     let is_time = |n: &XmlNode| input.attr(*n, "name").is_some_and(|name| name.starts_with("last-failure-"));
     let mut hasher = FxHasher::default();
     hasher.write(actions.as_bytes());
     for element in std::iter::once(input.root()).chain(input.descendants(input.root())).filter(|n| !is_time(n)) {
         hasher.write(input.name(element).as_bytes());
-        for (name, value) in input.attrs(element).filter(|(name, _)| !PASSING.contains(name)) {
+        for (name, value) in input.attrs(element).filter(|(name, _)| !passes(name)) {
             hasher.write(name.as_bytes());
             hasher.write_u8(1);
             hasher.write(value.as_bytes());

@@ -6,7 +6,8 @@ use super::{BOOT, Happening, Kind, NodeIx, Simulation};
 use agents::standard::RunId;
 use bytes::Bytes;
 use harness_node::{ConnectionId, RemoteEvent, RemoteExecutor, RemoteHostOutput, RemoteOutput};
-use std::collections::BTreeMap;
+use rustc_hash::FxHashMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How long a message between a cluster node and a remote host takes.
@@ -27,6 +28,21 @@ pub(super) struct RemoteHost {
     frozen: Option<Vec<Happening>>,
     /// Open connections to it, with the node at the other end and that node's start.
     open: BTreeMap<ConnectionId, (NodeIx, u32)>,
+    /// When its next timer is due.
+    wakes_at: Option<Duration>,
+}
+
+/// Finds remote hosts without looking at each.
+#[derive(Debug, Default)]
+pub(super) struct RemoteIndex {
+    by_name: FxHashMap<String, RemoteIx>,
+    by_timer: BTreeSet<(Duration, RemoteIx)>,
+}
+
+impl RemoteIndex {
+    pub(super) fn of<'n>(names: impl Iterator<Item = &'n String>) -> Self {
+        RemoteIndex { by_name: names.cloned().zip(0..).collect(), by_timer: BTreeSet::new() }
+    }
 }
 
 impl RemoteHost {
@@ -39,6 +55,7 @@ impl RemoteHost {
             boot: 0,
             frozen: None,
             open: BTreeMap::new(),
+            wakes_at: None,
         }
     }
 }
@@ -62,7 +79,7 @@ pub(super) enum RemoteHappening {
 
 impl Simulation {
     pub(super) fn remote_index(&self, name: &str) -> Option<RemoteIx> {
-        self.remotes.iter().position(|r| r.name == name)
+        self.remote_index.by_name.get(name).copied()
     }
 
     /// Whether the executor of a remote host runs.
@@ -131,6 +148,7 @@ impl Simulation {
             RemoteHappening::Booted => self.remote_booted(at),
             RemoteHappening::Thaw => {
                 let waiting = self.remotes[at].frozen.take().unwrap_or_default();
+                self.refresh_remote(at);
                 let name = self.remotes[at].name.clone();
                 self.note(None, Kind::Fault, format!("{name} goes on"));
                 for happening in waiting {
@@ -191,6 +209,7 @@ impl Simulation {
         while let Some(output) = self.remotes[at].executor.as_mut().and_then(|e| e.poll_output()) {
             self.carry_out_remote(at, output);
         }
+        self.refresh_remote(at);
     }
 
     fn carry_out_remote(&mut self, at: RemoteIx, output: RemoteHostOutput) {
@@ -249,6 +268,7 @@ impl Simulation {
         (host.executor, host.power, host.frozen) = (None, Power::Off, None);
         host.boot += 1;
         host.open.clear();
+        self.refresh_remote(at);
         self.world.node_down(self.now, &name);
         self.watch_resources();
     }
@@ -257,6 +277,7 @@ impl Simulation {
     pub(super) fn remote_ends(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
         self.remotes[at].executor = None;
+        self.refresh_remote(at);
         for (connection, (node, _)) in std::mem::take(&mut self.remotes[at].open) {
             self.reach_node(node, &name, Some(connection), RemoteEvent::Closed);
         }
@@ -265,6 +286,7 @@ impl Simulation {
     pub(super) fn remote_freeze(&mut self, at: RemoteIx, span: Duration) {
         if self.remotes[at].executor.is_some() && self.remotes[at].frozen.is_none() {
             self.remotes[at].frozen = Some(Vec::new());
+            self.refresh_remote(at);
             self.schedule(self.now + span, Happening::AtRemote { remote: at, what: RemoteHappening::Thaw });
         }
     }
@@ -282,11 +304,17 @@ impl Simulation {
         }
     }
 
+    /// Call this when the executor of a remote host has had an input, has ended, hangs or goes on.
+    fn refresh_remote(&mut self, at: RemoteIx) {
+        let host = &mut self.remotes[at];
+        let wakes_at = host.executor.as_ref().filter(|_| host.frozen.is_none()).and_then(|e| e.poll_timeout());
+        if let Some(before) = std::mem::replace(&mut host.wakes_at, wakes_at) {
+            self.remote_index.by_timer.remove(&(before, at));
+        }
+        self.remote_index.by_timer.extend(wakes_at.map(|due| (due, at)));
+    }
+
     pub(super) fn remote_wakes_at(&self) -> Option<(Duration, RemoteIx)> {
-        let wakes = |(i, r): (usize, &RemoteHost)| match &r.frozen {
-            None => r.executor.as_ref()?.poll_timeout().map(|at| (at, i)),
-            Some(_) => None,
-        };
-        self.remotes.iter().enumerate().filter_map(wakes).min()
+        self.remote_index.by_timer.first().copied()
     }
 }

@@ -1,5 +1,9 @@
 //! `simulate SCENARIO`, `simulate sweep` and `simulate replay`: the same as these commands of `metronome`, in a program that compiles quickly.
 
+/// As in `metronome`: simulations allocate much, and this allocator is faster than that of the system.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> std::process::ExitCode {
     harness_tool::end_when_output_is_lost();
     match harness_tool::reading::arguments(std::env::args_os().skip(1)) {

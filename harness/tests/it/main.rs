@@ -28,6 +28,8 @@ mod playground;
 mod scenarios;
 #[cfg(feature = "sim")]
 mod short_pauses;
+#[cfg(feature = "sim")]
+mod sites;
 #[cfg(feature = "drive")]
 mod state_directory;
 #[cfg(feature = "sim")]
