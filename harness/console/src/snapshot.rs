@@ -341,6 +341,8 @@ fn explain(resource: &mut Resource, spare: bool, why: &dyn Fn(&str) -> Option<St
 fn constraints(cib: &Document) -> Vec<Constraint> {
     let Some(section) = cib.path(cib.root(), &["configuration", "constraints"]) else { return Vec::new() };
     let copy = Configuration::new(cib);
+    let texts: BTreeMap<&str, String> =
+        copy.show_each().into_iter().map(|(object, text)| (copy.object_id(object), text)).collect();
     let mut found = Vec::new();
     for node in cib.children(section) {
         let Some(id) = cib.id(node) else { continue };
@@ -348,7 +350,7 @@ fn constraints(cib: &Document) -> Vec<Constraint> {
         let members =
             cib.descendants(node).filter(|&part| cib.name(part) == "resource_ref").filter_map(|part| cib.id(part));
         let about = ends.chain(members).map(str::to_owned).collect();
-        let text = copy.show_selection(&copy.select(&[id])).trim().replace(" \\\n\t", " ");
+        let text = texts.get(id).map_or("", String::as_str).trim().replace(" \\\n\t", " ");
         found.push(Constraint { id: id.to_owned(), text, about });
     }
     found

@@ -7,6 +7,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 /// How often the source is asked while somebody looks.
 const RHYTHM: Duration = Duration::from_millis(400);
+/// The longest pause between two looks at a large cluster.
+const SLOWEST: Duration = Duration::from_millis(1500);
 /// So long after the last page nobody looks any more.
 const INTEREST: Duration = Duration::from_secs(10);
 /// Data that are older are old, and pages say so.
@@ -127,6 +129,7 @@ fn run(shared: &Shared, source: &dyn Source) {
             }
         }
         shared.turn.notify_all();
-        std::thread::sleep(RHYTHM);
+        // A look that takes long is work for the node, too.
+        std::thread::sleep((asked.1.elapsed() * 4).clamp(RHYTHM, SLOWEST));
     }
 }

@@ -213,7 +213,7 @@ fn show(args: &Arguments, cib: Document, live: Option<&Live>, output: &mut Outpu
     }
     let mut scope = Scope::of(&model, args.value("node"), args.value("resource"));
     scope.descriptions = args.has("show-description");
-    scope.origin = live.and_then(|live| live.status().ok()).map(|report| report.name);
+    scope.origin = live.and_then(Live::name);
     monitor_of(&mut model, &doc, &what, &scope, clock, &mut report);
     if args.has("as-xml")
         && let Some(elements) = report.elements()

@@ -195,7 +195,10 @@ impl Session {
             self.tell_alias(&word, &child);
             match child {
                 Child::Level(name) => {
-                    if !self.enter(name) {
+                    let only_shows = name == "configure" && words.as_slice().first().is_some_and(|word| word == "show");
+                    let entered =
+                        if only_shows && !self.has_changes() { self.enter_to_show() } else { self.enter(name) };
+                    if !entered {
                         self.leave_to(depth);
                         return false;
                     }
@@ -256,6 +259,15 @@ impl Session {
         true
     }
 
+    /// Enters `configure` for one `show`, after which it is left again.
+    fn enter_to_show(&mut self) -> bool {
+        let Ok(cib) = self.store.read_configuration().inspect_err(|text| self.error(text)) else { return false };
+        self.make_copy(&cib);
+        self.origin = None;
+        self.levels.push("configure");
+        true
+    }
+
     /// Leaves levels until `depth` are left.
     pub(super) fn leave_to(&mut self, depth: usize) -> bool {
         let mut fine = true;
@@ -311,12 +323,16 @@ impl Session {
     /// Reads the working copy again, and drops its changes.
     pub(super) fn refresh_copy(&mut self) -> Option<()> {
         let cib = self.read_cib()?;
-        let mut copy = Configuration::with_agents(&cib, self.agents, self.options.preferences());
+        self.make_copy(&cib);
+        self.origin = Some(cib);
+        Some(())
+    }
+
+    fn make_copy(&mut self, cib: &Document) {
+        let mut copy = Configuration::with_agents(cib, self.agents, self.options.preferences());
         let messages = copy.take_messages();
         self.copy = Some(copy);
-        self.origin = Some(cib);
         self.print(messages);
-        Some(())
     }
 
     /// The data for completing the next line. If the CIB cannot be read, only commands are completed.

@@ -81,6 +81,11 @@ impl Store {
         Ok(cib)
     }
 
+    /// Reads the CIB, perhaps without its status. No change can be based on that.
+    pub(super) fn read_configuration(&self) -> Result<Document, String> {
+        self.source().read_configuration().map_err(unread)
+    }
+
     /// The CIB as last read. If it were read again, a later write could undo changes that others have made in the meantime.
     pub(super) fn last_read(&self) -> Option<Document> {
         self.seen.borrow().clone()

@@ -175,6 +175,21 @@ impl Source {
         ended.output.ok_or(Unavailable::Refused(Code::NoOutput))
     }
 
+    /// The same for those who do not look at the status: a node is not asked for that, by far the largest part.
+    #[doc(hidden)]
+    pub fn read_configuration(&self) -> Result<Document, Unavailable> {
+        if self.node().is_none() {
+            return self.read();
+        }
+        // Several matches come below one element, which has the attributes among them.
+        let asked = self.perform(&CibRequest::new(Operation::Query).xpath("/cib/@* | /cib/configuration"))?;
+        let Some(mut cib) = asked.output.filter(|found| found.child(found.root(), "configuration").is_some()) else {
+            return self.read();
+        };
+        cib.rename(cib.root(), "cib");
+        Ok(cib)
+    }
+
     /// Changes it from `before` to `after` in the name of the tool `client`. Changes of others in the meantime stay, if they are in other places.
     #[doc(hidden)]
     pub fn change(&self, before: &Document, after: &Document, client: &str) -> Result<(), Unavailable> {

@@ -288,19 +288,17 @@ fn command_of(text: &str) -> Result<CibRequest, String> {
     CibRequest::from_message(&doc, doc.root()).map_err(|code| code.text().to_owned())
 }
 
-/// The node's report. It takes a run of the scheduler to know whether the cluster is as configured.
+/// The node's report. Its digest reads the whole CIB, and it takes a run of the scheduler to know whether the cluster is as configured.
 fn status(node: &Services, now: Duration) -> When {
-    let mut report = report(node);
-    if !report.idle {
-        return When::Now(Answer::Status(report));
-    }
-    let snapshot = node.snapshot(now);
+    let (mut report, snapshot) = (report(node), node.snapshot(now));
     When::Computed(Box::new(move || {
-        report.idle = snapshot.wanted().is_empty();
+        report.digest = snapshot.cib_digest();
+        report.idle = report.idle && snapshot.wanted().is_empty();
         Answer::Status(report)
     }))
 }
 
+/// The report without its digest.
 fn report(node: &Services) -> NodeReport {
     let status = node.status();
     let controller = &status.controller;
@@ -314,7 +312,7 @@ fn report(node: &Services) -> NodeReport {
         quorate: status.quorate,
         online: controller.active.iter().map(name_of).collect(),
         version: format!("{admin}.{epoch}.{updates}"),
-        digest: node.cib_digest(),
+        digest: String::new(),
         synchronized: node.cib_is_synchronized(),
         idle: matches!(controller.state, State::Idle | State::NotDc)
             && controller.graph_complete

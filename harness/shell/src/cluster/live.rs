@@ -146,6 +146,12 @@ impl Live {
         self.ask(request).map(|_| ())
     }
 
+    /// Its name, which costs it much less than its [status](Self::status).
+    #[doc(hidden)]
+    pub fn name(&self) -> Option<String> {
+        self.client().ok()?.about().ok()?.node
+    }
+
     /// Its name and state, and how it sees the cluster.
     #[doc(hidden)]
     pub fn status(&self) -> Result<NodeReport, Silent> {
