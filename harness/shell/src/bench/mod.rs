@@ -2,6 +2,7 @@
 
 mod all;
 mod cib;
+mod growth;
 mod ring;
 mod schedule;
 
@@ -12,6 +13,7 @@ const USAGE: &str = "Usage: metronome bench COMMAND [OPTIONS]
 
   all       every comparison with the released programs, in one table
   cib       reading, comparing, patching and writing a large CIB
+  growth    how the work of a whole cluster grows with its members, hosts and resources
   ring      messages per second and latency of a ring of three, beside real daemons
   schedule  the scheduler, beside the released one
 
@@ -31,6 +33,9 @@ pub fn described() -> Command {
         .arg(value("resources", "N", "how many resources it has"))
         .arg(value("runs", "N", "the least of so many runs counts"))
         .arg(flag("growth", "at several sizes, with the exponent"));
+    let growth = Command::new("growth")
+        .about("how the work of a whole cluster grows with its members, hosts and resources")
+        .arg(value("times", "N", "make the clusters so many times as large"));
     let schedule = Command::new("schedule")
         .about("the scheduler, beside the released one")
         .arg(value("nodes", "N", "how many nodes the cluster has"))
@@ -44,7 +49,7 @@ pub fn described() -> Command {
         .about("messages per second and latency of a ring of three, beside real daemons");
     Command::new("bench")
         .long_about("Runs parts of the cluster side by side with the released programs")
-        .subcommands([all, cib, ring, schedule])
+        .subcommands([all, cib, growth, ring, schedule])
 }
 
 /// `bench`: measure, and compare with the released programs.
@@ -52,6 +57,7 @@ pub fn bench(args: &[String]) -> ExitCode {
     match args.first().map(String::as_str) {
         Some("all") => all::all(&args[1..]),
         Some("cib") => cib::cib(&args[1..]),
+        Some("growth") => growth::growth(&args[1..]),
         Some("ring") => ring::ring(&args[1..]),
         Some("schedule") => schedule::schedule(&args[1..]),
         Some("--help" | "-h" | "help") => {
