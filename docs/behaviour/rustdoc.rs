@@ -35,6 +35,9 @@ pub mod LK {}
 #[doc = include_str!("quorum-groups-config.md")]
 pub mod QG {}
 
+#[doc = include_str!("corosync-sockets.md")]
+pub mod CI {}
+
 #[doc = include_str!("cib.md")]
 pub mod CB {}
 

@@ -45,6 +45,8 @@ pub mod behaviour;
 pub mod config;
 pub mod control;
 pub mod groups;
+#[cfg(feature = "ipc")]
+pub mod ipc;
 pub mod link;
 pub mod member;
 pub mod packing;

@@ -265,6 +265,13 @@ impl Cmap {
             .map(|(key, value)| (key.as_str(), value))
     }
 
+    /// The first of those that comes after the key `last`.
+    pub fn prefixed_after(&self, prefix: &str, last: &str) -> Option<(&str, &Value)> {
+        let from = if last < prefix { Bound::Included(prefix) } else { Bound::Excluded(last) };
+        let (key, value) = self.values.range::<str, _>((from, Bound::Unbounded)).next()?;
+        key.starts_with(prefix).then_some((key, value))
+    }
+
     /// Writes a key for the engine itself. The same value and type is no change.
     ///
     /// # Errors

@@ -246,6 +246,11 @@ impl Control {
         Ok(())
     }
 
+    /// Whether a request for shutdown waits for answers of trackers.
+    pub fn is_asking(&self) -> bool {
+        self.pending.is_some()
+    }
+
     /// A tracker's answer.
     ///
     /// # Errors
