@@ -1,10 +1,12 @@
 //! Answers the ring's tools on a running node: key store, votes, groups and links.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
 use std::time::Duration;
 
-use totem_core::config::{Cmap, Config, CsError, QuorumSection, Transport, Value};
-use totem_core::control::ShutdownFlag;
+use totem_core::config::{Cmap, Config, CsError, KeyChange, QuorumSection, Transport, Value};
+use totem_core::control::{ControlOutput, ShutdownFlag};
+use totem_core::ipc::{KeyStore, LinkState, NodeStatus};
 use totem_core::member::{Member, Output};
 use totem_core::quorum::{Flags, Output as VoteOutput, Roster};
 use totem_core::wire::NodeId;
@@ -14,8 +16,6 @@ use super::control::{
     Request, TypedValue, VoteReport, from_hex, to_hex,
 };
 
-/// Frame and header bytes that a message of the ring does not have, on IPv4 [QG-6.2].
-const OVERHEAD: u32 = 90;
 /// The reason that a killed node logs.
 const KILL_REASON: &str = "Killed by corosync-cfgtool";
 
@@ -32,7 +32,16 @@ pub struct Desk {
     longest: Cmap,
     /// Links by node and number, as they were at the last look.
     connected: BTreeMap<(u32, u8), bool>,
+    /// Changes of keys that tools which watch have not been told of.
+    for_tools: Vec<Event>,
+    /// The same for the clients of Corosync's libraries, if there is a server for them.
+    for_clients: Option<Vec<KeyChange>>,
+    /// What a tool that has asked for a shutdown is told when it asks again, while programs are asked or after one has said no.
+    shutdown: Option<CsError>,
 }
+
+/// Keys that are 1 while those of a configuration are replaced. Programs read theirs again when they go back to 0 [QG-12.1].
+const RELOADING: [&str; 2] = ["config.totemconfig_reload_in_progress", "config.reload_in_progress"];
 
 /// Options that cannot change once votes are counted [QG-2.2].
 const FIXED: [&str; 7] = [
@@ -84,6 +93,9 @@ impl Desk {
             pauses: VecDeque::new(),
             longest: Cmap::default(),
             connected: BTreeMap::new(),
+            for_tools: Vec::new(),
+            for_clients: None,
+            shutdown: None,
         }
     }
 
@@ -109,6 +121,7 @@ impl Desk {
                 let _ = self.map.set(key, value.clone());
             }
             Output::Votes(VoteOutput::Quorum { quorate, .. }) => events.push(Event::Quorum { quorate: *quorate }),
+            Output::Control(ControlOutput::ShutdownAnswer(result)) => self.shutdown = self.shutdown.and(result.err()),
             _ => {}
         }
         events.extend(self.changes());
@@ -116,12 +129,20 @@ impl Desk {
     }
 
     fn changes(&mut self) -> Vec<Event> {
-        let event = |change: totem_core::config::KeyChange| Event::Key {
-            key: change.key,
+        self.share_changes();
+        std::mem::take(&mut self.for_tools)
+    }
+
+    fn share_changes(&mut self) {
+        let changes = self.map.take_changes();
+        self.for_tools.extend(changes.iter().map(|change| Event::Key {
+            key: change.key.clone(),
             old: change.old.as_ref().map(typed),
             new: change.new.as_ref().map(typed),
-        };
-        self.map.take_changes().into_iter().map(event).collect()
+        }));
+        if let Some(kept) = &mut self.for_clients {
+            kept.extend(changes);
+        }
     }
 
     /// Whether a tool has asked to reopen log files since the last call.
@@ -132,6 +153,7 @@ impl Desk {
     /// Replaces the configuration, as after a reload.
     pub fn replace_config(&mut self, config: Config, member: &mut Member) -> Vec<Event> {
         let view = config.view();
+        RELOADING.iter().for_each(|key| _ = self.map.set(key, Value::U8(1)));
         let gone: Vec<String> = self
             .map
             .iter()
@@ -157,6 +179,7 @@ impl Desk {
             let _ = self.map.set(key, value.clone());
         }
         let _ = self.map.set("config.reload_status", Value::I32(1));
+        RELOADING.iter().for_each(|key| _ = self.map.set(key, Value::U8(0)));
         self.config = config;
         self.reread_quorum(member);
         self.changes()
@@ -209,57 +232,44 @@ impl Desk {
                 let joined = self.map.get_str(&format!("runtime.members.{node}.status")) == Some("joined");
                 answer(member.with_control(|control| control.kill(NodeId(node), KILL_REASON, joined)))
             }
-            Request::Shutdown { force } => {
-                let flag = if force { ShutdownFlag::Regardless } else { ShutdownFlag::Request };
-                answer(member.with_control(|control| control.try_shutdown(now, u64::MAX, flag)))
-            }
+            Request::Shutdown { force } => answer(self.shut_down(now, member, force)),
             Request::Get { map, keys } => {
-                let stats = self.stats(member);
+                let stats = self.statistics(member);
                 let store = if map == MapName::Stats { &stats } else { &self.map };
                 let found = |key: String| store.get(&key).map(typed).map(|value| (key, value));
                 Answer::Keys(keys.into_iter().filter_map(found).collect())
             }
             Request::List { map, prefixes } => {
-                let stats = self.stats(member);
+                let stats = self.statistics(member);
                 let store = if map == MapName::Stats { &stats } else { &self.map };
                 let wanted = |key: &str| prefixes.is_empty() || prefixes.iter().any(|p| key.starts_with(p));
                 Answer::Keys(store.iter().filter(|(k, _)| wanted(k)).map(|(k, v)| (k.to_owned(), typed(v))).collect())
             }
             Request::Set { key, value } => {
-                let result = untyped(&value).and_then(|value| self.map.client_set(&key, value));
-                if result.is_ok() {
-                    self.key_was_set(&key, member);
-                }
-                answer(result)
+                answer(untyped(&value).and_then(|value| self.write(member, &key, Some(value))))
             }
-            Request::Delete { key } => {
-                let result = self.map.client_remove(&key);
-                if result.is_ok() && key.starts_with("quorum.") {
-                    self.reread_quorum(member);
-                }
-                answer(result)
-            }
+            Request::Delete { key } => answer(self.write(member, &key, None)),
             Request::ClearStats { what } => {
-                if what == "schedmiss" || what == "all" {
-                    self.pauses.clear();
-                }
-                if what == "totem" || what == "knet" || what == "all" {
-                    let all = super::counters::of(member, &Cmap::default());
-                    let prefix = match what.as_str() {
-                        "totem" => "stats.srp.",
-                        "knet" => "stats.knet.",
-                        _ => "stats.",
-                    };
-                    for (key, value) in all.prefixed(prefix) {
-                        let _ = self.reset.set(key, value.clone());
-                    }
-                }
+                self.clear_statistics(member, &what);
                 Answer::Ok
             }
             Request::Watch => Answer::Ok,
             // A ring alone knows nothing of what runs above it.
             Request::Cluster(_) => Answer::Error(CsError::NotSupported.code()),
         }
+    }
+
+    /// Stops the node, unless a program says no. The tool has to try again until they have answered.
+    fn shut_down(&mut self, now: Duration, member: &mut Member, force: bool) -> Result<(), CsError> {
+        if let Some(error) = self.shutdown.filter(|_| !force) {
+            self.shutdown.take_if(|error| *error != CsError::TryAgain);
+            return Err(error);
+        }
+        let flag = if force { ShutdownFlag::Regardless } else { ShutdownFlag::Request };
+        let asks =
+            member.with_control(|control| control.try_shutdown(now, u64::MAX, flag).map(|()| control.is_asking()))?;
+        self.shutdown = (asks && !force).then_some(CsError::TryAgain);
+        self.shutdown.map_or(Ok(()), Err)
     }
 
     /// What changed in the key store since the last look.
@@ -349,52 +359,26 @@ impl Desk {
         let config = &self.config;
         let own = config.local_node();
         let knet = config.totem.transport == Transport::Knet;
-        let status = member.status();
-        let members = status.ring.members;
-        let states: Vec<totem_core::link::LinkStatus> =
-            status.links.map(|links| links.links().collect()).unwrap_or_default();
-        let mut nodes: Vec<NodeRow> = config
-            .nodes
-            .iter()
-            .map(|node| {
-                let id = NodeId(node.id);
-                let reachable = match status.links {
-                    Some(links) => links.is_reachable(id),
-                    None => members.contains(&id),
-                };
-                let state = |number: u8| states.iter().find(|s| s.host == id && s.link == number);
-                let link = |(number, address): (&u8, &std::net::IpAddr)| LinkRow {
-                    link: *number,
-                    enabled: true,
-                    connected: state(*number).map_or(reachable, |s| s.connected),
-                    mtu: state(*number).map_or(config.totem.net_mtu.saturating_sub(OVERHEAD), |s| s.mtu),
-                    from: if knet {
-                        own.addresses.get(number).map_or_else(String::new, ToString::to_string)
-                    } else {
-                        address.to_string()
-                    },
-                    to: if knet { address.to_string() } else { String::new() },
-                };
-                NodeRow { node: node.id, reachable, links: node.addresses.iter().map(link).collect() }
-            })
-            .collect();
+        let text = |address: Option<IpAddr>| address.map(|address| address.to_string()).unwrap_or_default();
+        let link = |LinkState { number, connected, mtu, from, to, .. }| LinkRow {
+            link: number,
+            enabled: true,
+            connected,
+            mtu,
+            from: text(from),
+            to: text(to),
+        };
+        let row = |NodeStatus { node, reachable, links, .. }| NodeRow {
+            node: node.0,
+            reachable,
+            links: links.into_iter().map(link).collect(),
+        };
+        let states = config.nodes.iter().filter_map(|node| NodeStatus::of(NodeId(node.id), member, config));
+        let mut nodes: Vec<NodeRow> = states.map(row).collect();
         nodes.sort_by_key(|node| node.node);
         let word = |link: &totem_core::config::Link| if knet { link.knet_transport.clone() } else { String::new() };
         let links = config.links.iter().map(|link| (link.number, word(link))).collect();
         LinkReport { node: own.id, transport: config.totem.transport.name().to_owned(), nodes, links }
-    }
-
-    fn stats(&self, member: &Member) -> Cmap {
-        let mut map = super::counters::of(member, &self.reset);
-        for (number, (at, delay)) in self.pauses.iter().enumerate() {
-            // Valid names.
-            let _ = map.set(&format!("stats.schedmiss.{number}.timestamp"), Value::U64(*at));
-            let _ = map.set(&format!("stats.schedmiss.{number}.delay"), Value::Float(*delay));
-        }
-        for (key, value) in self.longest.iter() {
-            let _ = map.set(key, value.clone());
-        }
-        map
     }
 
     /// Notes that the ring was not served at the time `at` since 1970, for `span` [QG-7.1].
@@ -422,6 +406,58 @@ impl Desk {
             }
         }
         events
+    }
+}
+
+impl KeyStore for Desk {
+    fn config(&self) -> &Config {
+        &self.config
+    }
+
+    fn keys(&self) -> &Cmap {
+        &self.map
+    }
+
+    fn write(&mut self, member: &mut Member, key: &str, value: Option<Value>) -> Result<(), CsError> {
+        match value {
+            Some(value) => self.map.client_set(key, value)?,
+            None => self.map.client_remove(key)?,
+        }
+        self.key_was_set(key, member);
+        Ok(())
+    }
+
+    fn take_changes(&mut self) -> Vec<KeyChange> {
+        self.share_changes();
+        self.for_clients.replace(Vec::new()).unwrap_or_default()
+    }
+
+    fn statistics(&self, member: &Member) -> Cmap {
+        let mut map = super::counters::of(member, &self.reset);
+        for (number, (at, delay)) in self.pauses.iter().enumerate() {
+            // Valid names.
+            let _ = map.set(&format!("stats.schedmiss.{number}.timestamp"), Value::U64(*at));
+            let _ = map.set(&format!("stats.schedmiss.{number}.delay"), Value::Float(*delay));
+        }
+        for (key, value) in self.longest.iter() {
+            let _ = map.set(key, value.clone());
+        }
+        map
+    }
+
+    fn clear_statistics(&mut self, member: &Member, what: &str) {
+        if what == "schedmiss" || what == "all" {
+            self.pauses.clear();
+        }
+        let prefix = match what {
+            "totem" => "stats.srp.",
+            "knet" => "stats.knet.",
+            "all" => "stats.",
+            _ => return,
+        };
+        for (key, value) in super::counters::of(member, &Cmap::default()).prefixed(prefix) {
+            let _ = self.reset.set(key, value.clone());
+        }
     }
 }
 

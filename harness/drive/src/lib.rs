@@ -46,6 +46,9 @@ mod interfaces;
 #[cfg(feature = "node")]
 #[doc(hidden)]
 pub mod invitation;
+#[cfg(feature = "node")]
+#[doc(hidden)]
+pub mod ipc;
 #[doc(hidden)]
 pub mod keys;
 mod lifelines;

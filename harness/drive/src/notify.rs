@@ -60,7 +60,7 @@ impl Manager {
     }
 
     /// Takes an event of the node.
-    pub(crate) fn hear(&mut self, event: &Event) {
+    pub fn hear(&mut self, event: &Event) {
         match event {
             Event::Ring { members, .. } => {
                 if self.members.is_empty() {
@@ -88,12 +88,12 @@ impl Manager {
     }
 
     /// When to call [`Manager::turn`] next.
-    pub(crate) fn due(&self) -> Option<Duration> {
+    pub fn due(&self) -> Option<Duration> {
         self.alive_every.map(|_| self.next_alive)
     }
 
     /// Call this in each turn of the services' loop, with the number of turns of the ring's loop. The node counts as alive only while both turn.
-    pub(crate) fn turn(&mut self, now: Duration, ring_turns: u64) {
+    pub fn turn(&mut self, now: Duration, ring_turns: u64) {
         if let Some(every) = self.alive_every.filter(|_| self.next_alive <= now) {
             self.next_alive = now + every;
             if std::mem::replace(&mut self.ring_turns, ring_turns) != ring_turns {

@@ -80,6 +80,15 @@ pub fn ordinary() {
     }
 }
 
+/// Sets the priority of a thread that the ring's has started, and that other programs can keep busy: where the ring is real-time, the highest ordinary one.
+pub(crate) fn below_ring() {
+    if thread_schedule_policy().is_ok_and(|policy| policy != ORDINARY) {
+        ordinary();
+        // If the system refuses, the ring is still ahead of it.
+        let _ = setpriority_process(None, HIGHEST);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -197,15 +197,23 @@ impl RingDriver {
         turn::turn(&mut caller, transport).map(|_| caller.ready)
     }
 
+    /// Carries out what calls to the member have caused, without waiting for anything.
+    ///
+    /// # Errors
+    /// If the ring sequence cannot be made durable.
+    pub fn carry_out(&mut self, tell: &mut impl FnMut(Output)) -> Result<(), RingError> {
+        let Self { member, transport, store, origin } = self;
+        let mut caller = Caller { member, store, origin: *origin, until: None, others: &[], ready: Vec::new(), tell };
+        turn::carry_out(&mut caller, transport)
+    }
+
     /// Leaves the ring, so that the others need not wait for a timeout.
     ///
     /// # Errors
     /// As [`turn`](RingDriver::turn).
     pub fn shutdown(&mut self, tell: &mut impl FnMut(Output)) -> Result<(), RingError> {
-        let Self { member, transport, store, origin } = self;
-        member.shutdown(origin.elapsed());
-        let mut caller = Caller { member, store, origin: *origin, until: None, others: &[], ready: Vec::new(), tell };
-        turn::carry_out(&mut caller, transport)
+        self.member.shutdown(self.origin.elapsed());
+        self.carry_out(tell)
     }
 }
 

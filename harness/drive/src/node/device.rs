@@ -24,6 +24,8 @@ pub struct DeviceSlot {
     driver: Option<DeviceDriver>,
     /// Whether it has got an output of the ring since it last worked.
     told: bool,
+    /// Whether another program is the device.
+    aside: bool,
 }
 
 impl DeviceSlot {
@@ -32,7 +34,13 @@ impl DeviceSlot {
     /// # Errors
     /// If its keys are wrong, or the system refuses something that it needs.
     pub fn open(config: &Config) -> io::Result<DeviceSlot> {
-        Ok(DeviceSlot { basis: basis(config), driver: DeviceDriver::start(config)?, told: false })
+        Ok(DeviceSlot { basis: basis(config), driver: DeviceDriver::start(config)?, told: false, aside: false })
+    }
+
+    /// Ends the device for good, because another program has registered as the device, such as `corosync-qdevice`. Returns a line for the log, once.
+    pub fn stand_aside(&mut self) -> Option<String> {
+        (self.aside, self.told) = (true, false);
+        self.driver.take().map(|_| "another program has registered, and votes from now on".to_owned())
     }
 
     /// Starts, replaces or ends the device, after the votes have taken a new configuration. The last vote of one that is replaced counts until it expires.
@@ -40,7 +48,7 @@ impl DeviceSlot {
     /// # Errors
     /// As [`open`](Self::open); then the old device stays.
     pub fn reconfigure(&mut self, now: Duration, config: &Config, member: &mut Member) -> io::Result<()> {
-        if self.basis == basis(config) {
+        if self.aside || self.basis == basis(config) {
             return Ok(());
         }
         *self = DeviceSlot::open(config)?;

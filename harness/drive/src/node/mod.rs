@@ -201,6 +201,9 @@ pub struct Beside {
     /// Calls from the program that embeds the node.
     #[doc(hidden)]
     pub looks: Option<UnboundedReceiver<Look>>,
+    /// Whether to open Corosync's [local sockets](crate::ipc).
+    #[doc(hidden)]
+    pub local_sockets: bool,
 }
 
 /// Why a node has ended.
@@ -326,7 +329,7 @@ impl<'g> Driver<'g> {
         let directory = io.disk.path().display().to_string();
         let (member, services) = node.into_parts();
         let counter = Counter::open(io.control).map_err(DriveError::Sockets)?;
-        let ring = Ring::start(member, io.clock, io.transport, io.desk, counter.events()).await;
+        let ring = Ring::start(member, io.clock, io.transport, io.desk, counter.events(), beside.local_sockets).await;
         let (runner, ends) = Runner::new(io.places);
         let mut driver = Driver {
             node: services,

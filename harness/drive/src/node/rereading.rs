@@ -198,6 +198,7 @@ impl Driver<'_> {
                 }
                 Err(error) => {
                     self.refuse(&error);
+                    self.ring.not_reloaded();
                     self.rereading.end(&REFUSED);
                 }
             },

@@ -1,4 +1,5 @@
-//! The ring's own thread, with the ring member and its sockets. Between their [turns](crate::turn) it answers tools about the ring, and runs the quorum device.
+//! The ring's own thread, with the ring member and its sockets. Between their [turns](crate::turn) it answers tools about the ring and the clients of Corosync's libraries, and runs the
+//! quorum device.
 //!
 //! If the token is late, the others take this member for lost and start its services, which then run twice. So nothing here waits for a disk, a
 //! log, a name service, a starting program or a long computation. All of that is done by the loop of the [services](harness_node::Services).
@@ -12,6 +13,7 @@ use super::{Ask, Clock};
 use crate::control::errand::TRIAL;
 use crate::control::{Event as Told, Question, Reply};
 use crate::desk::Desk;
+use crate::ipc::{self, Sockets};
 use crate::queues::{self, Backlog, Ordered, Orders};
 use crate::ring::RingError;
 use crate::transport::Transport;
@@ -30,8 +32,10 @@ use std::thread;
 use std::time::Duration;
 use tokio::sync::{broadcast, mpsc as to_runtime, oneshot};
 use totem_core::config::{Config, ControlOutput};
+use totem_core::ipc::Server;
 use totem_core::link::Guard;
 use totem_core::member::{Busy, Member, Output};
+use totem_core::quorum::{Level, LogLine};
 use totem_core::ring::Guarantee;
 
 /// How many messages may wait for the ring before tools are told to try again.
@@ -45,6 +49,8 @@ enum Order {
     Stored(u64),
     /// The configuration was read again, with the keys that it names.
     Reload(Box<Config>, Option<Guard>),
+    /// It could not be read.
+    NotReloaded,
     /// Check that such a reload would work, and accept its keys already.
     Prepare(Box<Config>, Option<Guard>, oneshot::Sender<Result<(), String>>),
     Survey(oneshot::Sender<Survey>),
@@ -134,6 +140,7 @@ impl Ring {
         mut transport: Transport,
         desk: Desk,
         events: broadcast::Sender<Told>,
+        local_sockets: bool,
     ) -> Result<Ring, io::Error> {
         let (orders, ordered) = queues::orders()?;
         let (say, said) = to_runtime::unbounded_channel();
@@ -154,6 +161,7 @@ impl Ring {
                 clock,
                 desk,
                 device,
+                sockets: None,
                 events,
                 ordered,
                 say,
@@ -161,6 +169,9 @@ impl Ring {
                 pauses,
                 posted: VecDeque::new(),
             };
+            if local_sockets {
+                ring.open_sockets();
+            }
             match turn::run(&mut ring, &mut transport) {
                 Ok(()) => {}
                 Err(RingError::Poll(error)) => ring.tell(Said::Failed(error)),
@@ -191,6 +202,10 @@ impl Ring {
 
     pub(super) fn reload(&self, config: Config, protection: Option<Guard>) {
         self.orders.give(Order::Reload(Box::new(config), protection));
+    }
+
+    pub(super) fn not_reloaded(&self) {
+        self.orders.give(Order::NotReloaded);
     }
 
     /// Whether so much waits for the ring that no more requests should be taken.
@@ -239,6 +254,7 @@ struct RingLoop {
     clock: Clock,
     desk: Desk,
     device: DeviceSlot,
+    sockets: Option<Sockets>,
     /// Tools that watch.
     events: broadcast::Sender<Told>,
     ordered: Ordered<Order>,
@@ -264,16 +280,20 @@ impl Driver for RingLoop {
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        self.device.poll_timeout()
+        self.device.poll_timeout().into_iter().chain(self.sockets.as_ref().and_then(Sockets::poll_timeout)).min()
     }
 
     fn fds(&self) -> Vec<BorrowedFd<'_>> {
-        std::iter::once(self.ordered.as_fd()).chain(self.device.fds()).collect()
+        let sockets = self.sockets.as_ref().map(AsFd::as_fd);
+        std::iter::once(self.ordered.as_fd()).chain(sockets).chain(self.device.fds()).collect()
     }
 
     fn woken(&mut self, transport: &mut Transport, due: Option<Duration>, ready: &[bool]) -> ControlFlow<()> {
         self.shared.turns.fetch_add(1, Ordering::Relaxed);
         self.pauses.begin(self.clock.now(), due);
+        if let Some(sockets) = self.sockets.as_mut().filter(|_| ready[1]) {
+            sockets.receive();
+        }
         if ready[0] { self.obey(transport) } else { ControlFlow::Continue(()) }
     }
 
@@ -306,6 +326,9 @@ impl Driver for RingLoop {
     }
 
     fn take(&mut self, output: Output) {
+        if self.sockets.as_mut().is_some_and(|sockets| sockets.note(&output)) {
+            return;
+        }
         match output {
             Output::Message { group, from, payload, .. } if group.as_bytes() == errands::GROUP => {
                 self.tell(Said::Errand(from.0, payload));
@@ -327,17 +350,29 @@ impl Driver for RingLoop {
 
     fn sent(&mut self) {
         self.shared.unsent.store(self.member.unsent(), Ordering::Relaxed);
+        let Some(sockets) = &mut self.sockets else { return };
+        let (log, has_device) = (sockets.send(), sockets.has_device());
+        log.into_iter().for_each(|line| self.take(Output::Log(line)));
+        if let Some(line) = has_device.then(|| self.device.stand_aside()).flatten() {
+            self.tell(Said::Device(line));
+        }
     }
 
     fn work(&mut self, ready: &[bool]) -> bool {
         let now = self.clock.now();
-        let due = ready[1..].contains(&true) || self.device.poll_timeout().is_some_and(|at| at <= now);
+        if let Some(sockets) = &mut self.sockets {
+            sockets.work(now, self.member.member(), &mut self.desk);
+            let events = self.desk.events();
+            self.publish(events);
+        }
+        let of_device = &ready[1 + usize::from(self.sockets.is_some())..];
+        let due = of_device.contains(&true) || self.device.poll_timeout().is_some_and(|at| at <= now);
         if due {
             for line in self.device.work(now, self.member.member()) {
                 self.tell(Said::Device(line));
             }
         }
-        due
+        due || self.sockets.is_some()
     }
 
     fn turned(&mut self) {
@@ -349,6 +384,20 @@ impl Driver for RingLoop {
 }
 
 impl RingLoop {
+    /// A node works without them.
+    fn open_sockets(&mut self) {
+        match Sockets::open(Server::beside_resources(), self.desk.config()) {
+            Ok(sockets) => self.sockets = Some(sockets),
+            Err(error) => {
+                self.take(Output::Log(LogLine {
+                    level: Level::Notice,
+                    subsystem: "MAIN",
+                    text: ipc::not_opened(&error),
+                }));
+            }
+        }
+    }
+
     /// Carries out the orders that wait.
     fn obey(&mut self, transport: &mut Transport) -> ControlFlow<()> {
         self.ordered.silence();
@@ -366,8 +415,10 @@ impl RingLoop {
                 }
                 Ok(Order::Reload(config, protection)) => {
                     let ended = self.reload(transport, now, &config, protection);
+                    self.sockets.iter_mut().for_each(|sockets| sockets.reloaded(ended.is_ok()));
                     self.tell(Said::Reloaded(ended.map(|()| config).map_err(|error| error.to_string())));
                 }
+                Ok(Order::NotReloaded) => self.sockets.iter_mut().for_each(|sockets| sockets.reloaded(false)),
                 Ok(Order::Prepare(config, protection, reply)) => {
                     drop(reply.send(self.prepare(transport, now, &config, protection)))
                 }

@@ -259,6 +259,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         inputs: inputs(arguments),
         manager: Manager::of_environment(),
         hangup: Some(hangup),
+        local_sockets: true,
         ..Beside::default()
     };
     let adapters = Adapters {

@@ -195,13 +195,17 @@ fn run(client: &mut Client, action: Action, brief: bool, force: bool) -> std::io
         Action::Shutdown => Request::Shutdown { force },
     };
     let mut answer = client.ask(request.clone())?;
-    // The node checks the file first, and looking up host names may take a while.
+    // The node checks the file first, and looking up host names may take a while. Before it stops, it asks the programs that use it.
     for _ in 0..TRIES {
-        if action != Action::Reload || answer != Answer::Error(CsError::TryAgain.code()) {
+        if !matches!(action, Action::Reload | Action::Shutdown) || answer != Answer::Error(CsError::TryAgain.code()) {
             break;
         }
         std::thread::sleep(AGAIN);
-        answer = client.ask(request.clone())?;
+        answer = match client.ask(request.clone()) {
+            // They have agreed.
+            Err(_) if action == Action::Shutdown => Answer::Ok,
+            asked => asked?,
+        };
     }
     Ok(match (action, answer) {
         (Action::Links | Action::Nodes, Answer::Links(report)) if report.nodes.is_empty() => {

@@ -1,13 +1,14 @@
-//! `corosync`: runs a ring member, with the name and options of the released program [QG-14].
+//! `corosync`: runs a ring member in the place of the released program, with its name, options and local sockets [QG-14].
 
 use super::conf::{self, Conf, Refused};
 use super::getopt::{self, Word};
 use super::logbook::{Logbook, Terminal};
-use super::member::{Frame, drive, listen};
+use super::member::{End, Frame, drive, listen};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Client, socket_path};
+use harness_drive::ring::RingError;
 use harness_drive::{keys, priority, transport};
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{FlockOperation, fcntl_lock, flock};
 use std::fs::{File, OpenOptions};
 use std::io::Write;
 use std::os::unix::process::CommandExt;
@@ -21,7 +22,7 @@ const TOOL: &str = "corosync";
 #[doc(hidden)]
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
-    about: "Runs a member of the ring, without resources, or checks the cluster's configuration",
+    about: "Runs a member of the ring for Pacemaker and other programs that use Corosync's libraries, or checks the cluster's configuration",
     parameters: "",
     options: &[
         Opt('c', "", Takes::Value, "FILE", "the cluster's configuration (/etc/corosync/corosync.conf)"),
@@ -37,6 +38,8 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
 const LIKE: &str = "3.1.7";
 const STATE: &str = "/var/lib/corosync";
 const PID_FILE: &str = "/run/corosync.pid";
+/// The exit status after another node has killed this one [QG-14.2].
+const KILLED: u8 = 255;
 /// How long a start in the background may take.
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -122,7 +125,9 @@ fn only_one() -> Result<Option<File>, Refused> {
     let Ok(mut file) = OpenOptions::new().write(true).create(true).truncate(false).open(PID_FILE) else {
         return Ok(None);
     };
-    if flock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
+    // Corosync takes the second kind of lock, and earlier releases of this program the first. Neither sees the other (flock(2)).
+    let alone = FlockOperation::NonBlockingLockExclusive;
+    if flock(&file, alone).and_then(|()| fcntl_lock(&file, alone)).is_err() {
         let text = "Another Corosync instance is already running.".to_owned();
         return Err(Refused { text, status: 18 });
     }
@@ -138,16 +143,19 @@ fn run(path: &Path, conf: &Conf) -> Result<ExitCode, Refused> {
     conf.remarks.iter().chain(&trouble).for_each(|remark| log.main(Level::Warning, remark.as_str()));
     let signals = listen().map_err(|error| wrong(&error))?;
     priority::of_process(&conf.config).into_iter().for_each(|refused| log.main(Level::Warning, refused));
-    // This process has a single thread.
+    // This thread is the ring's.
     priority::of_ring(&conf.config);
     let state = conf.config.map.get_str("system.state_dir").unwrap_or(STATE).to_owned();
     let mut frame = Frame::new(path, conf.clone(), state.into());
     (frame.signals, frame.log) = (Some(signals), Some(log));
-    drive(frame).map_err(|error| wrong(&error))?;
+    let end = drive(frame).map_err(|error| match error.downcast_ref() {
+        Some(RingError::Store { .. }) => Refused { status: 21, ..wrong(&error) },
+        _ => wrong(&error),
+    })?;
     if only.is_some() {
         let _ = std::fs::remove_file(PID_FILE);
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(if end == End::Killed { ExitCode::from(KILLED) } else { ExitCode::SUCCESS })
 }
 
 /// Starts this program again without a terminal, and waits until tools can reach it.

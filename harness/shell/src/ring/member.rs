@@ -1,15 +1,17 @@
 //! `metronome ring`: runs a ring member on UDP, which can also join Corosync daemons, with requests from standard input. `corosync` runs the same loop.
 
 use super::conf::{self, Conf};
+use super::daemon::Daemon;
 use super::logbook::Logbook;
 use crate::signals::{self, Wish};
 use bytes::Bytes;
 use clap::Parser;
 use harness_drive::control::{Answer, Event, Question, Reply, Request, Server, socket_path};
 use harness_drive::desk::Desk;
+use harness_drive::ipc;
 use harness_drive::node::{DeviceSlot, Reader, Rereading, line_of};
 use harness_drive::priority;
-use harness_drive::ring::RingDriver;
+use harness_drive::ring::{RingDriver, RingError};
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::fd::AsFd;
@@ -23,11 +25,15 @@ use totem_core::config::CsError;
 use totem_core::control::{ControlOutput, CryptoPhase};
 use totem_core::groups::GroupName;
 use totem_core::member::{Busy, Output};
-use totem_core::quorum::Level;
+use totem_core::quorum::{Level, VoteQuorum};
 use totem_core::ring::{ConfigurationKind, Guarantee};
 use totem_core::wire::NodeId;
 
 const REREAD: u8 = b'r';
+/// How often tools are served that ask nothing, since the rest of a long answer may wait for them.
+const TOOLS: Duration = Duration::from_millis(5);
+/// How long the last messages of a daemon that stops may wait for the token.
+const LAST_WORDS: Duration = Duration::from_secs(1);
 
 /// Run a ring member on real sockets. Requests are lines on standard input:
 /// `join GROUP`, `leave GROUP`, `send GROUP TEXT`, `burst GROUP COUNT BYTES`, `status`, `quit`.
@@ -93,6 +99,15 @@ pub(super) struct Frame {
     pub(super) log: Option<Logbook>,
 }
 
+/// Why a member has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum End {
+    /// It was told to, and has left the ring.
+    Left,
+    /// Another node has killed it [QG-6.2].
+    Killed,
+}
+
 /// What to print.
 #[derive(Clone, Copy)]
 struct Talk {
@@ -111,6 +126,10 @@ impl Frame {
 struct Session {
     talks: Option<Talk>,
     logbook: Option<Logbook>,
+    daemon: Daemon,
+    /// For tools that watch, and for the quorum device.
+    events: Vec<Event>,
+    votes: Vec<Output>,
     received: u64,
     bytes: u64,
     bursts: VecDeque<Burst>,
@@ -118,7 +137,7 @@ struct Session {
     /// The whole cluster is to reload, once the file has been checked here.
     reload_all: bool,
     phases: Vec<(NodeId, CryptoPhase)>,
-    done: bool,
+    end: Option<End>,
 }
 
 fn run(arguments: &Arguments) -> Result<(), Box<dyn std::error::Error>> {
@@ -131,6 +150,7 @@ fn run(arguments: &Arguments) -> Result<(), Box<dyn std::error::Error>> {
         talks: Some(Talk { quiet: arguments.quiet, log: arguments.log }),
         ..Frame::new(&arguments.config, conf, arguments.state_dir.clone())
     })
+    .map(drop)
 }
 
 /// A socket with a byte for each signal that asks for something: [`REREAD`], or any other to leave.
@@ -141,8 +161,8 @@ pub(super) fn listen() -> io::Result<UnixStream> {
     Ok(woken)
 }
 
-/// Runs a member until it is to leave.
-pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
+/// Runs a member until it is to leave. One that takes no requests from standard input is the machine's [daemon](Daemon).
+pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
     let Frame { path, conf, state, socket, end, talks, mut signals, log: logbook } = frame;
     let config = conf.config.clone();
     // What there is to say about the votes is among the remarks.
@@ -150,15 +170,20 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
     let mut session = Session {
         talks,
         logbook,
+        daemon: if talks.is_some() { Daemon::default() } else { Daemon::new() },
+        events: Vec::new(),
+        votes: Vec::new(),
         received: 0,
         bytes: 0,
         bursts: VecDeque::new(),
         reload: false,
         reload_all: false,
         phases: Vec::new(),
-        done: false,
+        end: None,
     };
     session.say(|| format!("node {}", driver.member().node()));
+    let clients = talks.is_none().then(|| session.daemon.open(&config));
+    let clients = clients.and_then(|opened| opened.inspect_err(|error| session.complain(&ipc::not_opened(error))).ok());
     let mut desk = Desk::new(config);
     let mut server = match Server::open(socket.unwrap_or_else(socket_path)) {
         Ok(server) => Some(server),
@@ -170,29 +195,28 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
     let mut device = DeviceSlot::open(desk.config())?;
     let mut reloads = Reloads::new(conf::reader(path, None, conf));
     let mut input = BufReader::new(std::io::stdin());
-    let mut input_open = talks.is_some();
-    while !session.done && end.is_none_or(|end| Instant::now() < end) {
+    let (mut input_open, mut served) = (talks.is_some(), Duration::ZERO);
+    while session.end.is_none() && end.is_none_or(|end| Instant::now() < end) {
         session.work(&mut driver);
         let wait = match session.bursts.is_empty() {
             true => Duration::from_millis(200),
             false => Duration::from_millis(1),
         };
         let now = driver.now();
-        let device_wait = device.poll_timeout().map(|at| at.saturating_sub(now));
-        let wait = device_wait.map_or(wait, |due| due.min(wait));
+        let due = device.poll_timeout().into_iter().chain(session.daemon.poll_timeout());
+        let wait = due.map(|at| at.saturating_sub(now)).fold(wait, Duration::min);
         let stdin = std::io::stdin();
         let mut others: Vec<_> = if input_open { vec![stdin.as_fd()] } else { Vec::new() };
         let signalled = others.len();
         others.extend(signals.as_ref().map(AsFd::as_fd));
+        let of_clients = others.len();
+        others.extend(clients.as_ref().map(AsFd::as_fd));
+        let of_tools = others.len();
         others.extend(server.iter().flat_map(Server::fds));
         others.extend(device.fds());
-        let (mut events, mut votes) = (Vec::new(), Vec::new());
-        let ready = driver.turn(Some(wait), &others, &mut |output| {
-            events.extend(desk.note(&output));
-            votes.extend(matches!(output, Output::Votes(_)).then(|| output.clone()));
-            session.tell(output);
-        })?;
+        let ready = driver.turn(Some(wait), &others, &mut |output| session.hear(output, &mut desk))?;
         drop(others);
+        session.daemon.work(ready[of_clients..of_tools].contains(&true), &mut driver, &mut desk);
         if let Some(signals) = signals.as_mut().filter(|_| ready.get(signalled) == Some(&true)) {
             let mut asked = [0];
             signals.read_exact(&mut asked)?;
@@ -200,11 +224,12 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
                 session.reload_all = true;
             } else {
                 session.main("Node was shut down by a signal");
-                session.done = true;
+                session.stop();
             }
         }
-        votes.iter().for_each(|output| device.note(driver.now(), output));
-        for line in device.work(driver.now(), driver.member()) {
+        session.votes.drain(..).for_each(|output| device.note(driver.now(), &output));
+        let aside = session.daemon.has_device().then(|| device.stand_aside()).flatten();
+        for line in aside.into_iter().chain(device.work(driver.now(), driver.member())) {
             session.main(&format!("quorum device: {line}"));
             session.say(|| format!("device {line}"));
         }
@@ -219,14 +244,15 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
             reloads.begin();
         }
         if let Some(read) = reloads.ended() {
-            events.extend(reload(read, &mut desk, &mut driver, &mut session));
+            reload(read, &mut desk, &mut driver, &mut session);
             if let Err(error) = device.reconfigure(driver.now(), desk.config(), driver.member()) {
                 session.complain(&format!("the quorum device stays as it was: {error}"));
             }
         }
         std::mem::take(&mut session.phases).into_iter().for_each(|(by, said)| driver.crypto_phase(by, said));
-        if let Some(server) = &mut server {
+        if let Some(server) = server.as_mut().filter(|_| ready[of_tools..].contains(&true) || served + TOOLS <= now) {
             let now = driver.now();
+            served = now;
             server.serve_all(|question| match &question {
                 Question::Request(Request::Reload) => match reloads.check(&driver, &mut session) {
                     Ok(()) => desk.reply(now, driver.member(), question),
@@ -234,9 +260,11 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
                 },
                 _ => desk.reply(now, driver.member(), question),
             });
-            events.extend(desk.events());
-            events.extend(desk.link_events(driver.member()));
-            events.iter().for_each(|event| server.publish(event));
+        }
+        session.events.extend(desk.events());
+        session.events.extend(desk.link_events(driver.member()));
+        for event in session.events.drain(..) {
+            server.iter_mut().for_each(|server| server.publish(&event));
         }
         if input_open && ready.first() == Some(&true) {
             let mut line = String::new();
@@ -248,11 +276,36 @@ pub(super) fn drive(frame: Frame) -> Result<(), Box<dyn std::error::Error>> {
                 session.request(&mut driver, line.trim());
             }
         }
+        driver.carry_out(&mut |output| session.hear(output, &mut desk))?;
+        for line in session.daemon.send(&mut driver, desk.config()) {
+            session.log(&Output::Log(line));
+        }
         std::io::stdout().flush()?;
+    }
+    if talks.is_none() {
+        if session.end == Some(End::Killed) {
+            return Ok(End::Killed);
+        }
+        session.daemon = Daemon::default();
+        say_last_words(&mut driver, &mut session)?;
     }
     driver.shutdown(&mut |output| session.tell(output))?;
     session.say(|| "left".to_owned());
     session.main("Corosync Cluster Engine exiting normally");
+    Ok(End::Left)
+}
+
+/// Sends what clients have been told is sent, and that this node's vote goes, where the others want to know [QG-14.3].
+fn say_last_words(driver: &mut RingDriver, session: &mut Session) -> Result<(), RingError> {
+    driver.member().with_votes(VoteQuorum::leave);
+    let end = driver.now() + LAST_WORDS;
+    while let Some(left) = end.checked_sub(driver.now()) {
+        let status = driver.member().status();
+        if status.outgoing + status.ring.queued == 0 {
+            break;
+        }
+        driver.turn(Some(left), &[], &mut |output| session.log(&output))?;
+    }
     Ok(())
 }
 
@@ -308,25 +361,18 @@ impl Reloads {
 }
 
 /// Takes over a configuration that was read again. If it cannot be used, everything stays as it was.
-fn reload(
-    read: Result<Rereading, String>,
-    desk: &mut Desk,
-    driver: &mut RingDriver,
-    session: &mut Session,
-) -> Vec<Event> {
+fn reload(read: Result<Rereading, String>, desk: &mut Desk, driver: &mut RingDriver, session: &mut Session) {
     let read = read.and_then(|read| driver.reload(&read.config).map(|()| read).map_err(|e| e.to_string()));
+    session.daemon.reloaded(read.is_ok());
     match read {
         Ok(Rereading { config, told, .. }) => {
             told.iter().for_each(|text| session.complain(text));
             if let Some(log) = &mut session.logbook {
                 log.reconfigure(&config);
             }
-            desk.replace_config(config, driver.member())
+            session.events.extend(desk.replace_config(config, driver.member()));
         }
-        Err(e) => {
-            session.complain(&format!("Unable to reload config file: {e}"));
-            Vec::new()
-        }
+        Err(e) => session.complain(&format!("Unable to reload config file: {e}")),
     }
 }
 
@@ -373,11 +419,24 @@ impl Session {
         }
     }
 
+    /// Passes an output of the member to all whom it concerns.
+    fn hear(&mut self, output: Output, desk: &mut Desk) {
+        if !self.daemon.note(&output) {
+            self.events.extend(desk.note(&output));
+            self.votes.extend(matches!(output, Output::Votes(_)).then(|| output.clone()));
+            self.tell(output);
+        }
+    }
+
+    fn stop(&mut self) {
+        self.end.get_or_insert(End::Left);
+    }
+
     fn tell(&mut self, output: Output) {
         self.log(&output);
         let Some(Talk { quiet, log }) = self.talks else {
             match output {
-                Output::Stop => self.done = true,
+                Output::Stop => self.stop(),
                 Output::Control(control) => self.control(control),
                 _ => {}
             }
@@ -420,7 +479,7 @@ impl Session {
             }
             Output::Notice(n) if log => println!("log [TOTEM] {n}"),
             Output::Log(line) if log => println!("log {line}"),
-            Output::Stop => self.done = true,
+            Output::Stop => self.stop(),
             Output::Control(control) => self.control(control),
             _ => {}
         }
@@ -430,9 +489,9 @@ impl Session {
         match control {
             ControlOutput::Killed { by, reason } => {
                 self.complain(&format!("Killed by node {by} : {reason}"));
-                self.done = true;
+                self.end = Some(End::Killed);
             }
-            ControlOutput::Stop => self.done = true,
+            ControlOutput::Stop => self.stop(),
             ControlOutput::Reload { .. } => self.reload = true,
             ControlOutput::CryptoPhase { by, said } => self.phases.push((by, said)),
             _ => {}
@@ -445,7 +504,7 @@ impl Session {
         let group = || GroupName::new(group.unwrap_or("").as_bytes());
         match verb {
             "" => {}
-            "quit" => self.done = true,
+            "quit" => self.stop(),
             "status" => self.status(driver),
             "join" | "leave" | "send" | "burst" => {
                 let Ok(group) = group() else { return println!("refused: group name") };

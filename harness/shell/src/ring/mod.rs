@@ -8,6 +8,7 @@ mod corosync;
 #[cfg(test)]
 mod corpus;
 mod cpgtool;
+mod daemon;
 mod getopt;
 mod keygen;
 pub(crate) mod logbook;

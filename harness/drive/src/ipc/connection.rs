@@ -1,0 +1,136 @@
+//! One client: its stream, its three rings, and its flow control [CI-4, CI-6].
+
+use super::files::{Files, HEADER, Owner, Word};
+use super::rings::{Inbox, Outbox};
+use std::fs::Permissions;
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use tempfile::TempDir;
+use totem_core::ipc::{Message, Peer, RECEIPT, Request, Service, welcome};
+
+/// How the names of the connections' folders begin.
+pub(super) const FOLDER: &str = "qb-metronome-";
+/// With requests of this weight waiting, a client is told to keep its multicasts.
+const WINDOW: usize = 8 * RECEIPT;
+/// With this weight, its requests are left in its ring. None is ever dropped.
+pub(super) const LIMIT: usize = 4 * WINDOW;
+/// The most bytes that are read from a stream or written to it at once. Each stands for a message.
+const SIGNALS: usize = 1024;
+
+/// The rings of a client that has not been told of them yet.
+pub(super) struct Rings {
+    /// The files lose their names when the client is known to have opened them, so that a crash leaves nothing behind.
+    folder: Option<TempDir>,
+    requests: Inbox,
+    responses: Outbox,
+    events: Outbox,
+}
+
+impl Rings {
+    /// Makes them in a new folder in `memory`, in which the client can change nothing. Returns the answer that names them, too.
+    pub(super) fn create(memory: &Path, service: Service, owner: Owner) -> io::Result<(Rings, Vec<u8>)> {
+        let closed = Permissions::from_mode(0o700);
+        let folder = tempfile::Builder::new().prefix(FOLDER).permissions(closed).tempdir_in(memory)?;
+        let stems =
+            ["request", "response", "event"].map(|ring| folder.path().join(format!("qb-{ring}-{}", service.name())));
+        let requests = Inbox::new(Files::create(&stems[0], HEADER + 4, owner)?);
+        let responses = Outbox::new(Files::create(&stems[1], HEADER, owner)?);
+        let events = Outbox::new(Files::create(&stems[2], HEADER, owner)?);
+        std::fs::set_permissions(folder.path(), Permissions::from_mode(0o711))?;
+        let answer = welcome(Ok(stems.each_ref().map(|stem| stem.as_os_str().as_bytes())));
+        Ok((Rings { folder: Some(folder), requests, responses, events }, answer))
+    }
+}
+
+pub(super) struct Connection {
+    pub(super) peer: Peer,
+    pub(super) stream: UnixStream,
+    rings: Rings,
+    /// The weight of its requests for which there is no receipt.
+    unserved: usize,
+    /// Whether its multicasts are refused at present.
+    held: bool,
+    /// Events in its ring for which its stream has no byte yet.
+    unannounced: usize,
+    /// Whether it has closed its stream. Its last requests may still be unread.
+    deaf: bool,
+}
+
+impl Connection {
+    pub(super) fn new(peer: Peer, stream: UnixStream, rings: Rings) -> Connection {
+        Connection { peer, stream, rings, unserved: 0, held: false, unannounced: 0, deaf: false }
+    }
+
+    /// Whether more of its requests may be read.
+    pub(super) fn reads(&self) -> bool {
+        self.unserved < LIMIT
+    }
+
+    /// Whether it waits for room in its stream.
+    pub(super) fn writes(&self) -> bool {
+        self.unannounced > 0
+    }
+
+    /// Bytes that wait for room in its rings.
+    pub(super) fn backlog(&self) -> usize {
+        self.rings.responses.backlog() + self.rings.events.backlog()
+    }
+
+    /// Its next requests; `None` at the end of the connection.
+    ///
+    /// # Errors
+    /// If it has sent what no library sends, or has damaged its files.
+    pub(super) fn receive(&mut self) -> io::Result<Option<Vec<Request>>> {
+        let count = match self.stream.read(&mut [0; SIGNALS]) {
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {
+                return Ok(Some(Vec::new()));
+            }
+            Ok(0) | Err(_) => return Ok(None),
+            Ok(count) => count,
+        };
+        self.rings.folder = None;
+        let decode = |bytes| Request::decode(self.peer.service, bytes).map_err(io::Error::other);
+        let requests = self.rings.requests.take(count)?.iter().map(decode).collect::<io::Result<Vec<_>>>()?;
+        self.unserved += requests.iter().map(Request::weight).sum::<usize>();
+        Ok(Some(requests))
+    }
+
+    pub(super) fn take_receipt(&mut self, weight: usize) {
+        self.unserved = self.unserved.saturating_sub(weight);
+    }
+
+    pub(super) fn respond(&mut self, response: &Message) {
+        self.rings.responses.push(response);
+    }
+
+    pub(super) fn tell(&mut self, event: &Message) {
+        if !self.deaf {
+            self.rings.events.push(event);
+        }
+    }
+
+    /// Passes on what waits, as far as the client has made room, and tells it whether it may multicast. Returns whether a message has gone.
+    ///
+    /// # Errors
+    /// If it has damaged its files.
+    pub(super) fn flush(&mut self, ring_changes: bool) -> io::Result<bool> {
+        let hold = self.peer.service == Service::Cpg && (ring_changes || self.unserved >= WINDOW);
+        if std::mem::replace(&mut self.held, hold) != hold {
+            self.rings.requests.files.set(Word::Flow, if hold { 2 } else { 0 })?;
+        }
+        // A client that has its response expects the events that its request has caused.
+        let events = self.rings.events.flush()?;
+        self.unannounced += events;
+        while self.writes() {
+            match self.stream.write(&[0; SIGNALS][..self.unannounced.min(SIGNALS)]) {
+                Ok(count) => self.unannounced -= count,
+                Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => break,
+                Err(_) => (self.deaf, self.unannounced) = (true, 0),
+            }
+        }
+        Ok(events + self.rings.responses.flush()? > 0)
+    }
+}

@@ -1,0 +1,160 @@
+//! Listens, and lets in those who may connect [CI-2, CI-3].
+
+use super::connection::{Connection, FOLDER, Rings};
+use super::files::Owner;
+use rustix::process::{Resource, getrlimit};
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::path::PathBuf;
+use std::time::Duration;
+use totem_core::ipc::{ClientId, Guests, HELLO, Peer, Refusal, Service, is_hello, welcome};
+
+/// The most connections. Each has 3 MiB of shared memory.
+const CONNECTIONS: usize = 1024;
+/// The descriptors of a connection: its stream, and six files.
+const DESCRIPTORS: u64 = 7;
+/// The most callers that have not said their first word.
+const CALLERS: usize = 64;
+/// A folder of this age is not that of a connection which is being made.
+const ABANDONED: Duration = Duration::from_secs(60);
+
+/// Where the sockets and files are, and how many there may be.
+pub(super) struct Place {
+    /// What the names of the sockets begin with. The libraries know only the empty text.
+    pub(super) prefix: String,
+    pub(super) memory: PathBuf,
+    pub(super) connections: usize,
+    pub(super) backlog: usize,
+}
+
+impl Place {
+    /// Clients get half of the descriptors that this process may have.
+    pub(super) fn usual() -> Place {
+        let room = getrlimit(Resource::Nofile).current.map_or(usize::MAX, |files| (files / 2 / DESCRIPTORS) as usize);
+        let connections = room.min(CONNECTIONS);
+        Place { prefix: String::new(), memory: "/dev/shm".into(), connections, backlog: super::BACKLOG }
+    }
+
+    pub(super) fn address(&self, service: Service) -> io::Result<SocketAddr> {
+        SocketAddr::from_abstract_name(format!("{:\0<107}", format!("{}{}", self.prefix, service.name())))
+    }
+
+    /// Removes the folders that a crash has left.
+    fn sweep(&self) {
+        let is_left = |found: fs::Metadata| {
+            let age = found.modified().ok().and_then(|at| at.elapsed().ok());
+            found.is_dir() && found.uid() == rustix::process::geteuid().as_raw() && age > Some(ABANDONED)
+        };
+        for entry in fs::read_dir(&self.memory).into_iter().flatten().flatten() {
+            if entry.file_name().to_string_lossy().starts_with(FOLDER) && entry.metadata().is_ok_and(is_left) {
+                // What stays only takes memory.
+                let _ = fs::remove_dir_all(entry.path());
+            }
+        }
+    }
+}
+
+/// A process that has connected, and has not been answered yet.
+struct Caller {
+    stream: UnixStream,
+    service: Service,
+    pid: u32,
+    owner: Owner,
+    hello: Vec<u8>,
+}
+
+pub(super) struct Door {
+    pub(super) place: Place,
+    pub(super) listeners: Vec<(Service, UnixListener)>,
+    pub(super) guests: Guests,
+    callers: BTreeMap<ClientId, Caller>,
+    /// The user of each connection, until the server has forgotten it.
+    seats: BTreeMap<ClientId, u32>,
+}
+
+impl Door {
+    pub(super) fn open(services: impl Iterator<Item = Service>, place: Place) -> io::Result<Door> {
+        if !cfg!(all(target_pointer_width = "64", target_endian = "little")) {
+            return Err(io::Error::new(ErrorKind::Unsupported, "they are for 64-bit little-endian machines"));
+        }
+        let listen = |service| {
+            let listener = UnixListener::bind_addr(&place.address(service)?)?;
+            listener.set_nonblocking(true)?;
+            Ok((service, listener))
+        };
+        let listeners = services.map(listen).collect::<io::Result<_>>()?;
+        place.sweep();
+        Ok(Door { place, listeners, guests: Guests::default(), callers: BTreeMap::new(), seats: BTreeMap::new() })
+    }
+
+    /// Takes the next caller of a listener, under the name `id`. Returns its stream, to wait for.
+    pub(super) fn accept(&mut self, listener: usize, id: ClientId) -> io::Result<&UnixStream> {
+        let (service, listener) = &self.listeners[listener];
+        let (stream, _) = listener.accept()?;
+        stream.set_nonblocking(true)?;
+        // The process id is 0 for a process in another PID namespace.
+        let peer = nix::sys::socket::getsockopt(&stream, nix::sys::socket::sockopt::PeerCredentials)?;
+        if self.callers.len() >= CALLERS {
+            // Strangers that keep silent cannot keep out others.
+            let rank = |(id, caller): (&ClientId, &Caller)| {
+                (self.guests.admit(caller.owner.uid, caller.owner.gid).is_ok(), *id)
+            };
+            self.callers.iter().map(rank).min().and_then(|(_, oldest)| self.callers.remove(&oldest));
+        }
+        let owner = Owner { uid: peer.uid(), gid: peer.gid() };
+        let caller = Caller { stream, service: *service, pid: peer.pid() as u32, owner, hello: Vec::new() };
+        Ok(&self.callers.entry(id).or_insert(caller).stream)
+    }
+
+    /// Reads from a caller, and answers it when it has said all. Returns its connection then.
+    ///
+    /// # Errors
+    /// A line for the log, about a caller that was refused.
+    pub(super) fn hear(&mut self, id: ClientId) -> Result<Option<Connection>, String> {
+        let Some(mut caller) = self.callers.remove(&id) else { return Ok(None) };
+        let missing = (HELLO - caller.hello.len()) as u64;
+        let read = (&caller.stream).take(missing).read_to_end(&mut caller.hello);
+        if read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
+            self.callers.insert(id, caller);
+            return Ok(None);
+        }
+        let Caller { mut stream, service, pid, owner, hello } = caller;
+        if !hello.as_slice().try_into().is_ok_and(is_hello) {
+            return Ok(None);
+        }
+        // An empty stream has room for the answer. If it cannot be written, the caller is gone.
+        match self.admit(service, owner) {
+            Ok((rings, answer)) if stream.write_all(&answer).is_ok() => {
+                self.seats.insert(id, owner.uid);
+                let program = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+                Ok(Some(Connection::new(Peer::new(service, pid, owner.uid, program.trim_end()), stream, rings)))
+            }
+            Ok(_) => Ok(None),
+            Err((refusal, why)) => {
+                let _ = stream.write_all(&welcome(Err(refusal)));
+                let line = format!("Denied connection attempt from {}:{}{why}", owner.uid, owner.gid);
+                if refusal == Refusal::TryAgain { Ok(None) } else { Err(line) }
+            }
+        }
+    }
+
+    fn admit(&self, service: Service, owner: Owner) -> Result<(Rings, Vec<u8>), (Refusal, String)> {
+        self.guests.admit(owner.uid, owner.gid).map_err(|refusal| (refusal, String::new()))?;
+        let (all, own) = (self.place.connections, self.seats.values().filter(|uid| **uid == owner.uid).count());
+        if self.seats.len() >= all || (owner.uid != 0 && own >= all / 2) {
+            let limit = format!(": there is room for {all} connections, half of them for one user other than root");
+            return Err((Refusal::Full, limit));
+        }
+        Rings::create(&self.place.memory, service, owner)
+            .map_err(|error| (Refusal::Full, format!(": {}: {error}", self.place.memory.display())))
+    }
+
+    /// Nothing of a connection is left.
+    pub(super) fn vacate(&mut self, id: ClientId) {
+        self.seats.remove(&id);
+    }
+}

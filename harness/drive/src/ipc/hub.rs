@@ -1,0 +1,263 @@
+//! The thread that waits for all clients, and carries bytes between them and the ring's loop.
+
+use super::connection::Connection;
+use super::door::Door;
+use super::warning;
+use crate::queues::{Ordered, Orders};
+use rustix::buffer::spare_capacity;
+use rustix::event::Timespec;
+use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
+use rustix::io::Errno;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::TryRecvError;
+use std::time::{Duration, Instant};
+use totem_core::ipc::{ClientId, Output, Peer, Request};
+use totem_core::quorum::LogLine;
+
+/// What stands for the orders among the descriptors. Listeners have the numbers below it, clients those above.
+const ORDERS: u64 = 8;
+/// Nothing tells when a client has made room in a ring. So it is looked at soon while clients take something, and seldom when they have not for a while.
+const SOON: Duration = Duration::from_millis(1);
+const SELDOM: Duration = Duration::from_millis(50);
+/// The time between two lines about refused callers, who may be anybody.
+const QUIET: Duration = Duration::from_secs(1);
+
+/// From the ring's loop.
+pub(super) enum Order {
+    /// Outputs of the server, and the bytes that they count for.
+    Carry(Vec<Output>, usize),
+    /// A client has missed an event.
+    Close(ClientId),
+    End,
+}
+
+/// For the ring's loop.
+pub(super) enum News {
+    Connected(ClientId, Peer),
+    Request(ClientId, Request),
+    HungUp(ClientId),
+    Log(LogLine),
+}
+
+pub(super) struct Hub {
+    epoll: OwnedFd,
+    door: Door,
+    ordered: Ordered<Order>,
+    tell: Orders<Vec<News>>,
+    untaken: Arc<AtomicUsize>,
+    news: Vec<News>,
+    /// Each with the events that it is watched for.
+    connections: BTreeMap<ClientId, (Connection, EventFlags)>,
+    last_id: u64,
+    /// Connections for which something has changed in this turn, or still waits.
+    unflushed: BTreeSet<ClientId>,
+    /// Listeners that may have more callers, and whether the system has refused to accept one.
+    knocking: BTreeSet<usize>,
+    exhausted: bool,
+    ring_changes: bool,
+    /// When a client has last taken something, and when a refusal was last logged.
+    moved: Instant,
+    denied: Option<Instant>,
+}
+
+impl Hub {
+    pub(super) fn new(
+        door: Door,
+        ordered: Ordered<Order>,
+        tell: Orders<Vec<News>>,
+        untaken: Arc<AtomicUsize>,
+    ) -> io::Result<Hub> {
+        let epoll = epoll::create(CreateFlags::CLOEXEC)?;
+        epoll::add(&epoll, &ordered, EventData::new_u64(ORDERS), EventFlags::IN)?;
+        for (number, (_, listener)) in (0..).zip(&door.listeners) {
+            // Only once for each caller, because one that cannot be accepted stays.
+            epoll::add(&epoll, listener, EventData::new_u64(number), EventFlags::IN | EventFlags::ET)?;
+        }
+        Ok(Hub {
+            epoll,
+            door,
+            ordered,
+            tell,
+            untaken,
+            news: Vec::new(),
+            connections: BTreeMap::new(),
+            last_id: ORDERS,
+            unflushed: BTreeSet::new(),
+            knocking: BTreeSet::new(),
+            exhausted: false,
+            ring_changes: false,
+            moved: Instant::now(),
+            denied: None,
+        })
+    }
+
+    pub(super) fn run(mut self) {
+        let mut ready = Vec::with_capacity(64);
+        let mut goes_on = true;
+        while goes_on {
+            let patience = self.patience().and_then(|time| Timespec::try_from(time).ok());
+            match epoll::wait(&self.epoll, spare_capacity(&mut ready), patience.as_ref()) {
+                Ok(_) | Err(Errno::INTR) => {}
+                Err(error) => {
+                    self.news.push(News::Log(warning(format!("the local sockets are closed: {error}"))));
+                    self.news.extend(self.connections.keys().copied().map(News::HungUp));
+                    goes_on = false;
+                }
+            }
+            for event in ready.drain(..) {
+                match event.data.u64() {
+                    ORDERS => goes_on &= self.obey(),
+                    listener @ ..ORDERS => drop(self.knocking.insert(listener as usize)),
+                    id if self.connections.contains_key(&ClientId(id)) => self.receive(ClientId(id)),
+                    id => self.greet(ClientId(id)),
+                }
+            }
+            self.flush();
+            self.accept();
+            if !self.news.is_empty() {
+                self.tell.give(std::mem::take(&mut self.news));
+            }
+        }
+    }
+
+    fn patience(&self) -> Option<Duration> {
+        let callers = (!self.knocking.is_empty()).then_some(if self.exhausted { SELDOM } else { Duration::ZERO });
+        let rings = (!self.unflushed.is_empty()).then(|| if self.moved.elapsed() < SELDOM { SOON } else { SELDOM });
+        callers.into_iter().chain(rings).min()
+    }
+
+    /// Returns whether to go on.
+    fn obey(&mut self) -> bool {
+        self.ordered.silence();
+        loop {
+            match self.ordered.take() {
+                Err(TryRecvError::Empty) => return true,
+                Err(TryRecvError::Disconnected) | Ok(Order::End) => return false,
+                Ok(Order::Close(id)) => self.close(id, Some("its events came faster than they could be passed on")),
+                Ok(Order::Carry(outputs, bytes)) => {
+                    outputs.into_iter().for_each(|output| self.carry(output));
+                    self.untaken.fetch_sub(bytes, Ordering::Relaxed);
+                    self.flush();
+                }
+            }
+        }
+    }
+
+    fn carry(&mut self, output: Output) {
+        match output {
+            Output::Event(id, event) => self.change(id, |connection| connection.tell(&event)),
+            Output::Response(id, response) => self.change(id, |connection| connection.respond(&response)),
+            Output::Receipt(id, weight) => self.change(id, |connection| connection.take_receipt(weight)),
+            Output::Forgotten(id) => self.door.vacate(id),
+            Output::Guests(guests) => self.door.guests = guests,
+            Output::Hold(on) => {
+                self.ring_changes = on;
+                self.unflushed.extend(self.connections.keys());
+            }
+            _ => {}
+        }
+    }
+
+    fn change(&mut self, id: ClientId, change: impl FnOnce(&mut Connection)) {
+        if let Some((connection, _)) = self.connections.get_mut(&id) {
+            change(connection);
+            self.unflushed.insert(id);
+        }
+    }
+
+    /// Takes one caller of each listener, so that callers do not hold up clients.
+    fn accept(&mut self) {
+        self.exhausted = false;
+        self.knocking.retain(|listener| {
+            self.last_id += 1;
+            let (id, data) = (ClientId(self.last_id), EventData::new_u64(self.last_id));
+            let watch = |stream| Ok(epoll::add(&self.epoll, stream, data, EventFlags::IN)?);
+            let error = self.door.accept(*listener, id).and_then(watch).err().map(|error| error.kind());
+            self.exhausted |= error.is_some_and(|kind| kind != ErrorKind::WouldBlock);
+            error != Some(ErrorKind::WouldBlock)
+        });
+    }
+
+    fn greet(&mut self, id: ClientId) {
+        match self.door.hear(id) {
+            Ok(Some(connection)) => {
+                self.news.push(News::Connected(id, connection.peer.clone()));
+                self.connections.insert(id, (connection, EventFlags::IN));
+                self.unflushed.insert(id);
+            }
+            Err(line) if self.denied.is_none_or(|at| at.elapsed() >= QUIET) => {
+                self.denied = Some(Instant::now());
+                self.news.push(News::Log(warning(line)));
+            }
+            Ok(None) | Err(_) => {}
+        }
+    }
+
+    fn receive(&mut self, id: ClientId) {
+        self.unflushed.insert(id);
+        let Some((connection, _)) = self.connections.get_mut(&id).filter(|(connection, _)| connection.reads()) else {
+            return;
+        };
+        match connection.receive() {
+            Ok(Some(requests)) => self.news.extend(requests.into_iter().map(|request| News::Request(id, request))),
+            Ok(None) => self.close(id, None),
+            Err(error) => self.close(id, Some(&error.to_string())),
+        }
+    }
+
+    fn flush(&mut self) {
+        let mut backlogs = Vec::new();
+        for id in std::mem::take(&mut self.unflushed) {
+            match self.flush_one(id) {
+                Ok(0) => {}
+                Ok(bytes) => backlogs.push((bytes, id)),
+                Err(error) => self.close(id, Some(&error.to_string())),
+            }
+        }
+        self.unflushed.extend(backlogs.iter().map(|(_, id)| id));
+        let limit = self.door.place.backlog;
+        if backlogs.iter().map(|(bytes, _)| bytes).sum::<usize>() > limit
+            && let Some((_, id)) = backlogs.into_iter().max()
+        {
+            self.close(
+                id,
+                Some(&format!("it does not read its events, and at most {} MiB wait for all clients", limit >> 20)),
+            );
+        }
+    }
+
+    /// Returns the bytes that still wait for it.
+    fn flush_one(&mut self, id: ClientId) -> io::Result<usize> {
+        let Some((connection, watched)) = self.connections.get_mut(&id) else { return Ok(0) };
+        if connection.flush(self.ring_changes)? {
+            self.moved = Instant::now();
+        }
+        let mut wanted = EventFlags::empty();
+        wanted.set(EventFlags::IN, connection.reads());
+        wanted.set(EventFlags::OUT, connection.writes());
+        let (stream, data) = (&connection.stream, EventData::new_u64(id.0));
+        match std::mem::replace(watched, wanted) {
+            before if before == wanted => {}
+            before if before.is_empty() => epoll::add(&self.epoll, stream, data, wanted)?,
+            // A closed stream is reported whatever it is watched for.
+            _ if wanted.is_empty() => epoll::delete(&self.epoll, stream)?,
+            _ => epoll::modify(&self.epoll, stream, data, wanted)?,
+        }
+        Ok(connection.backlog())
+    }
+
+    /// Ends a connection, with the reason unless the client has ended it.
+    fn close(&mut self, id: ClientId, why: Option<&str>) {
+        let Some((Connection { peer: Peer { service, pid, program, .. }, .. }, _)) = self.connections.remove(&id)
+        else {
+            return;
+        };
+        let line = why.map(|why| format!("{program}[{pid}] is disconnected from {}: {why}", service.name()));
+        self.news.extend(line.map(warning).map(News::Log));
+        self.news.push(News::HungUp(id));
+    }
+}

@@ -1,0 +1,185 @@
+//! Corosync's local sockets, through which programs that use its libraries reach a ring member: Pacemaker, `sbd`, `dlm_controld`, `corosync-qdevice` [CI-2 to CI-6].
+//!
+//! The ring's loop has [`Sockets`], with the [`Server`] that answers requests. All that a client can make slow has a thread of its own: accepting it, its files,
+//! and copying its bytes. The two exchange batches, and bound what waits for each other.
+
+mod connection;
+mod door;
+mod files;
+mod hub;
+mod rings;
+#[cfg(test)]
+mod tests;
+
+use crate::priority;
+use crate::queues::{self, ENVELOPE, Ordered, Orders};
+use door::{Door, Place};
+use hub::{Hub, News, Order};
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+use totem_core::config::Config;
+use totem_core::ipc::{KeyStore, Output, Server, Service};
+use totem_core::member::{self, Member};
+use totem_core::quorum::{Level, LogLine};
+
+/// The most bytes that wait for clients which do not read, all together. Beyond that, the one with the most is disconnected.
+const BACKLOG: usize = 256 << 20;
+/// With this file, the libraries look for the sockets elsewhere [CI-2].
+const ELSEWHERE: &str = "/etc/libqb/force-filesystem-sockets";
+
+/// The ring's end of the sockets.
+pub struct Sockets {
+    server: Server,
+    orders: Orders<Order>,
+    news: Ordered<Vec<News>>,
+    /// Keeps the descriptor of `news` from being readable for ever if the thread has ended.
+    _tell: Orders<Vec<News>>,
+    /// Bytes of outputs that the thread has not taken yet.
+    untaken: Arc<AtomicUsize>,
+    thread: Option<JoinHandle<()>>,
+    log: Vec<LogLine>,
+    has_device: bool,
+}
+
+impl Sockets {
+    /// Opens the sockets for `server`, whose member has not run yet.
+    ///
+    /// # Errors
+    /// If another ring member in this network namespace has them, or this process is not root's: Pacemaker trusts no other [CI-3.1].
+    pub fn open(server: Server, config: &Config) -> io::Result<Sockets> {
+        if !rustix::process::geteuid().is_root() {
+            return Err(io::Error::new(io::ErrorKind::PermissionDenied, "only root opens them"));
+        }
+        let counts_votes = config.quorum.provider.is_some();
+        let services = Service::ALL.into_iter().filter(|service| counts_votes || *service != Service::Votequorum);
+        let mut sockets = Sockets::at(server, services, Place::usual())?;
+        if Path::new(ELSEWHERE).exists() {
+            sockets
+                .log
+                .push(warning(format!("programs do not find the local sockets while there is a file {ELSEWHERE}")));
+        }
+        Ok(sockets)
+    }
+
+    fn at(server: Server, services: impl Iterator<Item = Service>, place: Place) -> io::Result<Sockets> {
+        let ((orders, ordered), (tell, news)) = (queues::orders()?, queues::orders()?);
+        let untaken = Arc::new(AtomicUsize::new(0));
+        let hub = Hub::new(Door::open(services, place)?, ordered, tell.clone(), untaken.clone())?;
+        let thread = thread::Builder::new().name("local-sockets".to_owned()).spawn(move || {
+            priority::below_ring();
+            hub.run();
+        })?;
+        Ok(Sockets {
+            server,
+            orders,
+            news,
+            _tell: tell,
+            untaken,
+            thread: Some(thread),
+            log: Vec::new(),
+            has_device: false,
+        })
+    }
+
+    /// When to call [`work`](Self::work) at the latest.
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        self.server.poll_timeout()
+    }
+
+    /// Takes what clients have done since the last call.
+    pub fn receive(&mut self) {
+        self.news.silence();
+        while let Ok(all) = self.news.take() {
+            for news in all {
+                match news {
+                    News::Connected(id, peer) => self.server.handle_connect(id, peer),
+                    News::Request(id, request) => self.server.handle_request(id, request),
+                    News::HungUp(id) => self.server.handle_hang_up(id),
+                    News::Log(line) => self.log.push(line),
+                }
+            }
+        }
+    }
+
+    /// As [`Server::work`].
+    pub fn work(&mut self, now: Duration, member: &mut Member, store: &mut dyn KeyStore) {
+        self.server.work(now, member, store);
+    }
+
+    /// As [`Server::handle_output`].
+    pub fn note(&mut self, output: &member::Output) -> bool {
+        self.server.handle_output(output)
+    }
+
+    /// As [`Server::handle_reloaded`].
+    pub fn reloaded(&mut self, used: bool) {
+        self.server.handle_reloaded(used);
+    }
+
+    /// Whether a client has taken the place of the quorum device.
+    pub fn has_device(&self) -> bool {
+        self.has_device
+    }
+
+    /// Sends clients what there is for them. Returns lines for the log.
+    pub fn send(&mut self) -> Vec<LogLine> {
+        let (mut outputs, mut bytes) = (Vec::new(), 0);
+        let is_stuck = self.untaken.load(Ordering::Relaxed) > BACKLOG;
+        while let Some(output) = self.server.poll_output() {
+            match output {
+                Output::Log(line) => self.log.push(line),
+                Output::Device => self.has_device = true,
+                Output::Event(id, _) if is_stuck => {
+                    self.server.handle_hang_up(id);
+                    self.orders.give(Order::Close(id));
+                }
+                output => {
+                    bytes += ENVELOPE + if let Output::Event(_, event) = &output { event.size() } else { 0 };
+                    outputs.push(output);
+                }
+            }
+        }
+        if !outputs.is_empty() {
+            self.untaken.fetch_add(bytes, Ordering::Relaxed);
+            self.orders.give(Order::Carry(outputs, bytes));
+        }
+        std::mem::take(&mut self.log)
+    }
+}
+
+/// What to wait for. When it is readable, call [`Sockets::receive`].
+impl AsFd for Sockets {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.news.as_fd()
+    }
+}
+
+/// Clients get their last answers, and then see the end of their connections.
+impl Drop for Sockets {
+    fn drop(&mut self) {
+        self.send();
+        self.orders.give(Order::End);
+        // An error means that it has panicked, and has closed everything.
+        let _ = self.thread.take().map(JoinHandle::join);
+    }
+}
+
+fn warning(text: String) -> LogLine {
+    LogLine { level: Level::Warning, subsystem: "MAIN", text }
+}
+
+/// The line for the log of a member that goes on without the sockets.
+pub fn not_opened(error: &io::Error) -> String {
+    let why = match error.kind() {
+        io::ErrorKind::AddrInUse => "another ring member on this machine has them".to_owned(),
+        _ => error.to_string(),
+    };
+    format!(
+        "Corosync's local sockets are not opened, so programs that use its libraries do not find this member: {why}"
+    )
+}

@@ -1,0 +1,81 @@
+//! What a member has as the machine's daemon: Corosync's local sockets for other programs, and a service manager that wants to know how it is.
+
+use harness_drive::desk::Desk;
+use harness_drive::ipc::Sockets;
+use harness_drive::notify::Manager;
+use harness_drive::ring::RingDriver;
+use harness_node::Event;
+use std::io;
+use std::os::fd::{AsFd, OwnedFd};
+use std::time::Duration;
+use totem_core::config::Config;
+use totem_core::ipc::Server;
+use totem_core::member::Output;
+use totem_core::quorum::LogLine;
+
+/// The default has neither.
+#[derive(Default)]
+pub(super) struct Daemon {
+    sockets: Option<Sockets>,
+    manager: Option<Manager>,
+    /// Whether the ring or its quorum has changed since the manager was told.
+    changed: bool,
+    turns: u64,
+}
+
+impl Daemon {
+    pub(super) fn new() -> Daemon {
+        Daemon { manager: Manager::of_environment(), ..Daemon::default() }
+    }
+
+    /// Opens the sockets. Returns what is readable when clients have done something.
+    pub(super) fn open(&mut self, config: &Config) -> io::Result<OwnedFd> {
+        self.sockets.insert(Sockets::open(Server::new(), config)?).as_fd().try_clone_to_owned()
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        let sockets = self.sockets.as_ref().and_then(Sockets::poll_timeout);
+        sockets.into_iter().chain(self.manager.as_ref().and_then(Manager::due)).min()
+    }
+
+    /// Takes an output of the member. Returns whether it is for a client alone.
+    pub(super) fn note(&mut self, output: &Output) -> bool {
+        self.changed |= matches!(output, Output::Synchronized(_) | Output::Quorum(_));
+        self.sockets.as_mut().is_some_and(|sockets| sockets.note(output))
+    }
+
+    pub(super) fn reloaded(&mut self, used: bool) {
+        self.sockets.iter_mut().for_each(|sockets| sockets.reloaded(used));
+    }
+
+    /// Whether a client is the quorum device.
+    pub(super) fn has_device(&self) -> bool {
+        self.sockets.as_ref().is_some_and(Sockets::has_device)
+    }
+
+    /// Serves the clients, after a turn of the ring.
+    pub(super) fn work(&mut self, readable: bool, driver: &mut RingDriver, desk: &mut Desk) {
+        let Some(sockets) = &mut self.sockets else { return };
+        if readable {
+            sockets.receive();
+        }
+        sockets.work(driver.now(), driver.member(), desk);
+    }
+
+    /// Tells clients what there is for them, and then the manager: what that starts finds them open. Returns lines for the log.
+    pub(super) fn send(&mut self, driver: &mut RingDriver, config: &Config) -> Vec<LogLine> {
+        let log = self.sockets.as_mut().map(Sockets::send).unwrap_or_default();
+        let Some(manager) = &mut self.manager else { return log };
+        let now = driver.now();
+        let status = driver.member().status();
+        if !status.synchronising && std::mem::take(&mut self.changed) {
+            let name = |id: u32| config.node(id).and_then(|node| node.name.clone()).unwrap_or_else(|| id.to_string());
+            let members = status.ring.members.iter().map(|node| name(node.0)).collect();
+            manager.hear(&Event::Quorum(status.quorate));
+            manager.hear(&Event::Ring { id: status.ring.ring.to_string(), members });
+        }
+        self.turns += 1;
+        manager.turn(now, self.turns);
+        log
+    }
+}
