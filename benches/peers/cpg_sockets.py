@@ -1,0 +1,49 @@
+#!/usr/bin/env python3
+"""Messages a second and latency through libcpg, on Corosync and on `metronome corosync`, in turns.
+
+    benches/peers/cpg_sockets.py METRONOME-BINARY [SECONDS [ROUNDS]]      (root; a C compiler, Debian's corosync and iproute2)
+
+Three machines of .ci/beneath form a ring over knet with aes256 and sha256, and one over udpu in clear; all else is the default. cpg_bench.c sends on the first
+and receives on all. Prints the medians of the rounds.
+"""
+import importlib.machinery, importlib.util, os, statistics, subprocess, sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+loader = importlib.machinery.SourceFileLoader("beneath", os.path.join(HERE, "../../.ci/beneath"))
+beneath = importlib.util.module_from_spec(importlib.util.spec_from_loader("beneath", loader))
+loader.exec_module(beneath)
+SIZES = 64, 4096
+
+
+def measure(daemon, seconds):
+    """Messages a second and microseconds, for each size."""
+    sender, *others = ring = beneath.machines(daemon, daemon, daemon)
+    for size in SIZES:
+        for machine in others:
+            machine.start("bench", "/tmp/cpg_bench")
+        messages, took, latency = map(float, sender.must(f"/tmp/cpg_bench {size} {seconds} 3").split())
+        for machine in others:
+            machine.ended("bench")
+        yield messages / took, latency
+    for machine in ring:
+        machine.power_off()
+
+
+def compare(binary, seconds="1", rounds="3"):
+    source = open(os.path.join(HERE, "cpg_bench.c")).read()
+    beneath.move_in(binary)
+    subprocess.run("cc -O2 -x c - -o /tmp/cpg_bench -l:libcpg.so.4".split(), input=source, text=True, check=True)
+    print("transport  bytes   messages a second: Metronome  Corosync  ratio   latency in µs: Metronome  Corosync")
+    for transport in "knet", "udpu":
+        beneath.configure(3, transport)
+        runs = [[list(measure(daemon, seconds)) for daemon in (beneath.OURS, beneath.THEIRS)] for _ in range(int(rounds))]
+        for n, size in enumerate(SIZES):
+            (ours, our_time), (theirs, their_time) = ([statistics.median(run[side][n][what] for run in runs) for what in (0, 1)] for side in (0, 1))
+            print(f"{transport:9} {size:6} {ours:30,.0f} {theirs:9,.0f} {ours / theirs:6.1f} {our_time:26.0f} {their_time:9.0f}", flush=True)
+
+
+if __name__ == "__main__":
+    if sys.argv[1:2] == ["--inside"]:
+        compare(*sys.argv[2:])
+    else:
+        sys.exit(beneath.apart(__file__, os.path.abspath(sys.argv[1]), *sys.argv[2:]).wait() if sys.argv[1:] else __doc__)
