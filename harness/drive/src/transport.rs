@@ -158,6 +158,8 @@ pub struct Transport {
     lost: BTreeSet<u8>,
     /// When to look after the sockets again.
     look_at: Duration,
+    /// The last wait has found nothing in the sockets.
+    empty: bool,
     log: Vec<LogLine>,
 }
 
@@ -180,6 +182,7 @@ impl Transport {
             lifelines: None,
             lost,
             look_at,
+            empty: false,
             log,
         }
     }
@@ -324,6 +327,7 @@ impl Transport {
             Ok(_) | Err(nix::Error::EINTR) => {}
             Err(e) => return Err(e.into()),
         }
+        let empty = listening && fds[others.len()..].iter().all(|fd| fd.any() == Some(false));
         // `None` if there is a flag that the library does not know, which is the first of these.
         let mut seen = fds.iter().map(|fd| fd.revents().unwrap_or(closed));
         let ready = seen.by_ref().take(others.len()).map(|seen| !seen.is_empty()).collect();
@@ -332,6 +336,7 @@ impl Transport {
         let heard = any(news.iter().flatten().count(), PollFlags::all());
         let dead = self.sockets.iter().filter(|(_, sockets)| any(sockets.readable().count(), closed));
         let dead: Vec<u8> = dead.map(|(link, _)| *link).collect();
+        self.empty = empty;
         if heard || !dead.is_empty() {
             self.look_at = Duration::ZERO;
         }
@@ -345,12 +350,16 @@ impl Transport {
     /// [SV-12.11].
     #[doc(hidden)]
     pub fn serve(&mut self, member: &mut Member, clock: impl Fn() -> Duration, listening: bool) -> io::Result<()> {
+        let is_due = |member: &Member, now| member.poll_timeout().is_some_and(|at| at <= now);
         if listening {
-            self.receive(|link, from, datagram| member.handle_datagram(clock(), LinkIx(link), from, datagram))?;
+            // What has come since the wait may keep a timer from running out.
+            if !std::mem::take(&mut self.empty) || is_due(member, clock()) {
+                self.receive(|link, from, datagram| member.handle_datagram(clock(), LinkIx(link), from, datagram))?;
+            }
             self.hear_of_others(member, clock());
         }
         let now = clock();
-        if member.poll_timeout().is_some_and(|at| at <= now) {
+        if is_due(member, now) {
             member.handle_timeout(now);
         }
         Ok(())

@@ -656,7 +656,10 @@ impl Loop {
             let first = self.inputs.recv_timeout(due.saturating_sub(self.core.clock.now()));
             let begun = self.core.clock.now();
             let goes_on = match first {
-                Ok(input) => self.take(input) && self.take_more(),
+                Ok(input) => {
+                    self.look_at_machine(begun);
+                    self.take(input) && self.take_more()
+                }
                 Err(RecvTimeoutError::Timeout) => true,
                 Err(RecvTimeoutError::Disconnected) => false,
             };
@@ -700,7 +703,9 @@ impl Loop {
     fn take(&mut self, input: Input) -> bool {
         let now = self.core.clock.now();
         self.ring.busy(Some(now));
-        self.look_at_machine(now);
+        if !matches!(input, Input::Wish(_)) {
+            self.look_at_machine(now);
+        }
         match input {
             Input::Wish(wish) => wish(&mut self.core),
             Input::News(news) => news.into_iter().for_each(|news| self.hear(news)),

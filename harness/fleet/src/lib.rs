@@ -154,6 +154,8 @@ const BEGINNING: Duration = Duration::from_secs(10);
 
 /// The usual MTU.
 const ETHERNET: u32 = 1500;
+/// The longest IP packet: its length has 16 bits (RFC 791).
+const IP_PACKET: u32 = 65_535;
 
 /// Why a process could not join.
 #[derive(Error)]
@@ -321,6 +323,8 @@ fn listen(
     };
     let (transport, mut links) = Transport::open(&plan.engine)
         .map_err(|error| if let RingError::Sockets(error) = error { unusable(error) } else { error })?;
+    // Loopback takes one byte more than an IP packet can have. Links would wait for the answer to such a probe, and send 500 bytes at a time meanwhile.
+    links.iter_mut().flat_map(|links| links.interface_mtu.values_mut()).for_each(|mtu| *mtu = IP_PACKET.min(*mtu));
     if let Some(links) = links.as_mut().filter(|links| cfg!(debug_assertions) && links.protection.is_some()) {
         // Links try the largest packets that may pass, on loopback 64 KiB. Unoptimised ciphers take so long for these that turns are lost.
         for link in &plan.engine.links {
@@ -345,7 +349,7 @@ fn remember(
     // Between 0 and a quarter, as the configuration was checked.
     wants.timing.drift_ppm = (config.drift * 1e6).ceil() as u32;
     wants.patience = config.patience;
-    wants.durable = durable;
+    (wants.durable, wants.short_way) = (durable, true);
     wants.recovery = if durable { Recovery::Remember } else { Recovery::Present };
     let mut services = Services::new(wants, identity, now).map_err(|error| JoinError::State(error.to_string()))?;
     let roster = Roster::new(config, plan.addresses.clone(), &services)?;
@@ -374,6 +378,7 @@ fn enter(
         Some(links) => Member::over_links(ring, identity, Knet::with_ports(links, plan.ports, now), now),
     };
     let mut member = member.map_err(|error| wrong(&error))?;
+    member.set_receive_room(room);
     member.introduce(list);
     member.with_links(now, Knet::follow_ports);
     services.join(&mut member).map_err(|error| wrong(&format!("the group of the services: {error:?}")))?;

@@ -249,6 +249,11 @@ impl Groups {
 
     // ---- looking -------------------------------------------------------------------------------------------
 
+    /// Whether a client has messages that the ring was not given yet: they wait behind a long one.
+    pub(crate) fn is_sending(&self, id: ConnectionId) -> bool {
+        self.connections.iter().any(|connection| connection.id == id && !connection.sending.is_empty())
+    }
+
     /// The members of a group, in list order; empty for a group that does not exist.
     pub fn membership(&self, group: &GroupName) -> Vec<Address> {
         let address = |p: &Process| Address { node: p.node, pid: p.pid, reason: Reason::None };

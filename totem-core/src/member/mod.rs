@@ -10,6 +10,7 @@
 //! [`Member::send`] accepts messages again only after that.
 
 mod config;
+mod lead;
 mod lists;
 mod output;
 mod route;
@@ -17,6 +18,8 @@ mod signs;
 mod stock;
 
 pub use config::{Config, Identity, LinkIx, Peer, Transport};
+pub use lead::ShortWay;
+pub(crate) use lead::Signal;
 pub use lists::{DIFFERENCES, Difference, Listed, Lists, NodeList};
 pub use output::{GroupChange, Output, QuorumChange};
 pub use signs::Signs;
@@ -115,6 +118,8 @@ pub struct Member {
     /// Redundant links; `None`: plain datagrams.
     links: Option<Knet>,
     lists: Lists,
+    /// The short way of the services, if they have one.
+    lead: Option<Box<lead::Lead>>,
     /// Bytes that the driver's receive buffers hold, if it has said so.
     room: Option<usize>,
 }
@@ -192,6 +197,7 @@ impl Member {
             heard: BTreeMap::new(),
             links,
             lists: Lists::default(),
+            lead: None,
             room: None,
             config,
         };
@@ -222,7 +228,7 @@ impl Member {
             return;
         }
         self.hear(from, &datagram);
-        if self.admits(&datagram) {
+        if !self.hear_note(&datagram) && self.admits(&datagram) {
             self.ring.handle_datagram(now, datagram);
         }
         self.pump();
@@ -309,6 +315,7 @@ impl Member {
             self.ring.show();
         }
         self.write_off_silent();
+        self.watch_term();
         self.review_lists();
         self.control.handle_timeout(now);
         self.groups.handle_timeout(now);
@@ -372,6 +379,7 @@ impl Member {
         if waiting >= OUTGOING {
             return Err(Busy::Queue { waiting });
         }
+        let Some((connection, payload)) = self.divert(connection, payload) else { return Ok(()) };
         self.groups.multicast(connection, payload, guarantee).map_err(Busy::Refused)?;
         self.services_changed();
         Ok(())
@@ -468,6 +476,7 @@ impl Member {
 
     /// The next output, in order.
     pub fn poll_output(&mut self) -> Option<Output> {
+        self.speak();
         match &mut self.stock {
             Some(stock) => stock.poll(&mut self.outputs),
             None => self.outputs.pop_front(),
@@ -481,6 +490,7 @@ impl Member {
             self.groups.poll_timeout(),
             self.votes.as_ref().and_then(Service::poll_timeout),
             self.links.as_ref().and_then(Knet::poll_timeout),
+            self.lead.as_deref().and_then(lead::Lead::poll_timeout),
         ];
         services
             .into_iter()

@@ -66,7 +66,7 @@ impl Member {
                 }
                 link::Output::Deliver(message) => {
                     came = true;
-                    if self.admits(&message) {
+                    if !self.hear_note(&message) && self.admits(&message) {
                         self.ring.handle_datagram(self.now, message);
                     }
                 }
@@ -158,6 +158,7 @@ impl Member {
 
     /// Tells all services in ascending order of a change, and then synchronisation [TM-14.2].
     fn on_configuration(&mut self, change: ConfigurationChange) {
+        self.end_term();
         self.synchronising = true;
         self.watch_links();
         let now = self.now;
@@ -303,7 +304,7 @@ impl Member {
     }
 
     fn on_groups(&mut self, output: groups::Output) {
-        self.outputs.push_back(match output {
+        let output = match output {
             groups::Output::Message { to, group, node, pid, payload } => {
                 let (ring, seq) = self.place;
                 Output::Message { to, group, from: node, pid, ring, seq, payload }
@@ -313,7 +314,10 @@ impl Member {
             }
             groups::Output::Ring { to, ring, members } => Output::GroupRing { to, ring, members },
             groups::Output::Log(line) => Output::Log(line),
-        });
+        };
+        if let Some(output) = self.screen(output) {
+            self.outputs.push_back(output);
+        }
     }
 
     /// Queues a message of a service. Ordinary ones wait for the end of synchronisation. [TM-14.2]

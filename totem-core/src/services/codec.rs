@@ -129,7 +129,10 @@ impl Wire for String {
         out.extend_from_slice(self.as_bytes());
     }
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
-        String::from_utf8(<Bytes as Wire>::take(from)?.to_vec()).map_err(|_| Malformed::Text)
+        let len = u32::take(from)? as usize;
+        let bytes = from.get(..len).ok_or(Malformed::Short { what: "bytes" })?.to_vec();
+        from.advance(len);
+        String::from_utf8(bytes).map_err(|_| Malformed::Text)
     }
 }
 

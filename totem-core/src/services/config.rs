@@ -8,7 +8,7 @@ use bytes::Bytes;
 use std::time::Duration;
 use thiserror::Error;
 
-/// The configuration; the same at all members but for `patience` and the bounds of transfers and logs.
+/// The configuration; the same at all members but for `patience`, `short_way` and the bounds of transfers and logs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Config {
@@ -39,6 +39,9 @@ pub struct Config {
     pub log: usize,
     /// These services join no ring and refuse all requests: a member [feeds](super::Services::feed) their copy.
     pub read_only: bool,
+    /// While a view stands whose members all have this set, one of them orders the changes and sends them to all at once, instead of each waiting for the
+    /// token. Nothing else changes for users or drivers; the name of the group must leave room for 5 more bytes. [SV-18]
+    pub short_way: bool,
 }
 
 impl Config {
@@ -58,6 +61,7 @@ impl Config {
             recall: 32 * 1024 * 1024,
             log: 64 * 1024 * 1024,
             read_only: false,
+            short_way: false,
         }
     }
 

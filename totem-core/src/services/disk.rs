@@ -14,6 +14,8 @@ use std::time::Duration;
 
 /// Bytes of a new copy that are laid out at once.
 const AT_ONCE: usize = 1024 * 1024;
+/// A new copy is laid out this many times as fast as changes come, at least.
+const AHEAD: usize = 4;
 
 /// What was written, and what is known to be.
 #[derive(Default)]
@@ -57,6 +59,10 @@ impl Services {
         }
         if self.disk.saving.is_none() && (self.disk.log == 0 || self.disk.log > self.config.log) {
             self.save();
+        }
+        // The token may rest while changes come the short way.
+        if self.disk.saving.as_ref().is_some_and(|saving| saving.since.len() * AHEAD > saving.file.len()) {
+            self.save_more();
         }
     }
 

@@ -1,9 +1,10 @@
 //! The lease of this member, and the waits for those of others: everything that counts time. [SV-12]
 
 use super::ledger::{Change, Ending};
-use super::message::Message;
+use super::message::{Message, Parcel};
 use super::{Services, Session};
 use crate::link::Lapse;
+use crate::member::Signal;
 use crate::ring::{Guarantee, Visit};
 use crate::wire::{NodeId, RingId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -120,6 +121,9 @@ impl Services {
     /// Makes the token come soon, on a quiet ring too: then [`proven`](Self::proven) moves on, if the others still know this member.
     pub fn call_token(&mut self, now: Duration) {
         self.enter(now);
+        if self.term.is_some() {
+            return self.sends.push_back(Parcel::signal(Signal::Call));
+        }
         // No copy has this number, so the message means nothing to anybody. But the token does not rest while there are messages.
         self.send(&Message::Ready { serial: 0 }, Guarantee::Agreed);
     }

@@ -6,7 +6,7 @@ use super::codec::{Malformed, Wire};
 use super::disk::Disk;
 use super::lease::Lease;
 use super::ledger::{Answer, Change, Effect, Laid, Verdict};
-use super::message::{Hello, Message, Messages, Parcel};
+use super::message::{Hello, Message, Messages, Parcel, Way};
 use super::mirror::Mirror;
 use super::replica::{Arriving, Record, Replica};
 use super::requests::Requests;
@@ -15,10 +15,10 @@ use super::watch::Watches;
 use super::{Config, ConfigError, Event, Identity, Output, Participant, Position, Primary, Session, State, View};
 use crate::config::CsError;
 use crate::groups::ConnectionId;
-use crate::member::{self, Member};
+use crate::member::{self, Member, Signal};
 use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee, Visit};
 use crate::wire::{NodeId, RingId};
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub struct Services {
     pub(super) now: Duration,
     connection: Option<ConnectionId>,
     pub(super) outputs: VecDeque<Output>,
-    sends: VecDeque<Parcel>,
+    pub(super) sends: VecDeque<Parcel>,
     /// The ring did not take it yet.
     refused: Option<(Bytes, Guarantee)>,
 
@@ -50,6 +50,10 @@ pub struct Services {
     synchronised: bool,
     /// Between the two changes of the ring: what is delivered here is not known to be delivered elsewhere.
     pub(super) stretch: bool,
+    /// The name under which this agreement uses the short way, if the members can.
+    pub(super) term: Option<u64>,
+    /// That term is over, and the same holds for its last changes.
+    pub(super) unsettled: bool,
     participants: BTreeSet<NodeId>,
     serial: u64,
     pub(super) hellos: BTreeMap<NodeId, Hello>,
@@ -113,6 +117,8 @@ impl Services {
             ring: RingId::default(),
             synchronised: false,
             stretch: false,
+            term: None,
+            unsettled: false,
             participants: BTreeSet::new(),
             serial: 0,
             hellos: BTreeMap::new(),
@@ -183,7 +189,11 @@ impl Services {
     /// # Errors
     /// As [`Member::join`].
     pub fn join(&mut self, member: &mut Member) -> Result<(), CsError> {
-        self.connection = Some(member.join(self.config.group.clone())?);
+        let group = self.config.group.clone();
+        // Members write a change when they apply it, and the answer waits for that.
+        let leisurely = !self.config.durable;
+        self.connection =
+            Some(if self.config.short_way { member.join_led(group, leisurely) } else { member.join(group) }?);
         Ok(())
     }
 
@@ -212,7 +222,7 @@ impl Services {
                 }
             }
             member::Output::Message { to, from, payload, .. } if Some(*to) == self.connection => {
-                if let Err(error) = self.on_messages(*from, payload) {
+                if let Err(error) = self.on_payload(*from, payload) {
                     self.tell(Event::Malformed { from: *from, error });
                 }
             }
@@ -301,8 +311,12 @@ impl Services {
     }
 
     pub(super) fn send(&mut self, message: &Message, guarantee: Guarantee) {
-        if !self.sends.back_mut().is_some_and(|last| last.add(message, guarantee)) {
-            self.sends.push_back(Parcel::new(message, guarantee));
+        let way = match (message, self.term) {
+            (Message::Propose { .. } | Message::Stored { .. }, Some(term)) => Way::Short(term),
+            _ => Way::Ring(guarantee),
+        };
+        if !self.sends.back_mut().is_some_and(|last| last.add(message, way)) {
+            self.sends.push_back(Parcel::new(message, way));
         }
     }
 
@@ -326,7 +340,7 @@ impl Services {
 
     /// The view is over: nothing changes until the members of the next one have agreed.
     fn disperse(&mut self) {
-        self.agreement = None;
+        (self.agreement, self.term, self.unsettled) = (None, None, false);
         self.hellos.clear();
         (self.refused, self.sends) = (None, VecDeque::new());
         (self.inbound, self.outbound) = (None, None);
@@ -334,7 +348,7 @@ impl Services {
     }
 
     /// Tells the others what this member knows.
-    fn gather(&mut self) {
+    pub(super) fn gather(&mut self) {
         if !self.synchronised {
             return;
         }
@@ -367,7 +381,19 @@ impl Services {
         self.send(&Message::Hello { hello }, Guarantee::Safe);
     }
 
-    fn on_messages(&mut self, from: NodeId, messages: &[u8]) -> Result<(), Malformed> {
+    fn on_payload(&mut self, from: NodeId, payload: &[u8]) -> Result<(), Malformed> {
+        if let Some(signal) = Signal::read(payload).filter(|_| self.config.short_way) {
+            return self.on_signal(from, signal, &payload[Signal::LEN..]);
+        }
+        let read = self.on_messages(from, payload);
+        // Any message of the ring ends a term, not only one that asks for it.
+        if self.unsettled {
+            self.gather();
+        }
+        read
+    }
+
+    pub(super) fn on_messages(&mut self, from: NodeId, messages: &[u8]) -> Result<(), Malformed> {
         for read in Messages::read(messages)? {
             let (message, layout) = read?;
             self.on_message(from, message, layout);
@@ -375,12 +401,13 @@ impl Services {
         Ok(())
     }
 
-    fn on_message(&mut self, from: NodeId, message: Message, layout: Bytes) {
+    fn on_message(&mut self, from: NodeId, message: Message, mut layout: Bytes) {
         match message {
             Message::Hello { hello } => self.on_hello(from, hello),
             Message::Propose { change } => {
                 // behind the number of its kind
-                self.on_proposal(from, Laid { change, bytes: layout.slice(1..) });
+                layout.advance(1);
+                self.on_proposal(from, Laid { change, bytes: layout });
             }
             Message::Piece { serial, number, records, digest } => self.on_piece(from, serial, number, records, digest),
             Message::Ready { serial } => self.on_ready(from, serial),
@@ -405,6 +432,7 @@ impl Services {
         self.activate();
         self.begin_transfer();
         self.tell_view();
+        self.begin_term();
     }
 
     /// Opens the state as soon as enough voters have it.
@@ -436,6 +464,7 @@ impl Services {
                 self.tell_view();
             }
         }
+        self.begin_term();
     }
 
     /// One event for each view, and one more when its state opens later. [SV-3]
@@ -467,7 +496,12 @@ impl Services {
 
     /// Whether changes take effect now, and here.
     pub(super) fn is_open(&self) -> bool {
-        self.in_step && !self.stretch && self.agreement.as_ref().is_some_and(Agreement::is_active)
+        self.in_step && self.is_certain() && self.agreement.as_ref().is_some_and(Agreement::is_active)
+    }
+
+    /// Whether every member has what is delivered now.
+    fn is_certain(&self) -> bool {
+        !self.stretch && !self.unsettled
     }
 
     fn on_proposal(&mut self, from: NodeId, proposal: Laid) {
@@ -490,7 +524,7 @@ impl Services {
         }
         self.advance(&next);
         let opened = matches!(next.change, Change::Activate { .. });
-        if !self.stretch {
+        if self.is_certain() {
             self.confirm(opened, &next.change);
         }
     }

@@ -8,6 +8,7 @@ use super::codec::{Malformed, Wire, wire};
 use super::ledger::Change;
 use super::replica::{History, Record};
 use super::{Limits, Position, Timing};
+use crate::member::Signal;
 use crate::ring::Guarantee;
 use crate::wire::{NodeId, RingId};
 use bytes::Bytes;
@@ -48,18 +49,34 @@ const BEGINNING: usize = 1024;
 /// Bytes of the length before each message.
 const LENGTH: usize = 4;
 
-/// Messages on their way to the ring.
+/// How messages travel.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Way {
+    Ring(Guarantee),
+    /// The short way of this term. Where not all members know it, the ring delivers them as safe.
+    Short(u64),
+}
+
+/// Messages on their way to the member.
 pub(super) struct Parcel {
     bytes: Vec<u8>,
-    guarantee: Guarantee,
+    /// `None` for a signal, which takes nothing along.
+    way: Option<Way>,
 }
 
 impl Parcel {
-    pub(super) fn new(message: &Message, guarantee: Guarantee) -> Self {
-        let mut parcel = Self { bytes: Vec::with_capacity(BEGINNING), guarantee };
+    pub(super) fn new(message: &Message, way: Way) -> Self {
+        let mut parcel = Self { bytes: Vec::with_capacity(BEGINNING), way: Some(way) };
+        if let Way::Short(term) = way {
+            Signal::Led(term).put(&mut parcel.bytes);
+        }
         parcel.bytes.push(FORMAT);
         parcel.put(message);
         parcel
+    }
+
+    pub(super) fn signal(signal: Signal) -> Self {
+        Self { bytes: signal.encoded().into(), way: None }
     }
 
     fn put(&mut self, message: &Message) {
@@ -72,11 +89,13 @@ impl Parcel {
     }
 
     /// Takes another message along; `false` if that has to travel by itself.
-    pub(super) fn add(&mut self, message: &Message, guarantee: Guarantee) -> bool {
+    pub(super) fn add(&mut self, message: &Message, way: Way) -> bool {
         let before = self.bytes.len();
-        if guarantee != self.guarantee || before > TOGETHER {
+        if Some(way) != self.way || before > TOGETHER {
             return false;
         }
+        // Where one has followed, many do.
+        self.bytes.reserve_exact(TOGETHER + 2 * BEGINNING - before);
         self.put(message);
         let fits = self.bytes.len() <= TOGETHER;
         if !fits {
@@ -86,7 +105,12 @@ impl Parcel {
     }
 
     pub(super) fn close(self) -> (Bytes, Guarantee) {
-        (self.bytes.into(), self.guarantee)
+        let guarantee = match self.way {
+            Some(Way::Ring(guarantee)) => guarantee,
+            Some(Way::Short(_)) => Guarantee::Safe,
+            None => Guarantee::Agreed,
+        };
+        (self.bytes.into(), guarantee)
     }
 }
 
@@ -153,6 +177,8 @@ mod tests {
     use crate::services::ledger::Due;
     use std::time::Duration;
 
+    const SAFE: Way = Way::Ring(Guarantee::Safe);
+
     fn samples() -> Vec<Message> {
         let hello = Hello {
             ring: RingId::new(NodeId(1), 9),
@@ -187,7 +213,7 @@ mod tests {
     #[test]
     fn messages_are_read_as_they_were_written() {
         for message in samples() {
-            let (bytes, _) = Parcel::new(&message, Guarantee::Safe).close();
+            let (bytes, _) = Parcel::new(&message, SAFE).close();
             assert_eq!(read(bytes), Ok(vec![message]));
         }
         assert_eq!(read(Bytes::from_static(&[2, 4])), Err(Malformed::Format { found: 2, known: 1 }));
@@ -196,14 +222,14 @@ mod tests {
 
     #[test]
     fn messages_travel_together_up_to_a_size_and_with_one_guarantee() {
-        let mut parcel = Parcel::new(&Message::Again, Guarantee::Safe);
+        let mut parcel = Parcel::new(&Message::Again, SAFE);
         let all = samples();
-        assert!(all.iter().all(|message| parcel.add(message, Guarantee::Safe)));
-        assert!(!parcel.add(&Message::Again, Guarantee::Agreed));
+        assert!(all.iter().all(|message| parcel.add(message, SAFE)));
+        assert!(!parcel.add(&Message::Again, Way::Ring(Guarantee::Agreed)));
         let large = Record::Part { part: vec![0; TOGETHER].into() };
         let large = Message::Piece { serial: 1, number: 1, records: vec![large], digest: None };
-        assert!(!parcel.add(&large, Guarantee::Safe));
-        assert!(!Parcel::new(&large, Guarantee::Safe).add(&Message::Again, Guarantee::Safe));
+        assert!(!parcel.add(&large, SAFE));
+        assert!(!Parcel::new(&large, SAFE).add(&Message::Again, SAFE));
         let (bytes, _) = parcel.close();
         let layouts: Vec<_> = Messages::read(&bytes).unwrap().map(|read| read.unwrap().1).collect();
         let sent = std::iter::once(&Message::Again).chain(&all).map(Wire::encoded);
@@ -215,7 +241,7 @@ mod tests {
     #[test]
     fn damaged_messages_are_refused_or_harmless() {
         for message in samples() {
-            let (bytes, _) = Parcel::new(&message, Guarantee::Safe).close();
+            let (bytes, _) = Parcel::new(&message, SAFE).close();
             (2..bytes.len()).for_each(|len| assert!(read(bytes.slice(..len)).is_err()));
             for bit in 0..bytes.len() * 8 {
                 let mut damaged = bytes.to_vec();

@@ -103,6 +103,7 @@ mod replica;
 mod request;
 mod requests;
 mod state;
+mod term;
 mod transfer;
 mod usage;
 mod watch;

@@ -1,6 +1,8 @@
 //! Members with their services in virtual time: scenarios by hand, and sweeps over seeds with every fault at once.
 
 mod judge;
+mod rush;
+mod short_way;
 mod storm;
 mod world;
 
@@ -55,12 +57,6 @@ fn number(name: &str, default: u64) -> u64 {
     std::env::var(name).ok().and_then(|value| value.parse().ok()).unwrap_or(default)
 }
 
-/// `SERVICES_SEED=n SERVICES_LOG=1 cargo test -p totem-core --test services one_seed -- --nocapture`
-#[test]
-fn one_seed() {
-    println!("{:?}", storm::run(number("SERVICES_SEED", 0)));
-}
-
 /// A holder with the slowest clock is cut off, and others with the fastest ones wait for its end; says whether both held the lock at one moment.
 fn two_hold(drift: i64, adjust: impl Fn(&Timers) -> Timing) -> bool {
     let mut world = World::new(10, 3, 0, |config, timers| config.timing = adjust(timers));
@@ -105,10 +101,15 @@ fn two_hold_one_lock_only_beyond_what_is_promised() {
 /// `SERVICES_FROM`.
 #[test]
 fn sweep() {
-    let (from, count) = (number("SERVICES_FROM", 1), number("SERVICES_SEEDS", 20));
+    sweep_with(storm::run, 20);
+}
+
+/// Runs so many seeds, unless the environment names others.
+fn sweep_with(run: fn(u64) -> Report, seeds: u64) -> Report {
+    let (from, count) = (number("SERVICES_FROM", 1), number("SERVICES_SEEDS", seeds));
     let (mut total, mut slowest) = (Report::default(), from);
     for seed in from..from + count {
-        let report = storm::run(seed);
+        let report = run(seed);
         (0..3).for_each(|kind| total.answers[kind] += report.answers[kind]);
         total.grants += report.grants;
         total.events += report.events;
@@ -116,9 +117,11 @@ fn sweep() {
             (total.healed, slowest) = (report.healed, seed);
         }
         report.faults.into_iter().for_each(|(name, n)| *total.faults.entry(name).or_default() += n);
+        report.short_way.into_iter().for_each(|(name, n)| *total.short_way.entry(name).or_default() += n);
     }
     println!("seeds {from} to {}: {total:?}, slowest to heal: {slowest}", from + count - 1);
     assert!(total.answers[0] > 0 && total.grants > 0);
+    total
 }
 
 fn held(world: &World, i: usize, request: RequestId) -> bool {

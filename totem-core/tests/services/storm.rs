@@ -1,13 +1,9 @@
 //! Users who work while everything fails, and what must have become of their work in the end.
 
-use crate::world::{World, id, ms};
+use crate::world::{Tally, World, id, ms};
 use rand::RngExt;
-use std::collections::BTreeMap;
 use std::time::Duration;
 use totem_core::services::{Batch, Recovery, Request, Standing, Timing};
-
-/// How often each thing was done.
-pub(crate) type Tally = BTreeMap<&'static str, u64>;
 
 /// What a run was.
 #[derive(Default, Debug)]
@@ -19,6 +15,7 @@ pub(crate) struct Report {
     /// From healing until all members had the state.
     pub(crate) healed: Duration,
     pub(crate) faults: Tally,
+    pub(crate) short_way: Tally,
     pub(crate) events: u64,
 }
 
@@ -35,6 +32,9 @@ pub(crate) fn run(seed: u64) -> Report {
         // some remember too little for those who were away
         config.recall = [500, 1 << 20][(seed / 3 % 2) as usize];
     });
+    // In two of seven, one member or all know only the ring.
+    let old = [0, 0, 0, 0, 0, 1, nodes][(seed % 7) as usize];
+    world.machines.iter_mut().rev().take(old).for_each(|machine| machine.old = true);
     world.judge.nodes = nodes;
     world.judge.may_lose = world.config.recovery == Recovery::Present;
     let mut faults = Tally::new();
@@ -56,6 +56,12 @@ pub(crate) fn run(seed: u64) -> Report {
         let calm = world.rng.random_range(0..calm);
         world.run(ms(calm));
     }
+    recover(world, faults)
+}
+
+/// Ends all faults, and lets the judge see what is left.
+pub(crate) fn recover(mut world: World, faults: Tally) -> Report {
+    let nodes = world.machines.len();
     world.heal();
     for i in 0..nodes {
         if world.machines[i].process.is_none() {
@@ -67,7 +73,8 @@ pub(crate) fn run(seed: u64) -> Report {
     let healed = world.settle(ms(90_000));
     finish(&mut world);
     world.log.iter().flatten().for_each(|line| println!("{line}"));
-    Report { answers: world.judge.answered, grants: world.judge.held, healed, faults, events: world.steps }
+    let short_way = world.short_way();
+    Report { answers: world.judge.answered, grants: world.judge.held, healed, faults, short_way, events: world.steps }
 }
 
 /// What each user does next.
@@ -113,7 +120,7 @@ fn work(world: &mut World) {
     }
 }
 
-fn use_locks(world: &mut World, i: usize) {
+pub(crate) fn use_locks(world: &mut World, i: usize) {
     let mine = world.judge.locks_of(i);
     for (request, _) in &mine {
         let standing = world.services(i).map(|services| services.standing(world.clock(i), *request));

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 use totem_core::config::Timers;
@@ -83,6 +83,8 @@ pub(crate) struct Machine {
     asleep: bool,
     socket: Vec<(usize, Bytes)>,
     pub(crate) runs: u64,
+    /// Its program does not know the short way.
+    pub(crate) old: bool,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -121,6 +123,24 @@ pub(crate) struct World {
     order: u64,
     pub(crate) log: Option<Vec<String>>,
     pub(crate) steps: u64,
+    /// What processes that have ended did on the short way.
+    ended: Tally,
+}
+
+/// How often each thing was done.
+pub(crate) type Tally = BTreeMap<&'static str, u64>;
+
+fn count(tally: &mut Tally, process: &Ensemble) {
+    let way = process.member().short_way().unwrap_or_default();
+    let counts = [
+        ("terms", way.terms),
+        ("delivered", way.delivered),
+        ("unsettled", way.unsettled),
+        ("repeats", way.repeats),
+        ("handovers", way.handovers),
+        ("given up", way.given_up),
+    ];
+    counts.into_iter().for_each(|(name, n)| *tally.entry(name).or_default() += n);
 }
 
 impl World {
@@ -131,6 +151,7 @@ impl World {
         let timers = Timers::with(&[("token", 1000), ("seqno_unchanged_const", 3)], nodes);
         let member = member::Config { ring: ring::Config::derive(timers.clone()), ..member::Config::for_nodes(&ids) };
         let mut config = Config::new(ids);
+        config.short_way = true;
         adjust(&mut config, &timers);
         let machines = (0..nodes).map(|_| {
             let drift = [-drift, drift, rng.random_range(-drift..=drift)][rng.random_range(0..3)];
@@ -143,6 +164,7 @@ impl World {
                 asleep: false,
                 socket: Vec::new(),
                 runs: 0,
+                old: false,
             }
         });
         Self {
@@ -159,6 +181,7 @@ impl World {
             order: 0,
             log: std::env::var_os("SERVICES_LOG").map(|_| Vec::new()),
             steps: 0,
+            ended: Tally::new(),
         }
     }
 
@@ -173,8 +196,10 @@ impl World {
     pub(crate) fn fail(&self, what: &str) -> ! {
         self.log.iter().flatten().for_each(|line| println!("{line}"));
         panic!(
-            "seed {} at {:?}: {what}\nrerun: SERVICES_SEED={} SERVICES_LOG=1 cargo test -p totem-core --test services one_seed -- --nocapture",
-            self.seed, self.now, self.seed
+            "seed {0} at {1:?}: {what}\nrerun: SERVICES_FROM={0} SERVICES_SEEDS=1 SERVICES_LOG=1 cargo test -p totem-core --test services -- --nocapture --exact {2}",
+            self.seed,
+            self.now,
+            std::thread::current().name().unwrap_or_default()
         );
     }
 
@@ -199,7 +224,9 @@ impl World {
             member::Identity { ring_sequence: machine.disk.ring_sequence, ..member::Identity::new(node, self.seed) };
         let member = Member::new(self.member.clone(), identity, now).unwrap();
         let identity = Identity::new(node, run).with_stored(machine.disk.file.clone().into());
-        let mut ensemble = Ensemble::new(member, self.config.clone(), identity, now).unwrap();
+        let mut config = self.config.clone();
+        config.short_way &= !machine.old;
+        let mut ensemble = Ensemble::new(member, config, identity, now).unwrap();
         ensemble.with_services(now, Judge::equip);
         machine.process = Some(ensemble);
         machine.paused_until = Duration::ZERO;
@@ -209,9 +236,8 @@ impl World {
 
     /// The process ends. `forget`: so does what its disk held of the services; the ring sequence stays.
     pub(crate) fn crash(&mut self, i: usize, forget: bool) {
-        if self.machines[i].process.take().is_none() {
-            return;
-        }
+        let Some(process) = self.machines[i].process.take() else { return };
+        count(&mut self.ended, &process);
         let torn = self.rng.random_range(0..4);
         let machine = &mut self.machines[i];
         machine.socket.clear();
@@ -285,6 +311,18 @@ impl World {
 
     pub(crate) fn services(&self, i: usize) -> Option<&Services> {
         self.machines[i].process.as_ref().map(Ensemble::services)
+    }
+
+    /// Whom a node takes for the leader of the short way.
+    pub(crate) fn leader(&self, i: usize) -> Option<usize> {
+        Some(self.machines[i].process.as_ref()?.member().short_way()?.leader?.0 as usize - 1)
+    }
+
+    /// What all processes have done on the short way.
+    pub(crate) fn short_way(&self) -> Tally {
+        let mut tally = self.ended.clone();
+        self.machines.iter().flat_map(|machine| &machine.process).for_each(|process| count(&mut tally, process));
+        tally
     }
 
     // ---- time --------------------------------------------------------------------------------------------------
@@ -437,6 +475,21 @@ impl World {
         }
         let sides: Vec<_> = (0..nodes).map(side).collect();
         self.say(|| format!("partition {sides:?}"));
+    }
+
+    /// Another process of a node joins the services' group and leaves it: their view ends twice, while the ring stands.
+    pub(crate) fn pass_by(&mut self, i: usize) {
+        let (now, group) = (self.clock(i), self.config.group.clone());
+        self.machines[i].process.as_mut().expect("it runs").with_member(now, |member| {
+            member.with_groups(|groups| {
+                let client = groups.connect(2);
+                // It is refused while the last one has not left.
+                let _ = groups.join(client, group, false);
+                groups.disconnect(client);
+            });
+        });
+        self.say(|| format!("a process of {} passes by", id(i)));
+        self.drain(i);
     }
 
     pub(crate) fn heal(&mut self) {

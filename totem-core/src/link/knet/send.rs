@@ -22,11 +22,12 @@ const ALL: NodeId = NodeId(0);
 impl Knet {
     /// Sends a message of the ring to one host, or to all that can be reached. A message to this node is delivered here.
     pub fn send(&mut self, now: Duration, to: Option<NodeId>, message: &Bytes) {
-        let mut message = BytesMut::from(&message[..]);
-        if message.len() >= TARGET.end {
-            message[TARGET].copy_from_slice(&to.map_or(0, |node| node.0).to_le_bytes());
+        let (mut message, target) = (message.clone(), to.map_or(0, |node| node.0).to_le_bytes());
+        if message.get(TARGET).is_some_and(|written| written != target) {
+            let mut copy = BytesMut::from(&message[..]);
+            copy[TARGET].copy_from_slice(&target);
+            message = copy.freeze();
         }
-        let message = message.freeze();
         if to == Some(self.me) {
             self.outputs.push_back(Output::Deliver(message));
             return;

@@ -1,0 +1,59 @@
+//! What the services and their member say to each other about the short way. It travels where their messages do, so a driver carries it unknowingly.
+
+use bytes::{Buf, BufMut, Bytes};
+
+/// The first byte of a signal. That of a message of the services is its format, 1.
+const MARK: u8 = 2;
+
+/// A signal. Those that name a term mean nothing in another one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Signal {
+    /// The sender has no more to send through the ring, and is ready for this term.
+    Begin(u64),
+    /// Makes the token come.
+    Call,
+    /// The short way is stuck in the ring of this sequence: the members agree anew, and do without it.
+    Quit(u64),
+    /// A message of this term follows, on its way out or in.
+    Led(u64),
+    /// This term is over. Its messages that still follow may be missing at other members.
+    Cut(u64),
+}
+
+impl Signal {
+    /// Bytes of a signal.
+    pub(crate) const LEN: usize = 10;
+
+    /// The signal with which these bytes begin.
+    pub(crate) fn read(mut bytes: &[u8]) -> Option<Self> {
+        if bytes.len() < Self::LEN || bytes.get_u8() != MARK {
+            return None;
+        }
+        match (bytes.get_u8(), bytes.get_u64_le()) {
+            (0, term) => Some(Self::Begin(term)),
+            (1, _) => Some(Self::Call),
+            (2, ring) => Some(Self::Quit(ring)),
+            (3, term) => Some(Self::Led(term)),
+            (4, term) => Some(Self::Cut(term)),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn put(self, out: &mut Vec<u8>) {
+        let (kind, number) = match self {
+            Self::Begin(term) => (0, term),
+            Self::Call => (1, 0),
+            Self::Quit(ring) => (2, ring),
+            Self::Led(term) => (3, term),
+            Self::Cut(term) => (4, term),
+        };
+        out.put_slice(&[MARK, kind]);
+        out.put_u64_le(number);
+    }
+
+    pub(crate) fn encoded(self) -> Bytes {
+        let mut out = Vec::with_capacity(Self::LEN);
+        self.put(&mut out);
+        out.into()
+    }
+}

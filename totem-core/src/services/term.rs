@@ -1,0 +1,35 @@
+//! The services' side of the short way: when a term begins, and which messages count. The member does the rest. [SV-18]
+
+use super::Services;
+use super::codec::Malformed;
+use super::message::Parcel;
+use crate::member::Signal;
+use crate::wire::NodeId;
+
+impl Services {
+    /// Asks for a term as soon as all members have the state. They all do so at the same place of the order. [SV-18.1] rule 2
+    pub(super) fn begin_term(&mut self) {
+        let whole = self.agreement.as_ref().is_some_and(|agreement| agreement.ready.len() == agreement.members.len());
+        if self.config.short_way && self.term.is_none() && whole && self.is_open() {
+            let name = self.replica.history.chain as u64;
+            self.term = Some(name);
+            self.sends.push_back(Parcel::signal(Signal::Begin(name)));
+        }
+    }
+
+    /// What the member says, and the bytes behind it.
+    pub(super) fn on_signal(&mut self, from: NodeId, signal: Signal, rest: &[u8]) -> Result<(), Malformed> {
+        match signal {
+            Signal::Led(term) if self.term == Some(term) => {
+                self.on_messages(from, rest)?;
+                // Answers have made room, and the token may not come for a while.
+                self.pour();
+            }
+            Signal::Cut(term) if self.term == Some(term) => self.unsettled = true,
+            Signal::Quit(_) => self.gather(),
+            // [SV-18.3] rule 5
+            _ => {}
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,116 @@
+//! A leader orders the changes while a view stands. [SV-18]
+
+use crate::world::{World, ms};
+use crate::{fair, rush, sweep_with};
+use std::time::Duration;
+use totem_core::services::{Batch, Request, Timing};
+
+/// Members whose datagrams take exactly one millisecond, and whose token rests.
+fn even(seed: u64, nodes: usize) -> World {
+    let mut world = fair(seed, nodes);
+    world.weather.delay = (1000, 1000);
+    world.run(ms(100));
+    world
+}
+
+/// How long a command of this node takes, in whole milliseconds.
+fn command(world: &mut World, i: usize) -> u128 {
+    let (line, done, start) = (world.judge.line(), world.judge.answered[0], world.now);
+    let request = world.request(i, Request::command("journal", line.to_le_bytes().to_vec())).unwrap();
+    world.judge.asked_line(i, request, line);
+    while world.judge.answered[0] == done {
+        world.run(Duration::from_micros(100));
+        assert!(world.now < start + ms(20_000), "not done");
+    }
+    (world.now - start).as_millis()
+}
+
+/// `SERVICES_SEEDS=100000 cargo test --release -p totem-core --test services short_way::sweep -- --nocapture`
+#[test]
+fn sweep() {
+    let way = sweep_with(rush::run, 100).short_way;
+    assert!(way["delivered"] > 0, "{way:?}");
+}
+
+#[test]
+fn a_change_takes_two_hops_at_the_leader_and_the_lead_goes_to_who_sends_alone() {
+    let mut world = even(1, 5);
+    assert_eq!((command(&mut world, 0), command(&mut world, 3)), (2, 4));
+    (0..20).for_each(|_| _ = command(&mut world, 3));
+    assert!((0..5).all(|i| world.leader(i) == Some(3)));
+    assert_eq!((command(&mut world, 3), command(&mut world, 0)), (2, 4));
+    assert_eq!(world.short_way()["repeats"], 0);
+}
+
+/// The others hear of the last change of a series without another one behind it.
+#[test]
+fn a_leader_that_sends_alone_lets_the_others_wait_a_millisecond_at_most() {
+    let mut world = even(2, 3);
+    world.weather.delay = (100, 100);
+    (0..40).for_each(|_| _ = command(&mut world, 0));
+    world.run(Duration::from_micros(1200));
+    assert!(world.is_whole());
+}
+
+#[test]
+fn the_ring_orders_while_a_member_does_not_know_the_short_way() {
+    let mut world = even(3, 3);
+    for old in [true, false] {
+        world.crash(2, true);
+        world.machines[2].old = old;
+        world.start(2);
+        world.run(ms(5000));
+        assert!(world.is_whole());
+        assert_eq!(world.leader(0), (!old).then_some(0));
+        (0..3).for_each(|i| _ = command(&mut world, i));
+        (0..3).for_each(|i| world.check(i));
+    }
+}
+
+/// The token does not pass from the first to the third, and the fourth repeats what the third lacks.
+#[test]
+fn the_ring_takes_over_where_the_leader_does_not_reach_a_member() {
+    let mut world = even(4, 4);
+    world.cut[0][2] = true;
+    let first = command(&mut world, 0);
+    assert!(first < 3000, "{first} ms");
+    assert_eq!((world.leader(0), world.short_way()["given up"]), (None, 4));
+    assert!(command(&mut world, 0) < first, "it is not tried again in this ring");
+}
+
+/// Only one has heard the leader's last change: the other gets it from that one, and needs no whole copy.
+#[test]
+fn what_was_under_way_is_settled_by_the_next_view() {
+    let mut world = even(5, 3);
+    world.cut[0][2] = true;
+    world.request(0, Request::write(Batch::new().put("last", "words")));
+    world.run(ms(5));
+    assert!((0..3).all(|i| world.services(i).unwrap().get(b"last").is_none()));
+    world.crash(0, true);
+    world.run(ms(5000));
+    assert!((1..3).all(|i| world.services(i).unwrap().get(b"last").is_some() && world.leader(i) == Some(1)));
+    assert_eq!(world.short_way()["unsettled"], 1);
+}
+
+/// More than may be under way at once, and longer than a window, through a network that loses some.
+#[test]
+fn many_and_long_changes_need_no_token() {
+    let mut world = even(6, 3);
+    world.weather.loss = 10;
+    for i in 0..3 {
+        world.request(i, Request::write(Batch::new().put(format!("long{i}"), vec![i as u8; 1_000_000])));
+        (0..1500).for_each(|_| _ = world.request(i, Request::current()));
+    }
+    world.run(ms(3000));
+    assert_eq!((world.judge.answered, world.short_way()["given up"]), ([4503, 0, 0], 0));
+    assert!((0..3).all(|i| world.services(2).unwrap().get(format!("long{i}").as_bytes()).unwrap().value == vec![i; 1_000_000]));
+}
+
+#[test]
+fn one_member_leads_itself() {
+    let mut world = World::new(7, 1, 1000, |config, timers| config.timing = Timing::brief(timers));
+    world.judge.nodes = 1;
+    world.start(0);
+    world.run(ms(1000));
+    assert_eq!((command(&mut world, 0), world.leader(0)), (0, Some(0)));
+}
