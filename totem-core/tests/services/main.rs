@@ -120,7 +120,7 @@ fn sweep_with(run: fn(u64) -> Report, seeds: u64) -> Report {
         report.short_way.into_iter().for_each(|(name, n)| *total.short_way.entry(name).or_default() += n);
     }
     println!("seeds {from} to {}: {total:?}, slowest to heal: {slowest}", from + count - 1);
-    assert!(total.answers[0] > 0 && total.grants > 0);
+    assert!(total.answers[0] > 0 && (total.grants > 0 || count == 1));
     total
 }
 

@@ -232,6 +232,10 @@ fn finish(world: &mut World) {
             let (line, answered) = (world.judge.line(), world.judge.answered);
             let request = world.request(i, Request::command("journal", line.to_le_bytes().to_vec()));
             world.judge.asked_line(i, request.expect("it runs"), line);
+            // where it has no majority for a moment, the request is refused at once
+            if world.judge.answered[1] > answered[1] {
+                world.run(ms(20));
+            }
             while world.judge.answered == answered && world.now < end {
                 world.run(ms(20));
             }
