@@ -154,8 +154,6 @@ const BEGINNING: Duration = Duration::from_secs(10);
 
 /// The usual MTU.
 const ETHERNET: u32 = 1500;
-/// The longest IP packet: its length has 16 bits (RFC 791).
-const IP_PACKET: u32 = 65_535;
 
 /// Why a process could not join.
 #[derive(Error)]
@@ -323,8 +321,6 @@ fn listen(
     };
     let (transport, mut links) = Transport::open(&plan.engine)
         .map_err(|error| if let RingError::Sockets(error) = error { unusable(error) } else { error })?;
-    // Loopback takes one byte more than an IP packet can have. Links would wait for the answer to such a probe, and send 500 bytes at a time meanwhile.
-    links.iter_mut().flat_map(|links| links.interface_mtu.values_mut()).for_each(|mtu| *mtu = IP_PACKET.min(*mtu));
     if let Some(links) = links.as_mut().filter(|links| cfg!(debug_assertions) && links.protection.is_some()) {
         // Links try the largest packets that may pass, on loopback 64 KiB. Unoptimised ciphers take so long for these that turns are lost.
         for link in &plan.engine.links {

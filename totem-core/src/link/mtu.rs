@@ -6,7 +6,7 @@ use super::packet::PING_LEN;
 
 /// Most probes of one search.
 const ATTEMPTS: u32 = 30;
-/// Largest packet that is tried.
+/// Largest packet that is tried: the length of an IP packet has 16 bits (RFC 791).
 pub(super) const LARGEST: u32 = 65535;
 
 /// The bytes that encryption and headers add.
@@ -82,7 +82,8 @@ pub(super) struct Search {
 impl Search {
     /// Begins a search with the largest packet for the interface. A ping is known to arrive.
     pub(super) fn begin(overhead: Overhead, address: IpAddr, largest: u32) -> (Search, Step) {
-        let path = path_overhead(address);
+        // Loopback takes one byte more than an IP packet can have.
+        let (path, largest) = (path_overhead(address), largest.min(LARGEST));
         let good = overhead.wire(PING_LEN as u32) + path;
         let mut search = Search { overhead, path, good, bad: 0, current: largest, largest, attempts: 0 };
         let step = search.probe();
@@ -213,5 +214,11 @@ mod tests {
         let crypt = overhead(Cipher::Aes256, Hash::Sha256);
         let sizes = vec![65532, 1500, 796, 1148, 1324, 1228, 1180, 1196, 1212, 1196];
         assert_eq!(search(crypt, 1200), (sizes, 1093));
+    }
+
+    #[test]
+    fn the_first_probe_on_loopback_can_be_sent() {
+        let (search, _) = Search::begin(Overhead::new(0, 0, 0), IpAddr::from([127, 0, 0, 1]), 65_536);
+        assert_eq!(search.size(), 65_535);
     }
 }
