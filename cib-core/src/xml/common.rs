@@ -3,7 +3,7 @@
 //! Each change of a cluster's status is a small document, and so is its patch set. With these names such documents need no table of names, and
 //! copies between documents translate none.
 
-/// The names, by number. There are at most 128, so that a set of them is one integer.
+/// The names, by number.
 #[rustfmt::skip]
 pub(super) const NAMES: [&str; 76] = [
     "id", "name", "value", "type", "class", "provider", "nvpair", "instance_attributes",
@@ -28,7 +28,7 @@ const VACANT: u8 = u8::MAX;
 
 /// A hash table of the numbers. A name whose slot is taken is in the next vacant one.
 const SLOTS: [u8; 1024] = {
-    assert!(NAMES.len() <= u128::BITS as usize);
+    assert!(NAMES.len() < VACANT as usize);
     let mut slots = [VACANT; 1024];
     let mut number = 0;
     while number < NAMES.len() {

@@ -43,7 +43,7 @@ const OWN: u32 = common::NAMES.len() as u32;
 #[derive(Clone)]
 pub(super) struct Names {
     /// The [common] names that it has, a bit for each.
-    common: u128,
+    common: [u8; common::NAMES.len().div_ceil(8)],
     /// All other names, one after the other.
     text: String,
     /// Where each of them ends.
@@ -67,19 +67,21 @@ fn hash(name: &str) -> u64 {
 
 impl Names {
     pub(super) fn new() -> Self {
-        Names {
-            common: 1 << Name::ID.0,
+        let mut names = Names {
+            common: Default::default(),
             text: String::new(),
             ends: Vec::new(),
             table: HashTable::new(),
             encoded: false,
-        }
+        };
+        names.adopt(Name::ID);
+        names
     }
 
     #[inline]
     pub(super) fn find(&self, name: &str) -> Option<Name> {
         match common::number(name) {
-            Some(number) => (self.common >> number & 1 == 1).then_some(Name(number)),
+            Some(number) => (self.common[number as usize / 8] >> (number % 8) & 1 == 1).then_some(Name(number)),
             None => self.find_own(name),
         }
     }
@@ -91,7 +93,7 @@ impl Names {
     /// Takes a name of any document, if it is a common one.
     pub(super) fn adopt(&mut self, name: Name) -> Option<Name> {
         (name.0 < OWN).then(|| {
-            self.common |= 1 << name.0;
+            self.common[name.index() / 8] |= 1 << (name.0 % 8);
             name
         })
     }
@@ -132,7 +134,7 @@ impl Names {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.common.count_ones() as usize + self.ends.len()
+        self.common.iter().map(|bits| bits.count_ones() as usize).sum::<usize>() + self.ends.len()
     }
 }
 

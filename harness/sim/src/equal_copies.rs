@@ -22,14 +22,17 @@ enum Part {
     Whole,
 }
 
+/// The first digest of each version, and whose it was.
+type Digests = FxHashMap<(Version, Part), (u64, NodeIx)>;
+
 /// What was seen of the copies.
 #[derive(Debug)]
 pub(super) struct EqualCopies {
     compare_every: i64,
     /// For each node that is up: how often its copy had changed, and its version.
     seen: Vec<Option<(u64, Version)>>,
-    /// For each ring: the first digest of each version, and whose it was.
-    digests: FxHashMap<String, FxHashMap<(Version, Part), (u64, NodeIx)>>,
+    /// By ring.
+    digests: FxHashMap<String, Digests>,
 }
 
 impl EqualCopies {
