@@ -1,6 +1,7 @@
 //! Requests of local clients to a member that is in a ring: nothing panics, no message is too large for a client, and nothing is left when all have hung up.
 #![no_main]
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -43,18 +44,17 @@ impl KeyStore for Store {
     fn clear_statistics(&mut self, _: &Member, _: &str) {}
 }
 
-/// One turn of a driver whose datagrams come straight back.
-fn turn(now: &mut Duration, member: &mut Member, server: &mut Server, store: &mut Store) {
-    *now += Duration::from_millis(60);
+type Datagrams = Vec<(SocketAddr, Bytes)>;
+
+/// One turn of a driver whose datagrams come back in the next one.
+fn turn(now: &mut Duration, sent: &mut Datagrams, member: &mut Member, server: &mut Server, store: &mut Store) {
+    *now += Duration::from_millis(20);
     server.work(*now, member, store);
+    sent.drain(..).for_each(|(from, datagram)| member.handle_datagram(*now, LinkIx(0), from, datagram));
     member.handle_timeout(*now);
-    let mut left = 8;
     while let Some(output) = member.poll_output() {
         match output {
-            member::Output::Transmit { to, datagram, .. } if left > 0 => {
-                left -= 1;
-                member.handle_datagram(*now, LinkIx(0), to, datagram);
-            }
+            member::Output::Transmit { to, datagram, .. } => sent.push((to, datagram)),
             output => _ = server.handle_output(&output),
         }
     }
@@ -77,13 +77,17 @@ fuzz_target!(|data: &[u8]| {
     let (mut now, mut server, mut store) = (Duration::ZERO, Server::new(), Store(&CONFIG, Cmap::default()));
     let options = Options::at_start(&CONFIG.quorum, Roster::of(&CONFIG), 0, &mut Vec::new()).ok();
     let mut member = Member::new(member::Config::of(&CONFIG, options), Identity::new(NodeId(1), 1), now).unwrap();
+    let mut sent = Vec::new();
+    while member.status().synchronising {
+        turn(&mut now, &mut sent, &mut member, &mut server, &mut store);
+    }
     let client = |n: u8| (ClientId(u64::from(n % 10)), Service::ALL[usize::from(n % 5)]);
     (0..10)
         .map(client)
         .for_each(|(id, service)| server.handle_connect(id, Peer::new(service, 1, id.0 as u32 / 5, "fuzz")));
     // Fields lie far apart, so a request is written as its client, its number, and pairs of a place and a byte.
     for line in data.split(|byte| *byte == 0xfe).take(32) {
-        turn(&mut now, &mut member, &mut server, &mut store);
+        turn(&mut now, &mut sent, &mut member, &mut server, &mut store);
         let [who, number, fields @ ..] = line else { continue };
         let ((id, service), mut bytes) = (client(*who), vec![0; 600]);
         for pair in fields.chunks_exact(2) {
@@ -99,7 +103,7 @@ fuzz_target!(|data: &[u8]| {
     (0..10).for_each(|n| server.handle_hang_up(client(n).0));
     for _ in 0..200 {
         if server.status().clients > 0 {
-            turn(&mut now, &mut member, &mut server, &mut store);
+            turn(&mut now, &mut sent, &mut member, &mut server, &mut store);
         }
     }
     assert_eq!(server.status().clients, 0);
