@@ -18,12 +18,10 @@ SIZES = 64, 4096
 def measure(daemon, seconds):
     """Messages a second and microseconds, for each size."""
     sender, *others = ring = beneath.machines(daemon, daemon, daemon)
+    for machine in others:
+        machine.start("bench", "/tmp/cpg_bench")
     for size in SIZES:
-        for machine in others:
-            machine.start("bench", "/tmp/cpg_bench")
         messages, took, latency = map(float, sender.must(f"/tmp/cpg_bench {size} {seconds} 3").split())
-        for machine in others:
-            machine.ended("bench")
         yield messages / took, latency
     for machine in ring:
         machine.power_off()
