@@ -4,7 +4,7 @@
 
 The agents are scripts that call the cluster's tools all the time, each in its own way: a call that is refused or answered in other words shows here.
 """
-import glob, os, shutil, tempfile, time
+import glob, os, shutil, tempfile
 
 ROLES = ("op start timeout=60s op stop timeout=60s op promote timeout=60s op demote timeout=60s op monitor interval=4s timeout=30s "
          "op monitor interval=3s role=Promoted timeout=30s\n")
@@ -105,7 +105,8 @@ def failover(nodes, cluster, database):
         first = promoted()[0]
         cluster.check("two others follow it", lambda: database.copies(shell, first) == "2", 60)
         database.write(shell, first)
-        time.sleep(2)  # they follow as soon as they can: nothing waits for them
+        # The write does not wait for them.
+        cluster.check("they get what is written", lambda: all(database.read(shell, i) == "7" for i in nodes.NODES), 60)
         cluster.kill(first)
         cluster.check("another is promoted when its node is lost", lambda: promoted() not in ([], [first]), 90)
         cluster.check("and has what was written", lambda: promoted() and database.read(shell, promoted()[0]) == "7", 30)
