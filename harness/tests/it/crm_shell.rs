@@ -256,21 +256,6 @@ fn a_copy_of_a_running_cluster_is_shown_in_the_same_schema() {
 }
 
 #[test]
-fn a_single_element_finds_its_section() {
-    let shell = Shell::new();
-    let create = |xml: &str| shell.metronome(&["cibadmin", "--create", "-X", xml]).status.code();
-    for (section, xml) in [
-        ("resources", "<primitive id='new-1' class='lsb' type='a'/>"),
-        ("constraints", "<rsc_location id='new-2' rsc='A' node='n1' score='1'/>"),
-        ("alerts", "<alert id='new-3' path='/a'/>"),
-        ("nodes", "<node id='new-4' uname='n4'/>"),
-    ] {
-        assert_eq!((create(xml), create(xml)), (Some(0), Some(108)), "{xml}");
-        assert!(shell.out(&["cibadmin", "-Q", "-o", section]).contains("\"new-"), "{xml}");
-    }
-}
-
-#[test]
 fn nodes_are_found_by_the_older_words_for_their_state() {
     let shell = Shell::new();
     let older = r#"in_ccm="true" crmd="online""#;

@@ -236,7 +236,7 @@ impl Call<'_> {
         }
     }
 
-    fn request(&self, source: &Source, command: &str, scope: Option<(&str, &str)>, input: Option<Document>) -> Request {
+    fn request(&self, command: &str, scope: Option<(&str, &str)>, input: Option<Document>) -> Request {
         let operation = match command {
             "create" => Operation::Create,
             "modify" => Operation::Modify,
@@ -253,7 +253,7 @@ impl Call<'_> {
         if let Some((kind, name)) = scope {
             request = if kind == "xpath" { request.xpath(name) } else { request.section(name) };
         } else if operation == Operation::Create {
-            request = placed(request, source);
+            request = placed(request);
         }
         let flags = [
             ("delete-all", CallOptions::MULTIPLE),
@@ -307,7 +307,7 @@ impl Call<'_> {
                 Err(error) => unavailable(report, &error),
             };
         }
-        let request = self.request(&source, command, scope, input);
+        let request = self.request(command, scope, input);
         let before = request.input.as_ref().filter(|input| may_be_overruled(input)).and_then(|_| source.read().ok());
         if self.args.has("no-bcast") && source.is_live() && request.operation.modifies() {
             report.note("--no-bcast has no effect: a change always reaches all nodes");
@@ -365,36 +365,13 @@ fn perform(source: &Source, request: &Request) -> Result<Ended, Unavailable> {
     Ok(Ended { result: outcome.result, output: outcome.output })
 }
 
-/// The section of an element that belongs directly into one, and into no other.
-fn home_of(element: &str) -> Option<&'static str> {
-    Some(match element {
-        "cluster_property_set" => "crm_config",
-        "node" => "nodes",
-        "primitive" | "template" | "group" | "clone" | "master" | "bundle" => "resources",
-        "rsc_location" | "rsc_colocation" | "rsc_order" | "rsc_ticket" => "constraints",
-        "acl_role" | "acl_target" | "acl_group" => "acls",
-        "fencing-level" => "fencing-topology",
-        "tag" => "tags",
-        "alert" => "alerts",
-        "node_state" => "status",
-        _ => return None,
-    })
-}
-
-/// Lets new elements, or the section around them, say where they belong. The section is made if need be [CB-15.7].
-fn placed(request: Request, source: &Source) -> Request {
+/// Lets the section around new elements say where they belong. It is made if need be [CB-15.7].
+fn placed(request: Request) -> Request {
     let Some(input) = &request.input else { return request };
-    let is_missing = |section: &str| {
-        let query = Request::new(Operation::Query).section(section).options(CallOptions::NO_CHILDREN);
-        source.perform(&query).is_ok_and(|ended| ended.result == Err(Code::Enxio))
-    };
-    let name = input.name(input.root());
-    let around: &[&str] = match (name, home_of(name)) {
-        (_, Some(section)) if is_missing(section) => &["configuration", section],
-        (_, Some(section)) => return request.section(section),
+    let around: &[&str] = match input.name(input.root()) {
         _ if input.children(input.root()).next().is_none() => return request,
-        ("configuration" | "status", _) => &[],
-        _ if name != "cib" && cib::is_section(name) => &["configuration"],
+        "configuration" | "status" => &[],
+        name if name != "cib" && cib::is_section(name) => &["configuration"],
         _ => return request,
     };
     let mut whole = Document::new("cib");
