@@ -75,8 +75,10 @@ async fn the_same_is_told_of_every_agent() {
     for name in agents.iter().step_by(every) {
         let text = crm(&["ra", "info", name]).expect("it ran before");
         let own = own(&places, name).await;
-        // It cannot read documents that declare their encoding, and drops what looks like a variable of a shell.
-        if text.contains("Cannot parse meta-data XML") || own.contains("${") {
+        // It cannot read documents that declare their encoding, and drops what looks like a variable of a shell. And Debian's Pacemaker gives it no
+        // meta-data of a plugin that `stonith -m -t drac3` describes.
+        let withheld = name == "stonith:drac3" && text.contains("got no meta-data");
+        if text.contains("Cannot parse meta-data XML") || own.contains("${") || withheld {
             left_out.push(name.as_str());
             continue;
         }
