@@ -36,6 +36,9 @@ class Postgres:
     def copies(self, shell, i):
         return shell(i, "psql -h /run/pg -U postgres -Atc \"select count(*) from pg_stat_replication where state='streaming'\"")
 
+    def noted(self, attribute):
+        return attribute("db-data-status", "forever").startswith("STREAMING")
+
     def write(self, shell, i):
         shell(i, "psql -h /run/pg -U postgres -c 'create table t(a int)' -c 'insert into t values(7)'")
 
@@ -56,6 +59,9 @@ class Redis:
 
     def copies(self, shell, i):
         return str(shell(i, "redis-cli info replication").count("state=online"))
+
+    def noted(self, attribute):
+        return attribute("master-db", "forever").isdigit() or attribute("master-db", "reboot").isdigit()
 
     def write(self, shell, i):
         shell(i, "redis-cli set a 7")
@@ -96,6 +102,11 @@ def failover(nodes, cluster, database):
         shown = cluster.tool(cluster.up()[0], "crm_resource", "-r", "dbs", "-W").stdout.split("\n")
         return [int(line.split()[5].removeprefix(nodes.PREFIX)) for line in shown if line.endswith(" Promoted")]
 
+    def noted(i):
+        """Whether the agent has noted in the cluster that the copy on this node may be promoted. It does so in a monitor, seconds after the copy follows."""
+        read = ("crm_attribute", "--node", f"{nodes.PREFIX}{i}", "--query", "--quiet")
+        return database.noted(lambda name, lifetime: cluster.tool(i, *read, "--name", name, "--lifetime", lifetime).stdout.strip())
+
     for i in nodes.NODES:
         cluster.start(i)
     cluster.check("all nodes are online", lambda: len(cluster.online()) == len(nodes.NODES), 60)
@@ -104,6 +115,7 @@ def failover(nodes, cluster, database):
     if cluster.check("one copy is promoted", lambda: len(promoted()) == 1, 120):
         first = promoted()[0]
         cluster.check("two others follow it", lambda: database.copies(shell, first) == "2", 60)
+        cluster.check("and their agents know it", lambda: all(noted(i) for i in nodes.NODES if i != first), 60)
         database.write(shell, first)
         # The write does not wait for them.
         cluster.check("they get what is written", lambda: all(database.read(shell, i) == "7" for i in nodes.NODES), 60)
