@@ -23,6 +23,9 @@ use totem_core::member::{self, DIFFERENCES};
 use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::RingId;
 
+/// How long a node that takes its votes along stays in the ring, so that the others hear of it [QG-2.10].
+const LAST_WORDS: Duration = Duration::from_millis(500);
+
 impl Services {
     /// Takes the next output of the ring member, other than datagrams.
     pub fn handle_ring(&mut self, now: Duration, output: member::Output) {
@@ -503,6 +506,10 @@ impl Services {
                 self.tell(Event::Alert { path: to.path, recipient: to.recipient });
             }
             controller::Output::Log(event) => self.tell(Event::Controller(event)),
+            controller::Output::Exit { code: 0 } if self.config.totem.quorum.allow_downscale => {
+                self.wishes.push_back(Wish::WithdrawVotes);
+                self.ends_at = Some(now + LAST_WORDS);
+            }
             controller::Output::Exit { code } => self.ending = Some(code),
             controller::Output::Panic => self.outputs.push_back(Output::Reset),
         }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use totem_core::groups::GroupName;
 use totem_core::link::Lapse;
 use totem_core::member::{self, Busy, LinkIx, Member, Signs};
+use totem_core::quorum::VoteQuorum;
 use totem_core::ring::Guarantee;
 
 /// The process group that all nodes of a cluster are in.
@@ -35,6 +36,8 @@ pub enum Wish {
     Leave,
     /// From now on, take these signs for the end of a member.
     Heed(Signs),
+    /// Tell the others that this node is about to leave with its votes, as `allow_downscale` wants it.
+    WithdrawVotes,
 }
 
 /// What the driver has to do for a ring member that is driven on its own, in order.
@@ -169,6 +172,7 @@ impl RingMember {
             }
             Wish::Leave => self.member.shutdown(now),
             Wish::Heed(signs) => self.member.heed(signs),
+            Wish::WithdrawVotes => _ = self.member.with_votes(VoteQuorum::leave),
         }
     }
 

@@ -84,6 +84,8 @@ pub struct Services {
     /// Agents that were asked for their meta-data over a connection.
     pub(super) described_by: Vec<(String, AgentKey)>,
     pub(super) ending: Option<u8>,
+    /// When a node that has withdrawn its votes ends.
+    pub(super) ends_at: Option<Duration>,
     /// When the first timer is due, as found after the last turn.
     pub(super) wake: Option<Duration>,
     /// Number of those turns.
@@ -164,6 +166,7 @@ impl Services {
             cib_changes: 0,
             last_patch: None,
             ending: None,
+            ends_at: None,
             wake: None,
             turns: 0,
             asker: Asker::default(),
@@ -221,6 +224,9 @@ impl Services {
 
     pub(super) fn take_timeout(&mut self, now: Duration) {
         let due = |at: Option<Duration>| at.is_some_and(|at| at <= now);
+        if due(self.ends_at) {
+            (self.ends_at, self.ending) = (None, Some(0));
+        }
         if due(self.replica.poll_timeout()) {
             self.replica.handle_timeout(now);
         }
@@ -285,6 +291,7 @@ impl Services {
             self.fencer.poll_timeout(),
             self.runs.poll_timeout(),
             self.durable.poll_timeout(),
+            self.ends_at,
         ]
         .into_iter()
         .flatten()

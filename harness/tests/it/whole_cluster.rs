@@ -314,3 +314,15 @@ fn a_watchdog_that_nobody_has_shown_frees_nothing() {
     assert_eq!(active(&simulation, "d"), ["n3"], "{}", simulation.status_text());
     assert!(has(&simulation, "has no active watchdog"), "the setting is refused aloud");
 }
+
+/// [QG-2.10]
+#[test]
+fn a_node_that_is_stopped_takes_its_vote_along_if_the_cluster_may_shrink() {
+    for (allowed, expected) in [("0", 3), ("1", 2)] {
+        let builder = cluster(1, "property stonith-enabled=false").quorum("allow_downscale", allowed);
+        let simulation = run(builder.at(seconds(30), Event::Stop("n3".into())), 35);
+        assert!(simulation.node("n3").is_none());
+        let votes = simulation.node("n1").unwrap().member().status().votes.unwrap();
+        assert_eq!(votes.info(totem_core::wire::NodeId(1)).unwrap().expected, expected);
+    }
+}
