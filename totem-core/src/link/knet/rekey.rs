@@ -32,7 +32,7 @@ pub(super) struct Rekeying {
     /// Nodes that have announced it.
     announced: BTreeSet<NodeId>,
     /// Whether this node's phase 2 was requested.
-    told: bool,
+    requested: bool,
     /// When to give up, or to forget the old keys even if they are still used. Only in the own mode.
     deadline: Option<Duration>,
 }
@@ -60,7 +60,7 @@ impl Knet {
             finishing: false,
             name,
             announced: early.map(|(by, _)| by).collect(),
-            told: false,
+            requested: false,
             deadline: name.map(|_| now + PATIENCE),
         });
         name.unwrap_or(0)
@@ -111,7 +111,7 @@ impl Knet {
         }
         let Some(rekeying) = &mut self.rekeying else { return false };
         let own = rekeying.name.is_none() || rekeying.announced.contains(&self.me);
-        own && self.slots.in_use() == rekeying.slot && !std::mem::replace(&mut rekeying.told, true)
+        own && self.slots.in_use() == rekeying.slot && !std::mem::replace(&mut rekeying.requested, true)
     }
 
     /// Uses the new keys for sending.

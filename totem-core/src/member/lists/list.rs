@@ -24,7 +24,7 @@ use twox_hash::XxHash3_128;
 /// The format that is written, and the newest that is read.
 const FORMAT: u8 = 1;
 const MARK: &[u8] = b"mtl";
-/// Longer lists are not told: joins of large clusters are many, and long already.
+/// Longer lists are not encoded: joins of large clusters are many, and long already.
 const LONGEST: usize = 64;
 
 /// A node as a member lists it.
@@ -73,15 +73,15 @@ pub(super) type Nodes = BTreeMap<NodeId, Listed>;
 #[derive(Clone, Debug)]
 pub(super) struct Own {
     pub(super) list: NodeList,
-    pub(super) told: Bytes,
+    pub(super) encoded: Bytes,
     pub(super) digest: u128,
 }
 
 impl Own {
     pub(super) fn new(list: NodeList) -> Self {
-        let mut own = Self { list, told: Bytes::new(), digest: 0 };
-        own.told = own.encode().into();
-        own.digest = XxHash3_128::oneshot(&own.told);
+        let mut own = Self { list, encoded: Bytes::new(), digest: 0 };
+        own.encoded = own.encode().into();
+        own.digest = XxHash3_128::oneshot(&own.encoded);
         own
     }
 
@@ -128,14 +128,14 @@ pub(super) struct Word {
     pub(super) reached: Vec<NodeId>,
     pub(super) ring: Vec<NodeId>,
     /// Its nodes as they are told; empty if nobody asked.
-    pub(super) told: Bytes,
+    pub(super) encoded: Bytes,
 }
 
 impl Word {
     /// The datagram with this word behind it.
     pub(super) fn behind(&self, datagram: &Bytes) -> Bytes {
         let ids = 4 * (self.reached.len() + self.ring.len());
-        let mut out = Vec::with_capacity(datagram.len() + 64 + ids + self.told.len());
+        let mut out = Vec::with_capacity(datagram.len() + 64 + ids + self.encoded.len());
         out.extend_from_slice(datagram);
         out.put_u8(FORMAT);
         out.put_u8(self.asks.into());
@@ -147,7 +147,7 @@ impl Word {
             out.put_u8(ids.len() as u8);
             ids.iter().for_each(|id| out.put_u32_le(id.0));
         }
-        out.put_slice(&self.told);
+        out.put_slice(&self.encoded);
         out.put_u16_le((out.len() - datagram.len()) as u16);
         out.put_slice(MARK);
         out.into()
@@ -180,13 +180,13 @@ impl Word {
                 ids.push(NodeId(from.try_get_u32_le()?));
             }
         }
-        word.told = Bytes::copy_from_slice(from);
+        word.encoded = Bytes::copy_from_slice(from);
         Ok(Some(word))
     }
 
     /// The nodes that it tells; `None` if it tells none, or others than those of its digest.
     pub(super) fn nodes(&self) -> Option<Nodes> {
-        (XxHash3_128::oneshot(&self.told) == self.digest).then(|| Self::read_nodes(&self.told).ok()).flatten()
+        (XxHash3_128::oneshot(&self.encoded) == self.digest).then(|| Self::read_nodes(&self.encoded).ok()).flatten()
     }
 
     fn read_nodes(mut from: &[u8]) -> Result<Nodes, TryGetError> {
@@ -229,7 +229,7 @@ mod tests {
         let own = Own::new(NodeList { nodes: nodes.into(), token: Duration::from_millis(500) });
         let (token, configured) = (Duration::from_secs(1), own.list.token);
         let (reached, ring) = (vec![NodeId(70_000)], vec![NodeId(1)]);
-        let word = Word { asks: true, token, configured, digest: own.digest, reached, ring, told: own.told };
+        let word = Word { asks: true, token, configured, digest: own.digest, reached, ring, encoded: own.encoded };
         assert_eq!(word.nodes(), Some(own.list.nodes));
         word
     }
@@ -240,18 +240,18 @@ mod tests {
         let join = Join { system_from: NodeId(1), ring_seq: 8, proc: vec![NodeId(1)], failed: vec![], width: 16 };
         for body in [Body::MergeDetect(merge), Body::Join(join.clone()), Body::Join(Join { width: 0, ..join })] {
             let plain = Datagram::new(NodeId(1), body).encode();
-            let told = word().behind(&plain);
-            assert_eq!(Datagram::decode(told.clone()).unwrap(), Datagram::decode(plain.clone()).unwrap());
-            assert_eq!((Word::of(&told), Word::of(&plain)), (Some(word()), None));
+            let datagram = word().behind(&plain);
+            assert_eq!(Datagram::decode(datagram.clone()).unwrap(), Datagram::decode(plain.clone()).unwrap());
+            assert_eq!((Word::of(&datagram), Word::of(&plain)), (Some(word()), None));
         }
     }
 
     #[test]
     fn damaged_words_are_passed_over_or_read_as_others() {
-        let told = word().behind(&Bytes::new());
-        (0..told.len()).for_each(|end| assert_eq!(Word::of(&told[..end]), None));
-        for bit in 0..told.len() * 8 {
-            let mut damaged = told.to_vec();
+        let datagram = word().behind(&Bytes::new());
+        (0..datagram.len()).for_each(|end| assert_eq!(Word::of(&datagram[..end]), None));
+        for bit in 0..datagram.len() * 8 {
+            let mut damaged = datagram.to_vec();
             damaged[bit / 8] ^= 1 << (bit % 8);
             assert!(
                 Word::of(&damaged).is_none_or(|read| read.nodes().is_none_or(|nodes| Some(nodes) == word().nodes()))

@@ -67,8 +67,8 @@ struct Other {
     barred: Option<Duration>,
     /// How often in a row it had to make room.
     ousted: u32,
-    /// When it was last told.
-    told: Duration,
+    /// When it last got this node's list.
+    answered_at: Duration,
 }
 
 impl Other {
@@ -265,9 +265,9 @@ impl Lists {
         if self.others.len() >= MAX_NODES && !self.others.contains_key(&from) {
             return;
         }
-        let told =
-            word.as_ref().filter(|word| !word.told.is_empty()).and_then(|word| Some((word.digest, word.nodes()?)));
-        let word = word.map(|word| Word { told: Bytes::new(), ..word });
+        let listed =
+            word.as_ref().filter(|word| !word.encoded.is_empty()).and_then(|word| Some((word.digest, word.nodes()?)));
+        let word = word.map(|word| Word { encoded: Bytes::new(), ..word });
         let list = |word: &Option<Word>| word.as_ref().map(|word| (word.digest, word.configured));
         let (before, new) = (self.others.get(&from).and_then(|other| list(&other.word)), list(&word));
         let other = self.others.entry(from).or_default();
@@ -277,7 +277,7 @@ impl Lists {
             self.known.entry(digest).or_default();
             self.tidy();
         }
-        if let Some((digest, nodes)) = told
+        if let Some((digest, nodes)) = listed
             && let Some(known) = self.known.get_mut(&digest).filter(|known| known.nodes.is_none())
         {
             known.nodes = Some(Arc::new(nodes));
@@ -326,12 +326,12 @@ impl Member {
     /// A datagram of the ring, with this member's word behind it if it can cause a new ring. The members of a ring have heard each other's joins: if nobody else hears it,
     /// and the list is not new, a merge detect needs no word.
     pub(super) fn with_word(&self, datagram: Bytes) -> Bytes {
-        let told = match datagram.get(3) {
+        let carries_word = match datagram.get(3) {
             Some(kind) if *kind == Kind::Join as u8 => true,
             Some(kind) if *kind == Kind::MergeDetect as u8 => self.now < self.lists.fresh || self.is_heard_outside(),
             _ => false,
         };
-        if told { self.say(&datagram, Purpose::Announce) } else { datagram }
+        if carries_word { self.say(&datagram, Purpose::Announce) } else { datagram }
     }
 
     /// Whether what is sent to all nodes reaches any outside of the ring.
@@ -352,7 +352,7 @@ impl Member {
             digest: own.digest,
             reached: known.filter(|node| self.reaches(*node)).collect(),
             ring: self.ring.status().members.to_vec(),
-            told: if purpose == Purpose::Tell { own.told.clone() } else { Bytes::new() },
+            encoded: if purpose == Purpose::Tell { own.encoded.clone() } else { Bytes::new() },
         };
         if word.is_long(own.list.nodes.len()) { datagram.clone() } else { word.behind(datagram) }
     }
@@ -380,7 +380,7 @@ impl Member {
             // At rest, the members of a ring do not repeat what they said in their joins.
             return true;
         }
-        let (asks, tells) = word.as_ref().map_or((false, false), |word| (word.asks, !word.told.is_empty()));
+        let (asks, tells) = word.as_ref().map_or((false, false), |word| (word.asks, !word.encoded.is_empty()));
         self.lists.hear(from, word);
         if asks {
             self.answer(from, Purpose::Tell);
@@ -399,8 +399,8 @@ impl Member {
         }
         other.apart = if fits { None } else { Some(other.apart.unwrap_or(now)) };
         self.lists.news += u64::from(fits && std::mem::take(&mut other.lasting));
-        if !fits && now >= other.told + AGAIN {
-            other.told = now;
+        if !fits && now >= other.answered_at + AGAIN {
+            other.answered_at = now;
             self.answer(from, Purpose::Announce);
         }
         if fits && !failed.contains(&self.node()) {
@@ -518,8 +518,8 @@ impl Member {
     fn answer(&mut self, to: NodeId, purpose: Purpose) {
         let merge = MergeDetect { system_from: self.node(), ring: self.ring.status().ring };
         let datagram = Datagram::new(self.node(), Body::MergeDetect(merge)).encode();
-        let told = self.say(&datagram, purpose);
-        self.unicast(to, told);
+        let datagram = self.say(&datagram, purpose);
+        self.unicast(to, datagram);
     }
 
     /// A host can be reached, or no longer.
