@@ -19,6 +19,9 @@ impl Ring {
             State::Gather => {
                 let mine = members.get(token.memb_index as usize) == Some(&self.me);
                 if mine && token.ring.seq > self.ring.seq && nodes::same(&members, &self.candidates()) {
+                    if token.members[..token.memb_index as usize].iter().any(|m| m.1.ring == self.ring) {
+                        self.install_unfinished();
+                    }
                     self.commit(token);
                 }
             }
@@ -44,6 +47,7 @@ impl Ring {
             self.old_aru = self.my_aru;
             self.old_high_seq = self.my_high_seq;
         }
+        self.unfinished = None;
         self.new_memb = token.members.iter().map(|m| m.0).collect();
         self.fill_entry(&mut token);
         let next = token.memb_index as usize % token.members.len();

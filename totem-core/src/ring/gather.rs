@@ -12,14 +12,20 @@ const CANNOT_FORM_INTERVAL: Duration = Duration::from_millis(1500);
 impl Ring {
     /// Enters GATHER, or starts it anew. [TM-8.4]
     pub(super) fn gather(&mut self, reason: GatherReason) {
+        self.gather_silently(reason);
+        self.send_join();
+    }
+
+    /// The same, but the first join waits for its timer.
+    pub(super) fn gather_silently(&mut self, reason: GatherReason) {
         if self.state == State::Recovery {
+            self.note_unfinished();
             self.my_aru = self.old_aru;
             self.my_high_seq = self.old_high_seq;
         }
         self.discard_tokens = true;
         self.originated_token = false;
         nodes::add(&mut self.proc, self.me);
-        self.send_join();
         self.start(Timer::Join, self.config.timers.join);
         self.start(Timer::Consensus, self.config.timers.consensus);
         self.timers.cancel(Timer::TokenRetransmit);
@@ -68,7 +74,10 @@ impl Ring {
         self.counters.memb_join_tx += 1;
         let (proc, failed) = (self.proc.clone(), self.failed.clone());
         let width = self.own_width();
-        self.multicast(Body::Join(Join { system_from: self.me, ring_seq: self.ring.seq, proc, failed, width }));
+        let join = Join { system_from: self.me, ring_seq: self.ring.seq, proc, failed, width };
+        let datagram = Datagram::new(self.me, Body::Join(join)).encode();
+        let installed = self.installed_at.is_some() && !self.old_saved;
+        self.multicast(if installed { Join::say_installed(&datagram) } else { datagram });
     }
 
     /// A leave is a join whose header names nobody. [TM-4.5]

@@ -45,14 +45,18 @@ impl Ring {
             State::Commit => {
                 if self.concerns_new_ring(&join) || self.has_gone_on(&join) {
                     self.process_join(&join, leave);
-                    self.gather(GatherReason::JoinCommit);
+                    if self.state == State::Commit {
+                        self.gather(GatherReason::JoinCommit);
+                    }
                 }
             }
             State::Recovery => {
                 if self.concerns_new_ring(&join) {
+                    self.counters.recovery_token_lost += 1;
                     self.process_join(&join, leave);
-                    self.abandon_recovery();
-                    self.gather(GatherReason::JoinRecovery);
+                    if self.state == State::Recovery {
+                        self.gather(GatherReason::JoinRecovery);
+                    }
                 }
             }
         }
@@ -62,10 +66,12 @@ impl Ring {
         self.new_memb.contains(&join.system_from) && join.ring_seq >= self.ring.seq
     }
 
-    /// Whether a member of the next ring gathers again, with a node that is new to this one. It is not going to pass on the commit token, so this node need not
-    /// wait until the token's timer expires. This happens when several nodes start at the same time.
+    /// Whether a member of the next ring gathers again, with a node that is new to this one or without one that it has agreed to. It is not going to pass on the
+    /// commit token, so this node need not wait until the token's timer expires. The first happens when several nodes start at the same time. If the second
+    /// were ignored, this node would learn too late who gave up whom, and might side with the one that does not hear.
     fn has_gone_on(&self, join: &Join) -> bool {
-        self.new_memb.contains(&join.system_from) && !nodes::subset(&join.proc, &self.proc)
+        let has_news = !nodes::subset(&join.proc, &self.proc) || !nodes::subset(&join.failed, &self.failed);
+        self.new_memb.contains(&join.system_from) && has_news && !self.is_late_exclusion(join)
     }
 
     /// Whether a join that excludes this node may have been sent before this node's ring was formed. If the sender means the new ring, it repeats the join.
@@ -131,7 +137,8 @@ impl Ring {
         for &node in &join.proc {
             self.add_proc(node);
         }
-        if join.failed.contains(&self.me) {
+        let excluded = join.failed.contains(&self.me);
+        if excluded {
             nodes::add(&mut self.failed, join.system_from);
         } else if self.memb.contains(&join.system_from) {
             for &node in &join.failed {
@@ -140,7 +147,13 @@ impl Ring {
                 }
             }
         }
-        if self.state != State::Gather || before != (self.proc.len(), self.failed.len()) {
+        if self.state == State::Gather && before == (self.proc.len(), self.failed.len()) {
+            return;
+        }
+        // Third nodes believe whichever of the two they hear first. The answer must not overtake the join that it answers.
+        if excluded && nodes::minus(&join.proc, &join.failed).len() > 1 {
+            self.gather_silently(GatherReason::MergeJoin);
+        } else {
             self.gather(GatherReason::MergeJoin);
         }
     }

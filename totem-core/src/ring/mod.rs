@@ -61,6 +61,7 @@ mod store;
 mod timers;
 mod token;
 mod transmit;
+mod unfinished;
 
 pub use config::{Config, ConfigError};
 pub use output::{ConfigurationChange, ConfigurationKind, GatherReason, Guarantee, Message, Notice, Output};
@@ -199,6 +200,7 @@ pub struct Ring {
     rotation_count: u32,
     set_retrans_flg: bool,
     retrans: VecDeque<Bytes>,
+    unfinished: Option<unfinished::Unfinished>,
 
     // flow control
     /// The factor for the limits of flow control in this ring.
@@ -284,6 +286,7 @@ impl Ring {
             rotation_count: 0,
             set_retrans_flg: false,
             retrans: VecDeque::new(),
+            unfinished: None,
             width: 1,
             all_kin: false,
             accelerated: 0,
@@ -466,9 +469,14 @@ impl Ring {
             self.on_multicast(header.order, fields, datagram);
             return Ok(());
         }
-        match Datagram::decode(datagram)?.body {
+        match Datagram::decode(datagram.clone())?.body {
             Body::Token(token) => self.on_token(token),
-            Body::Join(join) => self.on_join(join, header.nodeid.0 == 0),
+            Body::Join(join) => {
+                if join.says_installed(&datagram) {
+                    self.on_installed_elsewhere(&join);
+                }
+                self.on_join(join, header.nodeid.0 == 0);
+            }
             Body::MergeDetect(merge) => self.on_merge_detect(merge),
             Body::CommitToken(token) => self.on_commit_token(token),
             Body::HoldCancel(cancel) => self.on_hold_cancel(cancel),

@@ -95,7 +95,7 @@ impl Ring {
     }
 
     /// Enters OPERATIONAL. [TM-10.3]
-    fn install(&mut self) {
+    pub(super) fn install(&mut self) {
         self.originated_token = false;
         self.consensus.clear();
         self.old_saved = false;

@@ -6,8 +6,7 @@ use bytes::Bytes;
 
 impl Ring {
     /// Sends to all other nodes, and, for the messages of membership, to the node itself.
-    pub(super) fn multicast(&mut self, body: Body) {
-        let datagram = Datagram::new(self.me, body).encode();
+    pub(super) fn multicast(&mut self, datagram: Bytes) {
         self.loopback.push_back(datagram.clone());
         self.outputs.push_back(Output::Multicast { datagram });
     }
@@ -74,7 +73,7 @@ impl Ring {
     pub(super) fn cancel_hold(&mut self) {
         if std::mem::take(&mut self.token_held) {
             self.counters.token_hold_cancel_tx += 1;
-            self.multicast(Body::HoldCancel(HoldCancel { ring: self.ring }));
+            self.multicast(Datagram::new(self.me, Body::HoldCancel(HoldCancel { ring: self.ring })).encode());
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::bytes::{Reader, Writer};
 use super::{ByteOrder, MAX_NODES, NodeId, RingId, WireError};
+use bytes::Bytes;
 
 /// "I am a ring." [TM-4.3]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -43,6 +44,8 @@ pub struct Join {
 
 /// The bytes between the lists and the factor in joins of this engine.
 const MARK: &[u8] = b"mtr";
+/// The byte after the factor, if the sender has installed the ring whose sequence it names.
+const INSTALLED: u8 = 1;
 
 impl Join {
     pub(crate) fn decode(datagram: &[u8], order: ByteOrder) -> Result<Self, WireError> {
@@ -55,8 +58,23 @@ impl Join {
             ring_seq: r.u64(25)?,
             proc: r.nodes(33, p)?,
             failed: r.nodes(33 + 4 * p, f)?,
-            width: datagram[33 + 4 * (p + f)..].strip_prefix(MARK).and_then(|rest| rest.first()).copied().unwrap_or(0),
+            width: Self::additions(datagram, p + f).first().copied().unwrap_or(0),
         })
+    }
+
+    /// What this engine has added behind lists of so many nodes.
+    fn additions(datagram: &[u8], nodes: usize) -> &[u8] {
+        datagram.get(33 + 4 * nodes..).and_then(|rest| rest.strip_prefix(MARK)).unwrap_or_default()
+    }
+
+    /// Adds to an encoded join of this engine that its sender has installed the ring that it names.
+    pub(crate) fn say_installed(datagram: &[u8]) -> Bytes {
+        [datagram, &[INSTALLED]].concat().into()
+    }
+
+    /// Whether the datagram from which this join was decoded [says so](Self::say_installed).
+    pub(crate) fn says_installed(&self, datagram: &[u8]) -> bool {
+        Self::additions(datagram, self.proc.len() + self.failed.len()).get(1) == Some(&INSTALLED)
     }
 
     pub(crate) fn encode(&self, w: &mut Writer) {

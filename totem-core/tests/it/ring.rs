@@ -225,30 +225,50 @@ fn nodes_that_start_at_once_meet_before_any_token_is_missed() {
 }
 
 /// A firewall closes and opens a few times around one node, in one direction or both, at any moment of the protocol.
+fn firewall(seed: u64) {
+    let nodes = 3 + seed as usize % 2;
+    let mut net = fair(seed, nodes);
+    let one = net.rng.random_range(0..nodes);
+    net.spared = (0..nodes).filter(|&i| i != one).collect();
+    net.weather.delay = (50, [300, 3000][net.rng.random_range(0..2)]);
+    for _ in 0..net.rng.random_range(1..6) {
+        let (deaf, mute) = [(true, false), (false, true), (true, true)][net.rng.random_range(0..3)];
+        for closed in [true, false] {
+            for other in net.spared.clone() {
+                (net.cut[other][one], net.cut[one][other]) = (closed && deaf, closed && mute);
+                net.submit(other, 100);
+            }
+            let longest = [5_000, 100_000, 3_000_000, 3_000_000][net.rng.random_range(0..4)];
+            let lasts = Duration::from_micros(net.rng.random_range(0..longest));
+            net.run_until(net.now + lasts);
+        }
+    }
+    net.heal();
+    net.settle(ms(20_000));
+    net.finish();
+}
+
 #[test]
 fn one_firewall_does_not_part_the_others() {
-    for seed in seeds(300) {
-        let nodes = 3 + seed as usize % 2;
-        let mut net = fair(seed, nodes);
-        let one = net.rng.random_range(0..nodes);
-        net.spared = (0..nodes).filter(|&i| i != one).collect();
-        net.weather.delay = (50, [300, 3000][net.rng.random_range(0..2)]);
-        for _ in 0..net.rng.random_range(1..6) {
-            let (deaf, mute) = [(true, false), (false, true), (true, true)][net.rng.random_range(0..3)];
-            for closed in [true, false] {
-                for other in net.spared.clone() {
-                    (net.cut[other][one], net.cut[one][other]) = (closed && deaf, closed && mute);
-                    net.submit(other, 100);
-                }
-                let longest = [5_000, 100_000, 3_000_000, 3_000_000][net.rng.random_range(0..4)];
-                let lasts = Duration::from_micros(net.rng.random_range(0..longest));
-                net.run_until(net.now + lasts);
-            }
-        }
-        net.heal();
-        net.settle(ms(20_000));
-        net.finish();
-    }
+    seeds(300).for_each(firewall);
+}
+
+/// The one behind the firewall names the others as failed while the representative waits for its commit token.
+#[test]
+fn an_accusation_during_commit_is_heard() {
+    [4126, 11198, 23131].into_iter().for_each(firewall);
+}
+
+/// The one behind the firewall is named as failed just as it opens, and names the other in return.
+#[test]
+fn an_answer_does_not_overtake_the_accusation() {
+    [1410, 11661].into_iter().for_each(firewall);
+}
+
+/// The firewall closes in the last rotation of recovery, when only some have installed the ring.
+#[test]
+fn a_ring_that_one_has_installed_is_installed_by_all() {
+    [12577, 12617, 14952, 20789, 31774].into_iter().for_each(firewall);
 }
 
 /// It announces its ring of one for as long as it runs.
@@ -476,13 +496,6 @@ fn run(seed: u64) -> (Duration, u64, u64, Tally) {
         println!("{line}");
     }
     (took, net.evs.deliveries(), net.evs.configurations(), tally)
-}
-
-/// `RING_SEED=n RING_LOG=1 cargo test -p totem-core --test it ring::one_seed -- --nocapture`
-#[test]
-fn one_seed() {
-    let seed = std::env::var("RING_SEED").ok().and_then(|s| s.parse().ok()).unwrap_or(0);
-    println!("{:?}", run(seed));
 }
 
 /// The whole of it: `RING_SEEDS=20000 cargo test --release -p totem-core --test it ring::sweep -- --nocapture`; parts of it from

@@ -122,9 +122,11 @@ impl Network {
                 println!("{line}");
             }
         }
+        let (seed, thread) = (self.seed, std::thread::current());
         panic!(
-            "seed {} at {:?}: {what}\nrerun: RING_SEED={} RING_LOG=1 cargo test -p totem-core --test it ring::one_seed -- --nocapture",
-            self.seed, self.now, self.seed
+            "seed {seed} at {:?}: {what}\nrerun: RING_FROM={seed} RING_SEEDS=1 RING_LOG=1 cargo test -p totem-core --test it {}",
+            self.now,
+            thread.name().unwrap_or_default()
         );
     }
 

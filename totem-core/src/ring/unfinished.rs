@@ -1,0 +1,44 @@
+//! A ring that some members have installed, and others not: the token was lost in the last rotation of RECOVERY.
+//!
+//! By [TM-10] alone, the two parts come from different rings when they meet again, so each sees the other leave and join, although both were well. But a member
+//! installs a ring only after all have every message of its recovery [TM-10.2]. So whoever learns before its next COMMIT that one has, can do the same.
+
+use super::seq::le;
+use super::{Ring, State, nodes};
+use crate::wire::Join;
+
+/// What a recovery had received when it was abandoned, with nothing missing. The messages stay in their store until the next one begins.
+#[derive(Debug)]
+pub(super) struct Unfinished {
+    aru: u32,
+    high_seq: u32,
+}
+
+impl Ring {
+    /// RECOVERY ends without a ring.
+    pub(super) fn note_unfinished(&mut self) {
+        let complete = self.retrans_flg_count >= 2 && le(self.install_seq, self.my_aru);
+        self.unfinished = complete.then_some(Unfinished { aru: self.my_aru, high_seq: self.my_high_seq });
+    }
+
+    /// The sender of this join has installed the ring that it names.
+    pub(super) fn on_installed_elsewhere(&mut self, join: &Join) {
+        let members = &self.new_memb;
+        if join.ring_seq == self.ring.seq && members.contains(&join.system_from) && nodes::subset(members, &join.proc) {
+            if self.state == State::Recovery {
+                self.abandon_recovery();
+            }
+            self.install_unfinished();
+        }
+    }
+
+    /// Installs the ring whose recovery was abandoned, if there is one. GATHER goes on as it stands.
+    pub(super) fn install_unfinished(&mut self) {
+        let Some(Unfinished { aru, high_seq }) = self.unfinished.take() else { return };
+        let lists = (self.proc.clone(), self.failed.clone(), self.consensus.clone(), self.leavers.clone());
+        (self.my_aru, self.my_high_seq) = (aru, high_seq);
+        self.install();
+        (self.proc, self.failed, self.consensus, self.leavers) = lists;
+        self.state = State::Gather;
+    }
+}
