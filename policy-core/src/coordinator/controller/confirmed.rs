@@ -6,7 +6,9 @@
 //! and repeats them when it sees that its history has been replaced. Repeating a write that came after the replacement does no harm.
 
 use super::changes::node_state_of;
+use super::record::Record;
 use super::{CibChange, CibWrite, Controller, WriteEnd};
+use crate::scheduler::graph::Place;
 use cib_core::xml::{Document, XmlNode};
 
 /// The origin of entries in a confirmed history.
@@ -23,8 +25,8 @@ impl SinceConfirmed {
         self.0 = to_another.then(Vec::new);
     }
 
-    /// Whether a confirmation is on its way.
-    pub(super) fn keeps(&self) -> bool {
+    /// Whether a confirmation is on its way. One of an empty history leaves no trace in the CIB, and counts as on its way until the next.
+    fn keeps(&self) -> bool {
         self.0.is_some()
     }
 
@@ -40,9 +42,23 @@ impl SinceConfirmed {
     }
 }
 
+/// The names of the entries that a result writes.
+pub(super) fn entries_of(record: &Record) -> String {
+    format!("{} {}", record.operation.resource, record.entries().join(" "))
+}
+
 impl Controller {
+    /// Keeps a result that is written together with others.
+    pub(super) fn keep_result(&mut self, record: &Record, place: &Place) {
+        if self.since_confirmed.keeps() && place.uuid == self.own.place.uuid {
+            let write = self.history_write([(place, record)]);
+            self.since_confirmed.keep(entries_of(record), &write);
+        }
+    }
+
     /// Writes to the history of a node; `about` are the names of the entries.
     pub(super) fn write_history(&mut self, node: &str, about: impl FnOnce() -> String, write: CibWrite) {
+        self.write_results();
         if self.since_confirmed.keeps() && node == self.own.place.uuid {
             self.since_confirmed.keep(about(), &write);
         }
@@ -61,6 +77,7 @@ impl Controller {
         if !self.since_confirmed.keeps() || !patch.is_none_or(replaced) {
             return;
         }
+        self.write_results();
         let writes = self.since_confirmed.writes();
         if patch.is_some() {
             self.since_confirmed.0 = None;

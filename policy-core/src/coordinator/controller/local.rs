@@ -1,6 +1,7 @@
 //! Runs operations for the coordinator on this node, and records their results ([CT-6]).
 
 use super::agent::agent_of;
+use super::confirmed::entries_of;
 use super::record::{Record, Remembered, op_status};
 use super::{Alert, CibWrite, Controller, Event, Message, NodeId, Operation, Output, Receiver, Report, State};
 use crate::coordinator::attributes;
@@ -258,11 +259,7 @@ impl Controller {
     /// Merges one result into the history of a node ([CT-6.2]).
     pub(super) fn write_record(&mut self, record: &Record, place: &Place) {
         let write = self.history_write([(place, record)]);
-        self.write_history(
-            &place.uuid,
-            || format!("{} {}", record.operation.resource, record.entries().join(" ")),
-            write,
-        );
+        self.write_history(&place.uuid, || entries_of(record), write);
     }
 
     /// The write that merges results into the histories of their nodes. Those of one node should follow each other.

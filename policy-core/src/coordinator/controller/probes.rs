@@ -71,9 +71,7 @@ impl Controller {
     /// An operation has ended. Returns whether it is a probe whose result is left to a batch.
     pub(super) fn puts_off_result(&mut self, record: &Record, place: &Place) -> bool {
         let call = (record.operation.remote.clone(), record.operation.call);
-        // Writes that are kept for a join are kept entry by entry.
-        let waits =
-            self.probes.unrecorded.remove(&call).is_some() && !record.is_failed() && !self.since_confirmed.keeps();
+        let waits = self.probes.unrecorded.remove(&call).is_some() && !record.is_failed();
         if waits {
             self.probes.results.push((place.clone(), record.clone()));
         }
@@ -100,6 +98,9 @@ impl Controller {
             return;
         }
         self.timers.remove(&Timer::ProbeResults);
+        for (place, record) in &results {
+            self.keep_result(record, place);
+        }
         results.sort_by(|(a, _), (b, _)| a.uuid.cmp(&b.uuid));
         let write = self.history_write(results.iter().map(|(place, record)| (place, record)));
         self.write(vec![write], super::WriteEnd::Nothing);

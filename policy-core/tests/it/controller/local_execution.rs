@@ -362,11 +362,6 @@ fn entries_written(controller: &mut Controller) -> Vec<(usize, usize)> {
 #[test]
 fn a_long_series_of_probes_is_written_in_batches() {
     let (controller, now) = (&mut joined(), NOW);
-    // The join ends when the coordinator has written the confirmed history.
-    let history = Document::parse(r#"<lrm crm-debug-origin="build_active_RAs"/>"#).unwrap();
-    let path = "/cib/status/node_state[@id='1']".to_owned();
-    let written = CibChange { kind: ChangeKind::Create, path, object: Some(history.root()) };
-    controller.handle_cib(now, &cib_core::cib::empty(None, 1), &[written], Some(&history));
     controller.handle_agent(now, ("ocf".into(), "pacemaker".into(), "Dummy".into()), None);
     for n in 1..=14 {
         let mut probe = action("monitor", 0, ("n1", "1"), &[("CRM_meta_op_target_rc", "7")]);
@@ -386,4 +381,12 @@ fn a_long_series_of_probes_is_written_in_batches() {
     assert_eq!(entries_written(controller), [(0, 2)]);
     controller.handle_timeout(now + Duration::from_secs(1));
     assert_eq!(entries_written(controller), [(1, 0)], "the last one takes long");
+
+    // Only then does the coordinator write the confirmed history, which lacks all this.
+    let history = Document::parse(r#"<lrm crm-debug-origin="build_active_RAs"/>"#).unwrap();
+    let path = "/cib/status/node_state[@id='1']".to_owned();
+    let written = CibChange { kind: ChangeKind::Create, path, object: Some(history.root()) };
+    controller.handle_cib(now + Duration::from_secs(1), &cib_core::cib::empty(None, 1), &[written], Some(&history));
+    let count = |output| if let Output::Write { writes, .. } = output { writes.len() } else { 0 };
+    assert_eq!(outputs(controller).into_iter().map(count).sum::<usize>(), 14, "each probe is written again");
 }
