@@ -1,6 +1,6 @@
 //! Users who work while everything fails, and what must have become of their work in the end.
 
-use crate::world::{Tally, World, id, ms};
+use super::world::{Tally, World, id, ms};
 use rand::RngExt;
 use std::time::Duration;
 use totem_core::services::{Batch, Recovery, Request, Standing, Timing};

@@ -97,7 +97,7 @@ fn two_hold_one_lock_only_beyond_what_is_promised() {
     assert!(two_hold(0, hasty));
 }
 
-/// The whole of it: `SERVICES_SEEDS=20000 cargo test --release -p totem-core --test services sweep -- --nocapture`; parts of it from
+/// The whole of it: `SERVICES_SEEDS=20000 cargo test --release -p totem-core --test it services::sweep -- --nocapture`; parts of it from
 /// `SERVICES_FROM`.
 #[test]
 fn sweep() {

@@ -1,7 +1,7 @@
 //! A leader orders the changes while a view stands. [SV-18]
 
-use crate::world::{World, ms};
-use crate::{fair, rush, sweep_with};
+use super::world::{World, ms};
+use super::{fair, rush, sweep_with};
 use std::time::Duration;
 use totem_core::services::{Batch, Request, Timing};
 
@@ -25,7 +25,7 @@ fn command(world: &mut World, i: usize) -> u128 {
     (world.now - start).as_millis()
 }
 
-/// `SERVICES_SEEDS=100000 cargo test --release -p totem-core --test services short_way::sweep -- --nocapture`
+/// `SERVICES_SEEDS=100000 cargo test --release -p totem-core --test it services::short_way::sweep -- --nocapture`
 #[test]
 fn sweep() {
     let way = sweep_with(rush::run, 100).short_way;

@@ -1,7 +1,7 @@
 //! Faults that strike while changes are on the short way: users send all the time, and each fault comes between two of their requests. [SV-18]
 
-use crate::storm::{Report, recover, use_locks};
-use crate::world::{Tally, World, id, ms};
+use super::storm::{Report, recover, use_locks};
+use super::world::{Tally, World, id, ms};
 use rand::RngExt;
 use std::time::Duration;
 use totem_core::services::{Batch, Recovery, Request, Timing};
