@@ -81,6 +81,8 @@ pub struct Attributes {
     /// The latest write that has ended.
     completed: u64,
     writing: BTreeMap<u64, Vec<String>>,
+    /// The writes under way that erase the attributes of a node.
+    erasing: BTreeMap<u64, write::Erasure>,
     timers: BTreeMap<String, Duration>,
     waiting: BTreeMap<u64, waiting::Waiting>,
     outputs: VecDeque<Output>,
@@ -110,6 +112,7 @@ impl Attributes {
             calls: 0,
             completed: 0,
             writing: BTreeMap::new(),
+            erasing: BTreeMap::new(),
             timers: BTreeMap::new(),
             waiting: BTreeMap::new(),
             outputs: VecDeque::new(),
@@ -166,7 +169,11 @@ impl Attributes {
             // A machine that replaces another one may have its name and a new id ([CT-1.6]).
             self.nodes.retain(|other, node| *other == self.me || node.active || !node.name.eq_ignore_ascii_case(name));
             self.nodes.insert(*id, Node { name: name.clone(), active: true });
-            if *id != self.me && self.is_writer() {
+            if *id == self.me {
+                continue;
+            }
+            self.note_return(name);
+            if self.is_writer() {
                 self.outputs.push_back(Output::Broadcast(self.sync_response(Some(*id))));
             }
         }

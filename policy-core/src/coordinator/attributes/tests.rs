@@ -400,3 +400,26 @@ fn a_machine_that_takes_over_a_name_is_written_under_its_own_id() {
     let written = format!("{:?}", net.writes.last());
     assert!(written.contains("status-7-load"), "{written}");
 }
+
+#[test]
+fn an_erasure_that_lands_after_its_node_is_back_is_made_good() {
+    let mut net = Net::new(2);
+    net.ask(1, Request::update("score", Some("10"), "n2"));
+    // The writer is cut off, and its write waits until it is back.
+    net.managers[0].handle_group(net.now, &[], &[2]);
+    let Some(Output::Write { call, .. }) = net.managers[0].poll_output() else { panic!("no erasure") };
+    net.managers[1].handle_group(net.now, &[], &[1]);
+    let votes: Vec<Output> = std::iter::from_fn(|| net.managers[1].poll_output()).collect();
+    for vote in votes {
+        let Output::Broadcast(message) = vote else { continue };
+        net.managers[1].handle_message(net.now, 2, message);
+    }
+    net.managers[0].handle_group(net.now, &[(2, "n2".into())], &[]);
+    net.managers[1].handle_group(net.now, &[(1, "n1".into())], &[]);
+    net.settle();
+    assert_eq!(net.value(0, "score", "n2"), Some("10"));
+    net.writes.clear();
+    net.managers[0].handle_written(net.now, call, true);
+    net.settle();
+    assert!(matches!(&net.writes[..], [(_, writes)] if format!("{writes:?}").contains("score")), "{:?}", net.writes);
+}

@@ -1,6 +1,6 @@
 //! Writing attributes to the CIB: one transaction for each, by the elected writer ([CT-8.6]).
 
-use super::{Attribute, Attributes, Output, Request, Value};
+use super::{Attribute, Attributes, Message, Output, Request, Value};
 use crate::coordinator::controller::{CibWrite, ElectionState};
 use cib_core::cib::pairs;
 use std::time::Duration;
@@ -8,11 +8,23 @@ use std::time::Duration;
 /// How long to wait after a failed write of an undampened attribute.
 const RETRY: Duration = Duration::from_secs(2);
 
+/// A write that removes the attributes of a node from the CIB.
+#[derive(Debug)]
+pub(super) struct Erasure {
+    node: String,
+    /// The node has joined the group since. If it was this node that was cut off, the write lands in the CIB of those who were not, perhaps after their
+    /// writer has written everything.
+    outdated: bool,
+}
+
 impl Attributes {
     /// A write has ended.
     pub fn handle_written(&mut self, now: Duration, call: u64, ok: bool) {
         let Some(names) = self.writing.remove(&call) else { return };
         self.completed = self.completed.max(call);
+        if self.erasing.remove(&call).is_some_and(|erasure| erasure.outdated) {
+            self.outputs.push_back(Output::Broadcast(Message::Request(Request::Refresh)));
+        }
         for name in names {
             let Some(attribute) = self.table.get_mut(&name).filter(|a| a.writing == Some(call)) else { continue };
             attribute.writing = None;
@@ -138,7 +150,15 @@ impl Attributes {
         self.calls += 1;
         let call = self.calls;
         self.writing.insert(call, Vec::new());
+        self.erasing.insert(call, Erasure { node: node.to_owned(), outdated: false });
         self.outputs.push_back(Output::Write { call, writes: vec![erasure(node)] });
+    }
+
+    /// Another node has joined the group.
+    pub(super) fn note_return(&mut self, node: &str) {
+        for erasure in self.erasing.values_mut() {
+            erasure.outdated |= erasure.node.eq_ignore_ascii_case(node);
+        }
     }
 }
 
