@@ -3,9 +3,9 @@
 //! Orders go to the ring, which waits for its sockets and is woken by a [bell](Orders::wake). Back goes what the ring has heard, and a [`Backlog`]
 //! counts it: if the services are too far behind, the ring stops listening, so that the others go on without this member.
 
-use std::io::{self, Read, Write};
-use std::os::fd::{AsFd, BorrowedFd};
-use std::os::unix::net::UnixStream;
+use rustix::event::{EventfdFlags, eventfd};
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, TryRecvError};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,7 +19,8 @@ pub const ENVELOPE: usize = 128;
 /// The end at which orders are given.
 pub struct Orders<T> {
     queue: mpsc::Sender<T>,
-    bell: Arc<UnixStream>,
+    /// Dropped after the queue, so that whoever its last ring wakes finds that closed.
+    bell: Arc<Bell>,
     rung: Arc<AtomicBool>,
 }
 
@@ -29,20 +30,35 @@ impl<T> Clone for Orders<T> {
     }
 }
 
-/// The ring's end. Its descriptor is readable when orders may wait.
+/// Makes the descriptor of the other end readable (eventfd(2)).
+struct Bell(OwnedFd);
+
+impl Bell {
+    fn ring(&self) {
+        // If the counter is full, the loop is going to wake anyway.
+        let _ = rustix::io::write(&self.0, &1u64.to_ne_bytes());
+    }
+}
+
+impl Drop for Bell {
+    fn drop(&mut self) {
+        self.ring();
+    }
+}
+
+/// The ring's end. Its descriptor is readable when orders may wait, and once when nobody is left who could give one.
 pub struct Ordered<T> {
     /// Only its owner takes from it. Threads may share released types that have one, so it needs a lock.
     queue: Mutex<mpsc::Receiver<T>>,
-    woken: UnixStream,
+    woken: OwnedFd,
     /// Whether the ring has been woken for the orders that wait.
     rung: Arc<AtomicBool>,
 }
 
 /// Makes the two ends.
 pub fn orders<T>() -> io::Result<(Orders<T>, Ordered<T>)> {
-    let (bell, woken) = UnixStream::pair()?;
-    bell.set_nonblocking(true)?;
-    woken.set_nonblocking(true)?;
+    let woken = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
+    let bell = Bell(woken.try_clone()?);
     let (give, take) = mpsc::channel();
     let rung = Arc::new(AtomicBool::new(false));
     Ok((
@@ -66,8 +82,7 @@ impl<T> Orders<T> {
 
     pub fn wake(&self) {
         if !self.rung.swap(true, Ordering::AcqRel) {
-            // If the socket is full, the loop is going to wake anyway.
-            let _ = (&*self.bell).write(&[1]);
+            self.bell.ring();
         }
     }
 }
@@ -75,9 +90,9 @@ impl<T> Orders<T> {
 impl<T> Ordered<T> {
     /// Call this when the descriptor is readable, and then take all orders.
     pub fn silence(&mut self) {
-        // One byte waits at most, or two if an order is being given now.
-        let _ = self.woken.read(&mut [0; 64]);
-        // This must come after emptying the socket and before reading the orders. Orders given from here on wake the loop again, and earlier ones are read
+        // It fails if the counter is 0 already.
+        let _ = rustix::io::read(&self.woken, &mut [0; 8]);
+        // This must come after resetting the counter and before reading the orders. Orders given from here on wake the loop again, and earlier ones are read
         // next. In another order, a wake-up could be lost, and no later order would be noticed.
         self.rung.swap(false, Ordering::AcqRel);
     }
@@ -141,7 +156,9 @@ mod tests {
         assert!(rings(&ordered));
         assert_eq!([(); 3].map(|()| ordered.take()), [Ok(1), Ok(2), Ok(3)]);
         assert_eq!(ordered.take(), Err(TryRecvError::Empty));
+        ordered.silence();
         drop(give);
+        assert!(rings(&ordered));
         assert_eq!(ordered.take(), Err(TryRecvError::Disconnected));
     }
 }
