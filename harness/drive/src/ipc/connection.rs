@@ -8,6 +8,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
+use std::time::Duration;
 use tempfile::TempDir;
 use totem_core::ipc::{Message, Peer, RECEIPT, Request, Service, welcome};
 
@@ -19,6 +20,12 @@ const WINDOW: usize = 8 * RECEIPT;
 pub(super) const LIMIT: usize = 4 * WINDOW;
 /// The most bytes that are read from a stream or written to it at once. Each stands for a message.
 const SIGNALS: usize = 1024;
+/// A client streams if it is so many requests [ahead](Connection::ahead).
+const STREAM: u32 = 8;
+/// Then its next ones gather in its ring, so long for each of those. One that waits for its messages to come back would have waited about as long.
+const GATHER: Duration = Duration::from_micros(16);
+/// No more of them count, which makes a millisecond. A token that [waits for them](super::monologue) has more patience.
+const AHEAD: u32 = 64;
 
 /// The rings of a client that has not been told of them yet.
 pub(super) struct Rings {
@@ -57,16 +64,36 @@ pub(super) struct Connection {
     unannounced: usize,
     /// Whether it has closed its stream. Its last requests may still be unread.
     deaf: bool,
+    /// Its requests since its last response, halved whenever it has taken events between two of them.
+    ahead: u32,
+    /// Whether its requests are left to [gather](Self::gathering).
+    pub(super) gathers: bool,
 }
 
 impl Connection {
     pub(super) fn new(peer: Peer, stream: UnixStream, rings: Rings) -> Connection {
-        Connection { peer, stream, rings, unserved: 0, held: false, unannounced: 0, deaf: false }
+        Connection {
+            peer,
+            stream,
+            rings,
+            unserved: 0,
+            held: false,
+            unannounced: 0,
+            deaf: false,
+            ahead: 0,
+            gathers: false,
+        }
     }
 
     /// Whether more of its requests may be read.
     pub(super) fn reads(&self) -> bool {
-        self.unserved < LIMIT
+        self.unserved < LIMIT && !self.gathers
+    }
+
+    /// How long to leave its next requests in its ring, if it streams. Otherwise each one would wake this thread and those of all members, which go before
+    /// the client, and it would never get further than one message.
+    pub(super) fn gathering(&self) -> Option<Duration> {
+        (self.ahead >= STREAM).then(|| GATHER * self.ahead)
     }
 
     /// Whether it waits for room in its stream.
@@ -95,6 +122,10 @@ impl Connection {
         let decode = |bytes| Request::decode(self.peer.service, bytes).map_err(io::Error::other);
         let requests = self.rings.requests.take(count)?.iter().map(decode).collect::<io::Result<Vec<_>>>()?;
         self.unserved += requests.iter().map(Request::weight).sum::<usize>();
+        if self.peer.service == Service::Cpg {
+            let before = if self.rings.events.has_moved()? { self.ahead / 2 } else { self.ahead };
+            self.ahead = AHEAD.min(before + count as u32);
+        }
         Ok(Some(requests))
     }
 
@@ -103,6 +134,7 @@ impl Connection {
     }
 
     pub(super) fn respond(&mut self, response: &Message) {
+        self.ahead = 0;
         self.rings.responses.push(response);
     }
 

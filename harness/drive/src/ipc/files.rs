@@ -31,6 +31,13 @@ pub(super) enum Word {
     Flow = 8240,
 }
 
+impl Word {
+    /// Clients wait only on the semaphore. For the other words the kernel need not find out which page of which file they are in.
+    fn flags(self) -> Flags {
+        if matches!(self, Word::Semaphore) { Flags::empty() } else { Flags::PRIVATE }
+    }
+}
+
 /// The user and the group of a client.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Owner {
@@ -99,17 +106,17 @@ impl Files {
         self.header.read_exact_at(&mut bytes, word as u64)?;
         // The copy may have some bytes of an old value and some of a new one. This call moves nobody, and only compares the whole word.
         let (value, address) = (u32::from_ne_bytes(bytes), self.address(word)?);
-        match futex::cmp_requeue(address, Flags::empty(), 0, 0, address, value) {
+        match futex::cmp_requeue(address, word.flags(), 0, 0, address, value) {
             Ok(_) => Ok(Some(value)),
             Err(Errno::AGAIN) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// Changes a word, and wakes all who wait on it.
+    /// Changes a word. If it is the semaphore, that wakes all who wait on it.
     fn change(&self, word: Word, operation: WakeOp, argument: u32) -> io::Result<()> {
         let (address, argument) = (self.address(word)?, (argument & 0xfff) as u16);
-        futex::wake_op(address, Flags::empty(), i32::MAX as u32, 0, address, operation, WakeOpCmp::Lt, argument, 0)?;
+        futex::wake_op(address, word.flags(), i32::MAX as u32, 0, address, operation, WakeOpCmp::Lt, argument, 0)?;
         Ok(())
     }
 

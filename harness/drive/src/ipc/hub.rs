@@ -8,6 +8,7 @@ use rustix::buffer::spare_capacity;
 use rustix::event::Timespec;
 use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
 use rustix::io::Errno;
+use rustix::time::{Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, timerfd_create, timerfd_settime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::os::fd::OwnedFd;
@@ -18,7 +19,8 @@ use std::time::{Duration, Instant};
 use totem_core::ipc::{ClientId, Output, Peer, Request};
 use totem_core::quorum::LogLine;
 
-/// What stands for the orders among the descriptors. Listeners have the numbers below it, clients those above.
+/// What stands for the timer and the orders among the descriptors. Listeners have the numbers below them, clients those above.
+const TIMER: u64 = 7;
 const ORDERS: u64 = 8;
 /// Nothing tells when a client has made room in a ring. So it is looked at soon while clients take something, and seldom when they have not for a while.
 const SOON: Duration = Duration::from_millis(1);
@@ -55,6 +57,9 @@ pub(super) struct Hub {
     last_id: u64,
     /// Connections for which something has changed in this turn, or still waits.
     unflushed: BTreeSet<ClientId>,
+    /// Connections whose requests gather until the timer runs out. The time limit of `epoll_wait` counts whole milliseconds.
+    gathering: Vec<ClientId>,
+    timer: OwnedFd,
     /// Listeners that may have more callers, and whether the system has refused to accept one.
     knocking: BTreeSet<usize>,
     exhausted: bool,
@@ -73,6 +78,9 @@ impl Hub {
     ) -> io::Result<Hub> {
         let epoll = epoll::create(CreateFlags::CLOEXEC)?;
         epoll::add(&epoll, &ordered, EventData::new_u64(ORDERS), EventFlags::IN)?;
+        let timer = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC)?;
+        // Once each time that it runs out, so that it need not be read.
+        epoll::add(&epoll, &timer, EventData::new_u64(TIMER), EventFlags::IN | EventFlags::ET)?;
         for (number, (_, listener)) in (0..).zip(&door.listeners) {
             // Only once for each caller, because one that cannot be accepted stays.
             epoll::add(&epoll, listener, EventData::new_u64(number), EventFlags::IN | EventFlags::ET)?;
@@ -87,6 +95,8 @@ impl Hub {
             connections: BTreeMap::new(),
             last_id: ORDERS,
             unflushed: BTreeSet::new(),
+            gathering: Vec::new(),
+            timer,
             knocking: BTreeSet::new(),
             exhausted: false,
             ring_changes: false,
@@ -111,7 +121,8 @@ impl Hub {
             for event in ready.drain(..) {
                 match event.data.u64() {
                     ORDERS => goes_on &= self.obey(),
-                    listener @ ..ORDERS => drop(self.knocking.insert(listener as usize)),
+                    TIMER => self.end_gathering(),
+                    listener @ ..TIMER => drop(self.knocking.insert(listener as usize)),
                     id if self.connections.contains_key(&ClientId(id)) => self.receive(ClientId(id)),
                     id => self.greet(ClientId(id)),
                 }
@@ -203,9 +214,23 @@ impl Hub {
             return;
         };
         match connection.receive() {
-            Ok(Some(requests)) => self.news.extend(requests.into_iter().map(|request| News::Request(id, request))),
+            Ok(Some(requests)) => {
+                self.news.extend(requests.into_iter().map(|request| News::Request(id, request)));
+                if let Some(time) = connection.gathering()
+                    && (!self.gathering.is_empty() || start(&self.timer, time).is_ok())
+                {
+                    connection.gathers = true;
+                    self.gathering.push(id);
+                }
+            }
             Ok(None) => self.close(id, None),
             Err(error) => self.close(id, Some(&error.to_string())),
+        }
+    }
+
+    fn end_gathering(&mut self) {
+        for id in std::mem::take(&mut self.gathering) {
+            self.change(id, |connection| connection.gathers = false);
         }
     }
 
@@ -260,4 +285,11 @@ impl Hub {
         self.news.extend(line.map(warning).map(News::Log));
         self.news.push(News::HungUp(id));
     }
+}
+
+/// Lets a timer run out once, after `time`.
+fn start(timer: &OwnedFd, time: Duration) -> io::Result<()> {
+    let it_value = Timespec::try_from(time).map_err(io::Error::other)?;
+    timerfd_settime(timer, TimerfdTimerFlags::empty(), &Itimerspec { it_interval: Timespec::default(), it_value })?;
+    Ok(())
 }

@@ -135,13 +135,19 @@ impl Outbox {
         Ok(written)
     }
 
-    fn has_room(&mut self, words: u32) -> io::Result<bool> {
-        let all = self.files.words;
-        // Equal positions mean that the ring is empty.
-        let fits = |read: u32| words < (read + all - self.position - 1) % all;
-        if !fits(self.read) {
-            self.read = self.files.load(Word::Read)?.unwrap_or(self.read);
+    /// Looks at the client's position. Returns whether it has taken something since the last look.
+    pub(super) fn has_moved(&mut self) -> io::Result<bool> {
+        match self.files.load(Word::Read)? {
+            Some(read) if read >= self.files.words => Err(broken("its position is outside of its ring")),
+            Some(read) => Ok(std::mem::replace(&mut self.read, read) != read),
+            None => Ok(true),
         }
-        if self.read < all { Ok(fits(self.read)) } else { Err(broken("its position is outside of its ring")) }
+    }
+
+    fn has_room(&mut self, words: u32) -> io::Result<bool> {
+        let (all, position) = (self.files.words, self.position);
+        // Equal positions mean that the ring is empty.
+        let fits = |read: u32| words < (read + all - position - 1) % all;
+        Ok(fits(self.read) || (self.has_moved()? && fits(self.read)))
     }
 }

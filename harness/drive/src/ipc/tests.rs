@@ -286,6 +286,29 @@ fn a_sender_is_held_back_while_the_ring_stands_and_loses_nothing_even_if_it_dies
 }
 
 #[test]
+fn requests_that_gather_are_all_taken_in_order_although_no_more_follow() {
+    let mut node = Node::new();
+    let mut clients = [node.join(1), node.join(2)];
+    // Each takes its events only afterwards, and so gets further ahead with every message.
+    for n in 0..100 {
+        for (size, client) in (1..).zip(&mut clients) {
+            assert!(client.multicast(n, size));
+        }
+        node.turn();
+    }
+    for client in &mut clients {
+        let mut heard = Vec::new();
+        node.until(|_| {
+            heard.extend(client.message());
+            heard.len() == 200
+        });
+        for size in [1, 2] {
+            assert!(heard.iter().filter(|message| message.len() == size).map(|message| message[0]).eq(0..100));
+        }
+    }
+}
+
+#[test]
 fn connections_are_limited_and_silent_callers_keep_out_nobody() {
     let mut node = Node::new();
     let silent: Vec<_> = (0..100).map(|_| node.call()).collect();
