@@ -3,7 +3,7 @@
 use super::keys;
 use super::transport::Transport;
 pub use super::transport::host;
-use super::turn::{self, Driver};
+use super::turn::{self, Attention, Driver};
 use std::fs;
 use std::io::{self, Write};
 use std::ops::ControlFlow;
@@ -16,6 +16,9 @@ use totem_core::link::{Knet, Settings};
 use totem_core::member::{self, Identity, Member, Output};
 use totem_core::quorum::{LogLine, Options, Roster};
 use totem_core::wire::NodeId;
+
+/// For how long a driver's caller is not bothered with an idle token.
+const UNEVENTFUL: Duration = Duration::from_millis(1);
 
 /// Why a member could not start or go on.
 #[derive(Debug, Error)]
@@ -190,11 +193,47 @@ impl RingDriver {
         others: &[BorrowedFd<'_>],
         tell: &mut impl FnMut(Output),
     ) -> Result<Vec<bool>, RingError> {
-        let Self { member, transport, store, origin } = self;
-        let until = wait.and_then(|wait| origin.elapsed().checked_add(wait));
-        let mut caller = Caller { member, store, origin: *origin, until, others, ready: Vec::new(), tell };
+        let until = wait.and_then(|wait| self.now().checked_add(wait));
+        let (mut caller, transport) = self.caller(until, others, tell);
         turn::carry_out(&mut caller, transport)?;
         turn::turn(&mut caller, transport).map(|_| caller.ready)
+    }
+
+    /// A [turn](Self::turn) with this `attention`. While turns only pass an idle token on, more follow for a millisecond, which spares the caller its own work
+    /// between them.
+    ///
+    /// # Errors
+    /// As `turn`.
+    #[doc(hidden)]
+    pub fn turns(
+        &mut self,
+        attention: Attention,
+        wait: Duration,
+        others: &[BorrowedFd<'_>],
+        tell: &mut dyn FnMut(Output),
+    ) -> Result<Vec<bool>, RingError> {
+        let (now, status) = (self.now(), self.member.status());
+        let is_idle = attention == Attention::All && status.outgoing + status.ring.queued == 0;
+        let (mut caller, transport) = self.caller(now.checked_add(wait), others, tell);
+        caller.attention = attention;
+        turn::carry_out(&mut caller, transport)?;
+        while turn::turn(&mut caller, transport)?.is_continue()
+            && is_idle
+            && !caller.has_news
+            && caller.origin.elapsed() < now + wait.min(UNEVENTFUL)
+        {}
+        Ok(caller.ready)
+    }
+
+    fn caller<'a, T>(
+        &'a mut self,
+        until: Option<Duration>,
+        others: &'a [BorrowedFd<'a>],
+        tell: T,
+    ) -> (Caller<'a, T>, &'a mut Transport) {
+        let Self { member, transport, store, origin } = self;
+        let (origin, attention, ready) = (*origin, Attention::All, Vec::new());
+        (Caller { member, store, origin, attention, until, others, ready, has_news: false, tell }, transport)
     }
 
     /// Carries out what calls to the member have caused, without waiting for anything.
@@ -202,8 +241,7 @@ impl RingDriver {
     /// # Errors
     /// If the ring sequence cannot be made durable.
     pub fn carry_out(&mut self, tell: &mut impl FnMut(Output)) -> Result<(), RingError> {
-        let Self { member, transport, store, origin } = self;
-        let mut caller = Caller { member, store, origin: *origin, until: None, others: &[], ready: Vec::new(), tell };
+        let (mut caller, transport) = self.caller(None, &[], tell);
         turn::carry_out(&mut caller, transport)
     }
 
@@ -222,10 +260,13 @@ struct Caller<'a, T> {
     member: &'a mut Member,
     store: &'a RingStore,
     origin: Instant,
+    attention: Attention,
     until: Option<Duration>,
     others: &'a [BorrowedFd<'a>],
     /// Which of `others` were ready.
     ready: Vec<bool>,
+    /// Whether one of them was, or the caller was told something.
+    has_news: bool,
     tell: T,
 }
 
@@ -239,6 +280,10 @@ impl<'a, T: FnMut(Output)> Driver for Caller<'a, T> {
         move || origin.elapsed()
     }
 
+    fn attention(&mut self, _: Duration) -> Attention {
+        self.attention
+    }
+
     fn poll_timeout(&self) -> Option<Duration> {
         self.until
     }
@@ -248,18 +293,20 @@ impl<'a, T: FnMut(Output)> Driver for Caller<'a, T> {
     }
 
     fn woken(&mut self, _: &mut Transport, _: Option<Duration>, ready: &[bool]) -> ControlFlow<()> {
-        self.ready = ready.to_vec();
+        ready.clone_into(&mut self.ready);
+        self.has_news |= ready.contains(&true);
         ControlFlow::Continue(())
     }
 
     /// Waits for the file, as Corosync does, so that ring ids go on after a restart where they were.
     fn store(&mut self, sequence: u64) -> Result<(), RingError> {
         self.store.save(sequence)?;
-        (self.tell)(Output::PersistRingSequence(sequence));
+        self.take(Output::PersistRingSequence(sequence));
         Ok(())
     }
 
     fn take(&mut self, output: Output) {
+        self.has_news = true;
         (self.tell)(output);
     }
 }

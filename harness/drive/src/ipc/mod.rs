@@ -7,6 +7,7 @@ mod connection;
 mod door;
 mod files;
 mod hub;
+mod monologue;
 mod rings;
 #[cfg(test)]
 mod tests;
@@ -15,6 +16,7 @@ use crate::priority;
 use crate::queues::{self, ENVELOPE, Ordered, Orders};
 use door::{Door, Place};
 use hub::{Hub, News, Order};
+use monologue::{Monologue, Traffic};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
@@ -26,6 +28,7 @@ use totem_core::config::Config;
 use totem_core::ipc::{KeyStore, Output, Server, Service};
 use totem_core::member::{self, Member};
 use totem_core::quorum::{Level, LogLine};
+use totem_core::ring::State;
 
 /// The most bytes that wait for clients which do not read, all together. Beyond that, the one with the most is disconnected.
 const BACKLOG: usize = 256 << 20;
@@ -37,13 +40,12 @@ pub struct Sockets {
     server: Server,
     orders: Orders<Order>,
     news: Ordered<Vec<News>>,
-    /// Keeps the descriptor of `news` from being readable for ever if the thread has ended.
-    _tell: Orders<Vec<News>>,
     /// Bytes of outputs that the thread has not taken yet.
     untaken: Arc<AtomicUsize>,
     thread: Option<JoinHandle<()>>,
     log: Vec<LogLine>,
     has_device: bool,
+    monologue: Monologue,
 }
 
 impl Sockets {
@@ -69,7 +71,7 @@ impl Sockets {
     fn at(server: Server, services: impl Iterator<Item = Service>, place: Place) -> io::Result<Sockets> {
         let ((orders, ordered), (tell, news)) = (queues::orders()?, queues::orders()?);
         let untaken = Arc::new(AtomicUsize::new(0));
-        let hub = Hub::new(Door::open(services, place)?, ordered, tell.clone(), untaken.clone())?;
+        let hub = Hub::new(Door::open(services, place)?, ordered, tell, untaken.clone())?;
         let thread = thread::Builder::new().name("local-sockets".to_owned()).spawn(move || {
             priority::below_ring();
             hub.run();
@@ -78,17 +80,26 @@ impl Sockets {
             server,
             orders,
             news,
-            _tell: tell,
             untaken,
             thread: Some(thread),
             log: Vec::new(),
             has_device: false,
+            monologue: Monologue::default(),
         })
     }
 
     /// When to call [`work`](Self::work) at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.server.poll_timeout()
+    }
+
+    /// How long the turn that begins should leave datagrams in their sockets, so that the token takes a client's next message along: 2 ms at most, and
+    /// only while no other member sends.
+    pub fn keeps_token(&mut self, now: Duration, member: &Member) -> Option<Duration> {
+        let member::Status { ring, synchronising, outgoing, .. } = member.status();
+        let changes = synchronising || ring.state != State::Operational;
+        let needs_token = changes || outgoing + ring.queued > 0 || ring.high_delivered != ring.high_seq;
+        self.monologue.wait(now, Traffic { sent: ring.counters.mcast_tx, heard: ring.counters.mcast_rx, needs_token })
     }
 
     /// Takes what clients have done since the last call.

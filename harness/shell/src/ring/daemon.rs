@@ -38,6 +38,11 @@ impl Daemon {
         sockets.into_iter().chain(self.manager.as_ref().and_then(Manager::due)).min()
     }
 
+    /// As [`Sockets::keeps_token`].
+    pub(super) fn keeps_token(&mut self, driver: &mut RingDriver) -> Option<Duration> {
+        self.sockets.as_mut()?.keeps_token(driver.now(), driver.member())
+    }
+
     /// Takes an output of the member. Returns whether it is for a client alone.
     pub(super) fn note(&mut self, output: &Output) -> bool {
         self.changed |= matches!(output, Output::Synchronized(_) | Output::Quorum(_));

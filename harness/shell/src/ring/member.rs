@@ -12,6 +12,7 @@ use harness_drive::ipc;
 use harness_drive::node::{DeviceSlot, Reader, Rereading, line_of};
 use harness_drive::priority;
 use harness_drive::ring::{RingDriver, RingError};
+use harness_drive::turn::Attention;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::fd::AsFd;
@@ -205,6 +206,10 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
         let now = driver.now();
         let due = device.poll_timeout().into_iter().chain(session.daemon.poll_timeout());
         let wait = due.map(|at| at.saturating_sub(now)).fold(wait, Duration::min);
+        let (attention, wait) = match session.daemon.keeps_token(&mut driver) {
+            Some(patience) => (Attention::Nothing, wait.min(patience)),
+            None => (Attention::All, wait),
+        };
         let stdin = std::io::stdin();
         let mut others: Vec<_> = if input_open { vec![stdin.as_fd()] } else { Vec::new() };
         let signalled = others.len();
@@ -214,7 +219,7 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
         let of_tools = others.len();
         others.extend(server.iter().flat_map(Server::fds));
         others.extend(device.fds());
-        let ready = driver.turn(Some(wait), &others, &mut |output| session.hear(output, &mut desk))?;
+        let ready = driver.turns(attention, wait, &others, &mut |output| session.hear(output, &mut desk))?;
         drop(others);
         session.daemon.work(ready[of_clients..of_tools].contains(&true), &mut driver, &mut desk);
         if let Some(signals) = signals.as_mut().filter(|_| ready.get(signalled) == Some(&true)) {
