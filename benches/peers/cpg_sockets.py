@@ -4,7 +4,8 @@
     benches/peers/cpg_sockets.py METRONOME-BINARY [SECONDS [ROUNDS]]      (root; a C compiler, Debian's corosync and iproute2)
 
 Three machines of .ci/beneath form a ring over knet with aes256 and sha256, and one over udpu in clear; all else is the default. cpg_bench.c sends on the first
-and receives on all. Prints the medians of the rounds.
+and receives on all. Latency is the time until the sender has its own message back; "answered" is the time until it has an answer of 64 bytes from the
+second machine. Prints the medians of the rounds.
 """
 import importlib.machinery, importlib.util, os, statistics, subprocess, sys
 
@@ -16,13 +17,13 @@ SIZES = 64, 4096
 
 
 def measure(daemon, seconds):
-    """Messages a second and microseconds, for each size."""
-    sender, *others = ring = beneath.machines(daemon, daemon, daemon)
-    for machine in others:
-        machine.start("bench", "/tmp/cpg_bench")
+    """Messages a second and the two times in microseconds, for each size."""
+    sender, answerer, hearer = ring = beneath.machines(daemon, daemon, daemon)
+    answerer.start("bench", "/tmp/cpg_bench 64 0 0 dialogue")
+    hearer.start("bench", "/tmp/cpg_bench")
     for size in SIZES:
-        messages, took, latency = map(float, sender.must(f"/tmp/cpg_bench {size} {seconds} 3").split())
-        yield messages / took, latency
+        messages, took, *times = map(float, sender.must(f"/tmp/cpg_bench {size} {seconds} 3 dialogue").split())
+        yield messages / took, *times
     for machine in ring:
         machine.power_off()
 
@@ -31,13 +32,13 @@ def compare(binary, seconds="1", rounds="3"):
     source = open(os.path.join(HERE, "cpg_bench.c")).read()
     beneath.move_in(binary)
     subprocess.run("cc -O2 -x c - -o /tmp/cpg_bench -l:libcpg.so.4".split(), input=source, text=True, check=True)
-    print("transport  bytes   messages a second: Metronome  Corosync  ratio   latency in µs: Metronome  Corosync")
+    print("transport  bytes   messages a second: Metronome  Corosync  ratio   latency in µs: Metronome  Corosync   answered in µs: Metronome  Corosync")
     for transport in "knet", "udpu":
         beneath.configure(3, transport)
         runs = [[list(measure(daemon, seconds)) for daemon in (beneath.OURS, beneath.THEIRS)] for _ in range(int(rounds))]
         for n, size in enumerate(SIZES):
-            (ours, our_time), (theirs, their_time) = ([statistics.median(run[side][n][what] for run in runs) for what in (0, 1)] for side in (0, 1))
-            print(f"{transport:9} {size:6} {ours:30,.0f} {theirs:9,.0f} {ours / theirs:6.1f} {our_time:26.0f} {their_time:9.0f}", flush=True)
+            ours, theirs = ([statistics.median(run[side][n][what] for run in runs) for what in range(3)] for side in (0, 1))
+            print(f"{transport:9} {size:6} {ours[0]:30,.0f} {theirs[0]:9,.0f} {ours[0] / theirs[0]:6.1f} {ours[1]:26.0f} {theirs[1]:9.0f} {ours[2]:27.0f} {theirs[2]:9.0f}", flush=True)
 
 
 if __name__ == "__main__":
