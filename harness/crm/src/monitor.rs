@@ -422,14 +422,15 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
     let words: Vec<String> = words.into_iter().map(str::to_owned).collect();
     let Some(cib) = session.read_cib() else { return false };
     let live = session.store.live().filter(|_| session.store.shadow().is_none());
-    let mut reminders = String::new();
+    let mut additions = String::new();
     let finished = match TOOL.begin(&words) {
         Ok((args, mut output)) => {
             if args.has("as-xml") {
                 output = Output::new("crm_mon", &words, Form::Xml);
             }
-            if live.is_some() && output.form() == Form::Text {
-                reminders = harness_shell::setup::reminders(&cib);
+            if let Some(live) = live.as_ref().filter(|_| output.form() == Form::Text) {
+                additions =
+                    harness_shell::history::lately::of_failures(live, &cib) + &harness_shell::setup::reminders(&cib);
             }
             match show(&args, cib, live, &mut output) {
                 Ok(()) => output.finish(0),
@@ -443,7 +444,7 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
         return session.fail(&format!("crm_mon (rc={}): {text}", finished.code));
     }
     eprint!("{}", finished.stderr);
-    println!("{}{reminders}", finished.stdout);
+    println!("{}{additions}", finished.stdout);
     true
 }
 

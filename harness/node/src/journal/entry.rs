@@ -97,6 +97,9 @@ pub struct Entry {
     /// How the configuration changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub change: Option<Change>,
+    /// The load of the node's machine, in per cent of its processors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub load: Option<u32>,
 }
 
 /// The result of an operation on a resource.

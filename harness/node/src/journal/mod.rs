@@ -40,6 +40,12 @@ mod filter;
 mod reader;
 mod recorder;
 mod recovery;
+#[doc(hidden)]
+pub mod sentence;
+#[doc(hidden)]
+pub mod story;
+#[doc(hidden)]
+pub mod texts;
 mod writer;
 
 pub use entry::{Change, Entry, Kind, Outcome, Severity, Step, Transition};

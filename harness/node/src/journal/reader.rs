@@ -14,6 +14,8 @@ pub struct Reader {
     folder: PathBuf,
     /// The number in the name of the file that is being read, and the offset there.
     place: Option<(u64, u64)>,
+    /// Entries with this number or a lower one need not be read.
+    behind: Option<u64>,
 }
 
 /// The files of a journal with the numbers in their names, the oldest first.
@@ -34,7 +36,7 @@ pub(super) fn files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
 impl Reader {
     /// Begins to read the journal in this folder.
     pub fn open(folder: &Path) -> Reader {
-        Reader { folder: folder.to_owned(), place: None }
+        Reader { folder: folder.to_owned(), place: None, behind: None }
     }
 
     /// All entries since the last call that the filter selects. Lines that are no entries or not yet complete are no error.
@@ -52,7 +54,7 @@ impl Reader {
         Ok(entries)
     }
 
-    /// Skips the files that have no entries after this number.
+    /// Skips the entries up to this number, without the work of reading them.
     ///
     /// # Errors
     /// The folder cannot be read.
@@ -62,6 +64,7 @@ impl Reader {
             .map(|(first, _)| first)
             .take_while(|&first| first <= number.saturating_add(1));
         self.place = begins.last().map(|first| (first, 0));
+        self.behind = Some(number).filter(|&number| number > 0);
         Ok(self)
     }
 
@@ -81,7 +84,7 @@ impl Reader {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 file => file?,
             };
-            let (end, goes_on) = read_lines(file, begin, &mut take)?;
+            let (end, goes_on) = read_lines(file, begin, self.behind, &mut take)?;
             self.place = Some((number, end));
             if !goes_on {
                 break;
@@ -91,8 +94,19 @@ impl Reader {
     }
 }
 
+/// The number with which a line begins.
+fn number_of(line: &[u8]) -> Option<u64> {
+    let digits = line.strip_prefix(b"{\"number\":")?.split(|&byte| byte == b',').next()?;
+    std::str::from_utf8(digits).ok()?.parse().ok()
+}
+
 /// Reads the entries from an offset on. Returns the offset after the last line, and whether `take` wants more.
-fn read_lines(mut file: File, mut offset: u64, take: &mut impl FnMut(Entry) -> bool) -> io::Result<(u64, bool)> {
+fn read_lines(
+    mut file: File,
+    mut offset: u64,
+    behind: Option<u64>,
+    take: &mut impl FnMut(Entry) -> bool,
+) -> io::Result<(u64, bool)> {
     file.seek(SeekFrom::Start(offset))?;
     let mut file = BufReader::new(file);
     let mut line = Vec::new();
@@ -104,6 +118,9 @@ fn read_lines(mut file: File, mut offset: u64, take: &mut impl FnMut(Entry) -> b
             return Ok((offset, true));
         }
         offset += length as u64;
+        if behind.is_some_and(|behind| number_of(&line).is_some_and(|number| number <= behind)) {
+            continue;
+        }
         if let Some(entry) = std::str::from_utf8(&line).ok().and_then(Entry::read)
             && !take(entry)
         {

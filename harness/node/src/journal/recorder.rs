@@ -1,5 +1,6 @@
 //! Turns the events of a node into journal entries.
 
+use super::sentence::{Sentence, utc};
 use super::{Change, Entry, Kind, Outcome, Severity, Step, Transition};
 use crate::timeline::{self, ATTENTION};
 use crate::{CibNews, ConfigurationChange, Event, InputPlace};
@@ -14,6 +15,11 @@ const SOON: u64 = 3_000;
 /// The most lines of the ring in a minute, so that a broken link does not push out the history of a year.
 const RING_LINES: u32 = 30;
 const MINUTE: u64 = 60_000;
+/// The load is noted when it has changed by so many per cent of the processors, and at most once in so many milliseconds.
+const LOAD_STEP: u32 = 20;
+const LOAD_PAUSE: u64 = 5 * MINUTE;
+/// A load that stays is noted again after so many milliseconds.
+const LOAD_AGAIN: u64 = 6 * 60 * MINUTE;
 
 /// The time of an event, and the state of the cluster as the node saw it then.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,6 +61,8 @@ pub struct Recorder {
     leaving: BTreeSet<String>,
     /// When the present minute began, and the number of the ring's lines since then.
     ring: (u64, u32),
+    /// When the load was noted last, and what it was.
+    load: Option<(u64, u32)>,
 }
 
 /// An entry without time and node.
@@ -115,14 +123,17 @@ impl Recorder {
                 return;
             }
             (Kind::Node, Some("lost"), Some(node)) if self.leaving.remove(node) => return,
-            (Kind::Node, Some("lost"), Some(node)) => format!("{node} is down, or the network to it is cut"),
-            _ if entry.is_fault() && moment.dc.as_ref() == Some(&self.node) => entry.text.clone(),
+            (Kind::Node, Some("lost"), Some(node)) => Sentence::new("node-lost").on(node),
+            (_, Some(task), Some(node)) if entry.is_fault() && moment.dc.as_ref() == Some(&self.node) => {
+                let (Some(resource), Some(result)) = (&entry.resource, &entry.result) else { return };
+                Sentence::failure(resource, task, node, moment.time, result)
+            }
             _ => return,
         };
         if self.faults.len() == CAUSES {
             self.faults.remove(0);
         }
-        self.faults.push((moment.up, fault));
+        self.faults.push((moment.up, fault.english(&utc)));
     }
 
     /// The recent failures and lost nodes that a decision at this moment deals with, for the log. Each is given once.
@@ -287,6 +298,17 @@ impl Recorder {
         self.at(moment, entry(kind, severity, text.to_owned()))
     }
 
+    /// Takes the load of the machine, in per cent of its processors. `None` if that is no news.
+    pub fn load(&mut self, moment: Moment, percent: u32) -> Option<Entry> {
+        if let Some((up, known)) = self.load {
+            let pause = if known.abs_diff(percent) >= LOAD_STEP { LOAD_PAUSE } else { LOAD_AGAIN };
+            moment.up.checked_sub(up + pause)?;
+        }
+        self.load = Some((moment.up, percent));
+        let entry = entry(Kind::Engine, Severity::Detail, format!("load is {percent} % of the processors"));
+        Some(self.at(moment, Entry { load: Some(percent), ..entry }))
+    }
+
     /// Takes a log line of the ring. `None` for routine ones, and if there are too many.
     pub fn ring(&mut self, moment: Moment, line: &LogLine) -> Option<Entry> {
         let severity = match line.level {
@@ -359,6 +381,14 @@ mod tests {
         let line = LogLine { level: Level::Warning, subsystem: "KNET", text: "link down".to_owned() };
         let mut told = |up| (0..100).filter_map(|_| recorder.ring(Moment::new(1, up), &line)).count();
         assert_eq!((told(0), told(5), told(MINUTE)), (30, 0, 30));
+    }
+
+    #[test]
+    fn the_load_is_noted_when_it_changes_but_not_often() {
+        let mut recorder = Recorder::new("n1", 3);
+        let loads = [(0, 10), (1, 90), (5, 25), (6, 90), (300, 80), (366, 80)];
+        let noted = loads.map(|(minute, load)| recorder.load(Moment::new(1, minute * MINUTE), load).is_some());
+        assert_eq!(noted, [true, false, false, true, false, true]);
     }
 
     #[test]

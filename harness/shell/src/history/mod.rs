@@ -1,6 +1,8 @@
 //! The history of a cluster, from the journals of its nodes or from a report, for `crm history` and `crm_report`.
 
 mod causes;
+#[doc(hidden)]
+pub mod lately;
 mod logs;
 mod metrics;
 mod nodes;
@@ -17,7 +19,7 @@ pub use causes::{fault, reasons};
 pub use metrics::Arguments as MetricsArguments;
 pub use metrics::metrics;
 #[doc(hidden)]
-pub use nodes::gather;
+pub use nodes::{entries as read_entries, gather};
 #[doc(hidden)]
 pub use patterns::regex;
 pub use report::crm_report;
@@ -36,10 +38,12 @@ pub use transitions::{Transition, during, transitions, triggers};
 
 use crate::cluster::Live;
 use harness_node::journal::{Entry, Kind, Severity};
+use std::collections::HashMap;
 use std::path::PathBuf;
 
 /// If several nodes report the same within this many milliseconds, it is one event.
-const TOGETHER: i64 = 10_000;
+#[doc(hidden)]
+pub const TOGETHER: i64 = 10_000;
 
 /// Where a saved input of the scheduler can be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -114,6 +118,24 @@ pub fn line(entry: &Entry) -> String {
     format!("{}.{:03} {}  {mark}{text}\n", day_and_time(entry.time), entry.time.rem_euclid(1000), entry.node)
 }
 
+/// For each of these entries, which are in the order of time: whether it is news, and not what another node has just told.
+#[doc(hidden)]
+pub fn first_tellings<'e>(entries: impl Iterator<Item = &'e Entry>) -> Vec<bool> {
+    let mut told: HashMap<(Kind, &str), &Entry> = HashMap::new();
+    let is_news = |entry: &'e Entry| {
+        if matches!(entry.kind, Kind::Engine | Kind::Quorum | Kind::Transition | Kind::Coordinator) {
+            return true;
+        }
+        let last = told.entry((entry.kind, &entry.text)).or_insert(entry);
+        let is_news = last.node == entry.node || last.time <= entry.time - TOGETHER;
+        if is_news {
+            *last = entry;
+        }
+        is_news
+    };
+    entries.map(is_news).collect()
+}
+
 impl History {
     /// All entries of a period, ordered by time. An event that several nodes report is shown once.
     #[doc(hidden)]
@@ -121,17 +143,9 @@ impl History {
         let all = self.parts.iter().flat_map(|part| &part.entries);
         let mut entries: Vec<&Entry> = all.filter(|entry| period.has(entry.time)).collect();
         entries.sort_by(|a, b| a.place().cmp(&b.place()));
-        let mut told: Vec<&Entry> = Vec::with_capacity(entries.len());
-        for entry in entries {
-            let common = !matches!(entry.kind, Kind::Engine | Kind::Quorum | Kind::Transition | Kind::Coordinator);
-            let recent = told.iter().rev().take_while(|before| before.time > entry.time - TOGETHER);
-            let known =
-                |before: &&Entry| before.node != entry.node && before.kind == entry.kind && before.text == entry.text;
-            if !common || !recent.into_iter().any(known) {
-                told.push(entry);
-            }
-        }
-        told
+        let mut first = first_tellings(entries.iter().copied()).into_iter();
+        entries.retain(|_| first.next() == Some(true));
+        entries
     }
 
     /// The text of a saved input.

@@ -28,11 +28,24 @@ pub(super) fn read(live: &Live, node: &str, name: &str, period: Period) -> Resul
 ///
 /// # Errors
 /// As [`read`].
-pub(super) fn read_from(live: &Live, node: &str, mut question: RecordQuestion) -> Result<Vec<u8>, String> {
+pub(super) fn read_from(live: &Live, node: &str, question: RecordQuestion) -> Result<Vec<u8>, String> {
+    read_within(live, node, question, PATIENCE)
+}
+
+/// The entries of a node's journal that a question for `events` selects. `patience` is how long the node may take for each part.
+///
+/// # Errors
+/// Why they cannot be read, as a sentence with the node's name.
+#[doc(hidden)]
+pub fn entries(live: &Live, node: &str, question: RecordQuestion, patience: Duration) -> Result<Vec<Entry>, String> {
+    Ok(lines(&read_within(live, node, question, patience)?).filter_map(Entry::read).collect())
+}
+
+fn read_within(live: &Live, node: &str, mut question: RecordQuestion, patience: Duration) -> Result<Vec<u8>, String> {
     let mut content = Vec::new();
     loop {
         let asked = Question::Record { node: Some(node.to_owned()), question: question.clone() };
-        let part = match live.inquire_for(PATIENCE, asked) {
+        let part = match live.inquire_for(patience, asked) {
             Ok(Reply::Record(part)) => part,
             Ok(_) => return Err(format!("{node} has answered a different question")),
             Err(Silent::Broken(_)) => return Err(format!("{node} gave no answer")),

@@ -3,6 +3,7 @@
 use super::run::exit;
 use crate::cib_tools::local_now;
 use crate::cib_tools::tool::Surroundings;
+use crate::history::lately;
 use crate::source::Source;
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
@@ -42,7 +43,12 @@ pub fn why(args: &[String]) -> ExitCode {
         Err(code) => return code,
     };
     let answer = state(&arguments).and_then(|(said, cib)| {
-        Ok(said + &sentences(cib, &arguments.resource, arguments.node.as_deref(), local_now())?)
+        let is_present = arguments.at.is_none() && arguments.file.is_none();
+        let lately = match is_present.then(|| Source::of(&Surroundings::of_process(), None)) {
+            Some(Source::Node(live)) => lately::of_resource(&live, &cib, &arguments.resource),
+            _ => String::new(),
+        };
+        Ok(said + &sentences(cib, &arguments.resource, arguments.node.as_deref(), local_now())? + &lately)
     });
     match answer {
         Ok(text) => {

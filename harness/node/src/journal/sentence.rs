@@ -1,0 +1,150 @@
+//! A sentence about a cluster, before it is put into a language: the same for the console, the tools and the log.
+
+use super::Outcome;
+use super::texts::{Piece, Texts, pieces};
+use policy_core::display::report::{execution_status_text, result_text};
+use std::sync::LazyLock;
+
+/// The sentences in English, as [`Texts`] reads them.
+pub const ENGLISH: &str = include_str!("sentences.txt");
+
+// Exit codes of agents, and execution statuses [SM-13].
+const NOT_RUNNING: i32 = 7;
+const DONE: i32 = 0;
+const TIMED_OUT: i32 = 2;
+const NO_AGENT: i32 = 7;
+
+/// A sentence: the key of its text, and the words that belong into it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Sentence {
+    /// The key of its text.
+    pub key: &'static str,
+    /// Its words, by their names in the text.
+    pub words: Vec<(&'static str, Word)>,
+}
+
+/// What is filled into a sentence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Word {
+    /// The id of a resource.
+    Resource(String),
+    /// The name of a node.
+    Node(String),
+    /// A moment, in milliseconds since 1970.
+    Time(i64),
+    /// A length of time, in milliseconds.
+    Span(u64),
+    /// Any text, such as what an agent has said.
+    Text(String),
+    /// Another sentence.
+    Part(Sentence),
+}
+
+impl Sentence {
+    /// The sentence with this key, without words so far.
+    pub fn new(key: &'static str) -> Sentence {
+        Sentence { key, words: Vec::new() }
+    }
+
+    /// Adds a word.
+    #[must_use]
+    pub fn with(mut self, name: &'static str, word: Word) -> Sentence {
+        self.words.push((name, word));
+        self
+    }
+
+    /// Adds the word `resource`.
+    #[must_use]
+    pub fn of(self, resource: &str) -> Sentence {
+        self.with("resource", Word::Resource(resource.to_owned()))
+    }
+
+    /// Adds the word `node`.
+    #[must_use]
+    pub fn on(self, node: &str) -> Sentence {
+        self.with("node", Word::Node(node.to_owned()))
+    }
+
+    /// Tells that an operation has failed at `time`, in milliseconds since 1970.
+    pub fn failure(resource: &str, task: &str, node: &str, time: i64, result: &Outcome) -> Sentence {
+        let sentence = match task {
+            "monitor" if (result.code, result.status) == (NOT_RUNNING, DONE) && result.said.is_empty() => {
+                return Sentence::new("stopped-running").of(resource).on(node).with("time", Word::Time(time));
+            }
+            "monitor" => Sentence::new("check-failed"),
+            "start" => Sentence::new("start-failed"),
+            "stop" => Sentence::new("stop-failed"),
+            "promote" => Sentence::new("promote-failed"),
+            task => Sentence::new("task-failed").with("task", Word::Text(task.to_owned())),
+        };
+        sentence.of(resource).on(node).with("time", Word::Time(time)).with("reason", reason(result))
+    }
+
+    /// The word with this name.
+    pub fn word(&self, name: &str) -> Option<&Word> {
+        self.words.iter().find(|(known, _)| *known == name).map(|(_, word)| word)
+    }
+
+    /// Whether it names this resource or node.
+    pub fn names(&self, name: &str) -> bool {
+        self.words.iter().any(|(_, word)| match word {
+            Word::Resource(named) | Word::Node(named) => named == name,
+            Word::Part(part) => part.names(name),
+            _ => false,
+        })
+    }
+
+    /// In English, without a full stop. `clock` writes a moment, given in milliseconds since 1970.
+    pub fn english(&self, clock: &dyn Fn(i64) -> String) -> String {
+        static TEXTS: LazyLock<Texts> = LazyLock::new(|| Texts::read(&[ENGLISH]));
+        let written = |piece| match piece {
+            Piece::Plain(text) => text.to_owned(),
+            Piece::Word(name) => match self.word(name) {
+                Some(Word::Resource(text) | Word::Node(text) | Word::Text(text)) => text.clone(),
+                Some(Word::Time(time)) => clock(*time),
+                Some(Word::Span(milliseconds)) => span(*milliseconds),
+                Some(Word::Part(part)) => part.english(clock),
+                None => String::new(),
+            },
+        };
+        pieces(TEXTS.get(self.key).unwrap_or(self.key)).map(written).collect()
+    }
+}
+
+/// What the agent has said, or else what its result means.
+fn reason(result: &Outcome) -> Word {
+    Word::Part(Sentence::new(match (result.status, result.code) {
+        (TIMED_OUT, _) => "reason-timeout",
+        (NO_AGENT, _) => "reason-no-agent",
+        _ if !result.said.is_empty() => return Word::Text(result.said.trim_end_matches('.').to_owned()),
+        (DONE, 1) => "reason-error",
+        (DONE, 2 | 6) => "reason-parameters",
+        (DONE, 4) => "reason-permission",
+        (DONE, 5) => "reason-not-installed",
+        (DONE, NOT_RUNNING) => "reason-not-running",
+        (DONE, code) => return Word::Text(result_text(code).to_owned()),
+        (status, _) => return Word::Text(execution_status_text(status).to_owned()),
+    }))
+}
+
+/// A length of time as people say it: `0.3 s`, `45 s`, `5 min`, `3 h`, `12 d`.
+pub fn span(milliseconds: u64) -> String {
+    match milliseconds / 1000 {
+        ..10 => {
+            let tenths = milliseconds.div_ceil(100);
+            format!("{}.{} s", tenths / 10, tenths % 10)
+        }
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds @ ..7200 => format!("{} min", seconds / 60),
+        seconds @ ..172_800 => format!("{} h", seconds / 3600),
+        seconds => format!("{} d", seconds / 86_400),
+    }
+}
+
+/// The time of day in UTC, for whoever does not know the reader's zone: `14:02:11 UTC`.
+pub fn utc(time: i64) -> String {
+    let seconds = time.div_euclid(1000).rem_euclid(86_400);
+    format!("{:02}:{:02}:{:02} UTC", seconds / 3600, seconds / 60 % 60, seconds % 60)
+}
