@@ -30,6 +30,9 @@ contents:
   - src: ${STAGE}/metronome-arbiter.service
     dst: /usr/lib/systemd/system/metronome-arbiter.service
     file_info: { mode: 0644 }
+  - src: ${STAGE}/metronome-console.service
+    dst: /usr/lib/systemd/system/metronome-console.service
+    file_info: { mode: 0644 }
   - src: ${STAGE}/logrotate
     dst: /etc/logrotate.d/metronome
     type: config|noreplace

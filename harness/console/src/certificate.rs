@@ -33,6 +33,11 @@ impl Certificate {
         Ok(Certificate { chain: chain.to_owned(), key: key.to_owned(), files, config, summaries, warned: None })
     }
 
+    /// The certificate of the chain that ends first.
+    pub(super) fn first_to_end(&self) -> Option<&Summary> {
+        self.summaries.iter().min_by_key(|summary| summary.end)
+    }
+
     /// What the next connection gets: the newest certificate that fits its key. News and daily warnings go to the terminal.
     pub(super) fn current(&mut self) -> Arc<ServerConfig> {
         if self.files.changed() {

@@ -1,19 +1,24 @@
 //! Changes, as commands of the shell: carried out on a copy first, with what the scheduler would make of it, then on the cluster by the same
 //! functions as `crm` has.
 
-use super::snapshot::{Form, HIDDEN, Resource, State};
+use super::snapshot::{Form, HIDDEN, Resource, State, option_in, set_options};
+use super::tasks::option_complaint;
+use super::texts::t;
+use agents::process::Places;
 use cib_core::crmsh::{
-    Agents, Checked, Circumstances, Configuration, Keyword, Level, Line, Message, Preferences, Running, Said,
-    Strictness, command, logical_lines,
+    Agents, Checked, Children, Circumstances, Configuration, Keyword, Level, Line, Message, Object, Preferences,
+    Running, Said, Strictness, command, logical_lines,
 };
+use cib_core::options::cluster_option;
+use cib_core::rules::parse_boolean;
 use cib_core::schema;
 use cib_core::xml::{Document, XmlNode};
 use harness_drive::cluster::Request;
 use harness_shell::cib_tools::local_now;
-use harness_shell::cluster::Live;
 use harness_shell::history::{is_secret, without_secrets};
 use harness_shell::resource_agents::SystemAgents;
 use harness_shell::scheduler::{arguments, run};
+use maud::{Markup, html};
 use policy_core::display::report::Report;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,22 +35,20 @@ impl Plan {
     ///
     /// # Errors
     /// What is wrong with one, in the shell's words.
-    pub(super) fn read(text: &str) -> Result<Plan, String> {
+    pub(super) fn read(text: &str) -> Result<Plan, Markup> {
         let mut plan = Plan { lines: Vec::new(), words: Vec::new() };
         for line in logical_lines(text).into_iter().filter(|line| !line.is_comment()) {
             let text = line.text.trim();
             let text = text.strip_prefix("crm ").unwrap_or(text).trim();
-            let tokens = Line::typed(text).tokens().map_err(|error| error.to_string())?;
+            let tokens = Line::typed(text).tokens().map_err(|error| html! { (error) })?;
             if !tokens.is_empty() {
                 plan.lines.push(text.to_owned());
                 plan.words.push(tokens.into_iter().map(|token| token.text).collect());
             }
         }
-        if plan.lines.is_empty() { Err("There is no command.".to_owned()) } else { Ok(plan) }
+        if plan.lines.is_empty() { Err(t!("no-command")) } else { Ok(plan) }
     }
-}
 
-impl Plan {
     /// The lines without values that are secret by their names, to be kept and shown later.
     pub(super) fn without_secrets(&self) -> Vec<String> {
         let hidden = |words: &[String]| {
@@ -76,70 +79,193 @@ pub(super) fn quoted(word: &str) -> String {
     }
 }
 
-/// What commands make of a copy.
+/// What a change makes of a copy.
 pub(super) struct Draft {
     pub(super) after: Document,
-    /// What they said.
+    /// What its commands said.
     pub(super) said: Vec<String>,
-    /// Why they cannot be carried out.
-    pub(super) refused: Option<String>,
-    /// What is wrong with the result: the shell would ask whether it is meant.
-    pub(super) doubts: Vec<String>,
+    /// Why it cannot be made.
+    pub(super) refused: Option<Markup>,
+    /// What is wrong with the result, or dangerous: somebody has to say that it is meant.
+    pub(super) doubts: Vec<Markup>,
     /// What is asked of the cluster besides.
-    orders: Vec<Request>,
+    pub(super) orders: Vec<Request>,
+    /// Resources that have to be stopped before the rest is done.
+    pub(super) halts: Vec<String>,
+    /// Nodes that it fences.
+    pub(super) fenced: Vec<String>,
 }
 
-/// Carries them out on a copy. `here`: the node that is meant where none is named.
-pub(super) fn draft(plan: &Plan, before: &Document, here: Option<&str>) -> Draft {
-    let agents = SystemAgents::default();
-    let mut draft =
-        Draft { after: before.clone(), said: Vec::new(), refused: None, doubts: Vec::new(), orders: Vec::new() };
+/// Carries out commands on a copy. `here`: the node that is meant where none is named.
+pub(super) fn draft(plan: &Plan, before: &Document, here: Option<&str>, places: &Places) -> Draft {
+    let (agents, mut draft) = (SystemAgents::at(places.clone()), Draft::of(before));
+    // What was told to stop may be deleted: that waits until it has.
+    let mut stopping = false;
     for (line, words) in plan.lines.iter().zip(&plan.words) {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        if let Err(refused) = draft.step(&words, here, &agents) {
-            draft.refused = Some(if refused.is_empty() {
-                format!("'{line}' is no command that changes something here.")
-            } else {
-                refused
-            });
+        stopping |= words.starts_with(&["resource", "stop"]);
+        let done = match words[..] {
+            ["configure", "delete" | "rm", ref ids @ ..] if !stopping => protect_running(&draft.after, ids),
+            _ => Ok(()),
+        };
+        if let Err(refused) = done.and_then(|()| draft.step(&words, here, &agents)) {
+            draft.refused = Some(if refused.0.is_empty() { t!("no-change-command", line = line) } else { refused });
             return draft;
         }
     }
-    if schema::validate(&draft.after).is_err() {
-        draft.refused = Some("Update does not conform to the configured schema".to_owned());
-    } else if plan.words.iter().any(|words| words[0] == "configure") {
-        draft.doubts = doubts(before, &draft.after, &agents);
+    draft.examine(before, plan.words.iter().any(|words| words[0] == "configure").then_some(&agents));
+    draft
+}
+
+/// The configuration of a CIB, without its status.
+pub(super) fn configuration(cib: &Document) -> Document {
+    cib.fragment(cib.child(cib.root(), "configuration").unwrap_or(cib.root()))
+}
+
+/// Takes back, on a copy of `cib`, a change from the configuration `old` to `new`. What has been changed since then stays.
+pub(super) fn undo(old: &Document, new: &Document, cib: &Document, places: &Places) -> Draft {
+    let (mut draft, present) = (Draft::of(cib), configuration(cib));
+    match cib_core::merge(new, &present, old) {
+        Err(_) => draft.refused = Some(t!("undo-conflict")),
+        Ok(merged) if cib_core::diff(&present, &merged).is_empty() => draft.refused = Some(t!("undo-nothing")),
+        Ok(merged) => {
+            let root = draft.after.root();
+            let replaced = draft.after.child(root, "configuration");
+            draft.after.copy_before(root, replaced, &merged, merged.root());
+            replaced.into_iter().for_each(|replaced| draft.after.remove(replaced));
+            draft.examine(cib, Some(&SystemAgents::at(places.clone())));
+        }
     }
     draft
 }
 
+/// The ids of the primitives in a configuration.
+fn primitives(cib: &Document) -> BTreeSet<&str> {
+    let all = cib.path(cib.root(), &["configuration", "resources"]).into_iter().flat_map(|all| cib.descendants(all));
+    all.filter(|&one| cib.name(one) == "primitive").filter_map(|one| cib.id(one)).collect()
+}
+
+/// Whether a cluster with these options fences.
+fn fences(options: &BTreeMap<String, String>, name: &str) -> bool {
+    cluster_option(name).and_then(|option| option_in(options, option)).and_then(parse_boolean) != Some(false)
+}
+
 impl Draft {
-    fn step(&mut self, words: &[&str], here: Option<&str>, agents: &dyn Agents) -> Result<(), String> {
+    fn of(cib: &Document) -> Draft {
+        let (said, doubts, orders, halts, fenced) = Default::default();
+        Draft { after: cib.clone(), said, refused: None, doubts, orders, halts, fenced }
+    }
+
+    /// Looks at the result: whether it is possible, whether it is doubtful, and what has to stop for it. With `agents`, the shell's check is made, too.
+    fn examine(&mut self, before: &Document, agents: Option<&SystemAgents>) {
+        let (old, new) = (set_options(before), set_options(&self.after));
+        let changed = new.iter().filter(|(name, value)| old.get(*name) != Some(value));
+        let wrong = changed.filter_map(|(name, value)| Some((name, option_complaint(cluster_option(name)?, value)?)));
+        self.refused = wrong.map(|(name, complaint)| html! { (name) ": " (complaint) }).next();
+        if schema::validate(&self.after).is_err() {
+            self.refused = Some(t!("against-schema"));
+        }
+        for (name, warning) in [("fencing-enabled", "fencing-off"), ("startup-fencing", "startup-fencing-off")] {
+            if fences(&old, name) && !fences(&new, name) {
+                self.doubts.push(t!(warning));
+            }
+        }
+        let found = agents.map(|agents| doubts(before, &self.after, agents)).unwrap_or_default();
+        self.doubts.extend(found.into_iter().map(|doubt| html! { span lang="en" { (doubt) } }));
+        let gone: Vec<&str> = primitives(before).difference(&primitives(&self.after)).copied().collect();
+        let running = running_among(before, &gone);
+        self.halts.extend(running);
+    }
+
+    /// A copy of a CIB in which the resources are stopped that have to be.
+    pub(super) fn halted(&self, cib: &Document) -> Document {
+        let mut halted = cib.clone();
+        for id in &self.halts {
+            let mut circumstances = Circumstances::default();
+            circumstances.children = Children::Always;
+            command(&mut halted, &["resource", "stop", id], &mut circumstances);
+        }
+        halted
+    }
+
+    fn step(&mut self, words: &[&str], here: Option<&str>, agents: &dyn Agents) -> Result<(), Markup> {
         match words {
             ["resource", "cleanup" | "refresh", rest @ ..] => return self.clean_up(rest),
-            ["configure", "delete" | "rm", ids @ ..] => protect_running(&self.after, ids)?,
+            ["resource", "restart", id] => return self.restart(id),
+            ["node", "fence", name] => return self.fence(name),
             ["node", "online", names @ ..] => self.end_standby_until_reboot(names, here),
             _ => {}
         }
         let mut circumstances = Circumstances::default();
         (circumstances.now, circumstances.agents) = (Some(local_now()), agents);
-        circumstances.here = here.map(str::to_owned);
-        let outcome = command(&mut self.after, words, &mut circumstances).ok_or_else(String::new)?;
+        // The shell would ask; here the preview shows it.
+        (circumstances.here, circumstances.children) = (here.map(str::to_owned), Children::Always);
+        let outcome = command(&mut self.after, words, &mut circumstances).ok_or_else(Markup::default)?;
         let said: Vec<String> =
             outcome.said.iter().map(Said::to_string).filter(|text| !text.trim().is_empty()).collect();
         if !outcome.done {
-            return Err(if said.is_empty() { "It cannot be done.".to_owned() } else { said.join("\n") });
+            return Err(if said.is_empty() {
+                t!("cannot-be-done")
+            } else {
+                html! { (said.join("\n")) }
+            });
         }
         self.said.extend(said);
         Ok(())
     }
 
+    /// It is stopped, and then the configuration is as it was.
+    fn restart(&mut self, id: &str) -> Result<(), Markup> {
+        if Running::new(&self.after).places(id).is_empty() {
+            return Err(t!("restart-stopped", resource = id));
+        }
+        self.halts.push(id.to_owned());
+        Ok(())
+    }
+
+    /// As the shell does it: with the attribute `terminate`, which the copy gets for the preview.
+    fn fence(&mut self, name: &str) -> Result<(), Markup> {
+        let cib = &mut self.after;
+        let status = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
+        let state = { status }.find(|&state| cib.attr(state, "uname") == Some(name));
+        let state = state.ok_or_else(|| t!("wrong-node", value = name))?;
+        let resources = cib.path(cib.root(), &["configuration", "resources"]).into_iter();
+        let has_device =
+            resources.flat_map(|all| cib.descendants(all)).any(|one| cib.attr(one, "class") == Some("stonith"));
+        let options = set_options(cib);
+        let has_watchdog = options.get("have-watchdog").and_then(|value| parse_boolean(value)) == Some(true);
+        if !fences(&options, "fencing-enabled") || !(has_device || has_watchdog) {
+            return Err(t!("fence-impossible"));
+        }
+        let pair = ["transient_attributes", "instance_attributes"].into_iter().fold(state, |above, part| {
+            cib.child(above, part).unwrap_or_else(|| {
+                let made = cib.append(above, part);
+                cib.set_attr(made, "id", &format!("{part}-{name}"));
+                made
+            })
+        });
+        let pair = cib.append(pair, "nvpair");
+        for (attribute, value) in [("id", &*format!("terminate-{name}")), ("name", "terminate"), ("value", "true")] {
+            cib.set_attr(pair, attribute, value);
+        }
+        let (node, value) = (Some(name.to_owned()), Some("true".to_owned()));
+        self.orders.push(Request::SetAttribute {
+            node,
+            name: "terminate".to_owned(),
+            value,
+            delay_ms: None,
+            permanent: false,
+        });
+        self.fenced.push(name.to_owned());
+        Ok(())
+    }
+
     /// Failures are forgotten, and the resource is looked at anew. On the copy they are just gone.
-    fn clean_up(&mut self, words: &[&str]) -> Result<(), String> {
+    fn clean_up(&mut self, words: &[&str]) -> Result<(), Markup> {
         let words: Vec<&str> = words.iter().copied().filter(|word| *word != "force").collect();
         let (resource, node) = (words.first().copied(), words.get(1).copied());
         if let Some(id) = resource.filter(|id| Configuration::new(&self.after).find_resource(id).is_none()) {
-            return Err(format!("crm_resource: Resource '{id}' not found\nError performing operation: No such object"));
+            return Err(t!("wrong-resource", value = id));
         }
         let owned = |word: Option<&str>| word.map(str::to_owned);
         self.orders.push(Request::CleanUp { resource: owned(resource), node: owned(node) });
@@ -180,55 +306,79 @@ impl Draft {
     }
 }
 
-/// As the shell does: what runs is stopped first.
-fn protect_running(cib: &Document, ids: &[&str]) -> Result<(), String> {
+/// Those of these resources that run, and that the cluster would stop.
+fn running_among(cib: &Document, ids: &[&str]) -> Vec<String> {
     let mut copy = Configuration::new(cib);
     copy.protect(Running::new(cib));
-    match copy.running_among(ids) {
+    copy.running_among(ids)
+}
+
+/// As the shell does: what runs is stopped first.
+fn protect_running(cib: &Document, ids: &[&str]) -> Result<(), Markup> {
+    match running_among(cib, ids) {
         running if running.is_empty() => Ok(()),
-        running => Err(format!("{} runs: stop it first, then delete it.", running.join(", "))),
+        running => Err(t!("delete-running", resource = running.join(", "))),
     }
 }
 
-/// The objects of a configuration by id, each in the shell's language.
+/// The objects of a configuration by id, each as XML.
 fn objects(copy: &Configuration<'_>) -> BTreeMap<String, String> {
-    let ids = copy.objects().into_iter().map(|object| copy.object_id(object).to_owned());
-    ids.map(|id| (id.clone(), copy.save_selection(&copy.select(&[&id])))).collect()
+    let xml = |object: Object| (copy.object_id(object).to_owned(), copy.document().fragment(object.node).write());
+    copy.objects().into_iter().map(xml).collect()
+}
+
+/// An object in the shell's language; `None` if there is none.
+fn written(copy: &Configuration<'_>, id: &str) -> Option<String> {
+    Some(copy.save_selection(&copy.select(&[id]))).filter(|text| !text.trim().is_empty())
+}
+
+/// The ids of the objects that are new, gone or different. One is not different because a member of it is.
+fn changed(old: &Configuration<'_>, new: &Configuration<'_>) -> BTreeSet<String> {
+    let (was, is) = (objects(old), objects(new));
+    let ids = was.keys().chain(is.keys()).filter(|id| was.get(*id) != is.get(*id));
+    ids.filter(|id| written(old, id) != written(new, id)).cloned().collect()
 }
 
 /// What the shell's check finds in the objects that are new or different.
 fn doubts(before: &Document, after: &Document, agents: &dyn Agents) -> Vec<String> {
-    let known = objects(&Configuration::new(before));
     let mut copy = Configuration::with_agents(after, agents, Preferences::default());
+    let ids = changed(&Configuration::new(before), &copy);
     copy.take_messages();
-    let now = objects(&copy);
-    let changed = copy.objects().into_iter().filter(|&object| {
-        let id = copy.object_id(object);
-        object.keyword != Keyword::Node && known.get(id) != now.get(id)
-    });
-    let changed: Vec<_> = changed.collect();
+    let mut changed = copy.objects();
+    changed.retain(|&object| object.keyword != Keyword::Node && ids.contains(copy.object_id(object)));
     let found = copy.check(&changed, Strictness::Strict);
     let grave = |message: &Message| matches!(message.level, Level::Error | Level::Warning);
     let messages = copy.take_messages().into_iter().filter(grave).map(|message| message.to_string());
     if found == Checked::Fine { Vec::new() } else { messages.collect() }
 }
 
-/// What differs between two configurations, in the shell's language: what was there, and what is there.
+/// What differs between two configurations, in the shell's language and without secrets: what was there, and what is there.
 pub(super) fn difference(before: &Document, after: &Document) -> Vec<(Option<String>, Option<String>)> {
-    let (old, new) = (objects(&Configuration::new(before)), objects(&Configuration::new(after)));
-    let shown = |cib: &Document| objects(&Configuration::new(&without_secrets(cib)));
-    let (mut old_shown, mut new_shown) = (shown(before), shown(after));
-    let ids: BTreeSet<&String> = old.keys().chain(new.keys()).filter(|id| old.get(*id) != new.get(*id)).collect();
-    ids.into_iter().map(|id| (old_shown.remove(id), new_shown.remove(id))).collect()
+    let ids = changed(&Configuration::new(before), &Configuration::new(after));
+    let [old, new] = [before, after].map(|cib| Configuration::new(&without_secrets(&without_status(cib))));
+    ids.iter().map(|id| (written(&old, id), written(&new, id))).collect()
 }
+
+/// A copy of a CIB with an empty status, which is the larger part of most.
+pub(super) fn without_status(cib: &Document) -> Document {
+    let mut copy = cib.clone();
+    copy.child(copy.root(), "status").into_iter().for_each(|status| copy.clear(status));
+    copy
+}
+
+/// Where a resource runs: its nodes, each with whether it is promoted there. `None` if it is not in the configuration.
+pub(super) type Nodes = Option<Vec<(String, bool)>>;
+
+/// A resource that is elsewhere than before: its id, where it was, and where it is.
+pub(super) type Shift = (String, Nodes, Nodes);
 
 /// What the scheduler would do.
 #[derive(Debug, Default)]
 pub(super) struct Foreseen {
     /// Its actions, each in a line.
     pub(super) actions: Vec<String>,
-    /// Resources that end up elsewhere: their ids, where they are, and where they will be.
-    pub(super) places: Vec<(String, String, String)>,
+    /// Resources that end up elsewhere.
+    pub(super) places: Vec<Shift>,
 }
 
 /// Lets the scheduler work on a copy until nothing is left to do.
@@ -244,7 +394,7 @@ pub(super) fn foresee(before: &State, cib: &Document) -> Result<Foreseen, String
     let actions = outcome.report.elements().map(actions).unwrap_or_default();
     let result = outcome.result.ok_or("the scheduler came to no result")?;
     let result = Document::parse_with(&result, &cib_core::xml::Limits::file()).map_err(|error| error.to_string())?;
-    Ok(Foreseen { actions, places: moved(before, &State::read(&result, None)?) })
+    Ok(Foreseen { actions, places: moved(before, &State::displayed(result)?) })
 }
 
 fn actions(doc: &Document) -> Vec<String> {
@@ -268,77 +418,29 @@ fn actions(doc: &Document) -> Vec<String> {
     lines.collect()
 }
 
-/// Where each resource is: its nodes, with the role where there is a choice.
-pub(super) fn places(state: &State) -> BTreeMap<String, String> {
-    let mut places: BTreeMap<String, Vec<String>> = BTreeMap::new();
+/// Where each resource is.
+fn places(state: &State) -> BTreeMap<&str, Vec<(String, bool)>> {
+    let mut places: BTreeMap<&str, Vec<(String, bool)>> = BTreeMap::new();
     let all = state.resources.iter().flat_map(Resource::all);
-    for resource in all.filter(|resource| resource.form == Form::Primitive) {
-        let role = if resource.role == "Promoted" { " (promoted)" } else { "" };
-        let nodes = resource.nodes.iter().map(|node| format!("{node}{role}"));
-        places.entry(resource.id.clone()).or_default().extend(nodes);
+    for resource in all.filter(|one| one.form == Form::Primitive && (one.is_active() || !one.orphaned)) {
+        let nodes = resource.nodes.iter().map(|node| (node.clone(), resource.role == "Promoted"));
+        places.entry(&resource.id).or_default().extend(nodes);
     }
-    let told = |mut nodes: Vec<String>| {
-        nodes.sort_unstable();
-        if nodes.is_empty() { "stopped".to_owned() } else { nodes.join(", ") }
-    };
-    places.into_iter().map(|(id, nodes)| (id, told(nodes))).collect()
+    places.values_mut().for_each(|nodes| nodes.sort_unstable());
+    places
 }
 
 /// Resources that are elsewhere than before.
-pub(super) fn moved(before: &State, after: &State) -> Vec<(String, String, String)> {
-    let (mut old, new) = (places(before), places(after));
-    let gone = || "not there".to_owned();
-    let mut rows: Vec<_> =
-        new.into_iter().map(|(id, now)| (id.clone(), old.remove(&id).unwrap_or_else(gone), now)).collect();
-    rows.extend(old.into_iter().map(|(id, was)| (id, was, gone())));
-    rows.retain(|(_, was, now)| was != now);
-    rows
-}
-
-/// Why a change was not made.
-#[derive(Debug)]
-pub(super) enum NotMade {
-    /// The configuration is another one than that of the preview.
-    Outdated,
-    /// The reason.
-    Refused(String),
+pub(super) fn moved(before: &State, after: &State) -> Vec<Shift> {
+    let (old, new) = (places(before), places(after));
+    let ids: BTreeSet<&str> = old.keys().chain(new.keys()).copied().filter(|id| old.get(id) != new.get(id)).collect();
+    ids.into_iter().map(|id| (id.to_owned(), old.get(id).cloned(), new.get(id).cloned())).collect()
 }
 
 /// The version of a configuration, without that of its status.
 pub(super) fn version(cib: &Document) -> String {
     let attr = |name: &str| cib.attr(cib.root(), name).unwrap_or("0");
     format!("{}.{}", attr("admin_epoch"), attr("epoch"))
-}
-
-/// Makes the change: only what differs is sent, so that what others change at the same time stays.
-///
-/// # Errors
-/// Nothing was changed, and why.
-pub(super) fn make(plan: &Plan, seen: &str, live: &Live, here: Option<&str>) -> Result<Vec<String>, NotMade> {
-    let before = live.read().map_err(|error| NotMade::Refused(error.to_string()))?;
-    if version(&before) != seen {
-        return Err(NotMade::Outdated);
-    }
-    let draft = draft(plan, &before, here);
-    if let Some(refused) = draft.refused {
-        return Err(NotMade::Refused(refused));
-    }
-    // What cleaning up would do to the status stands in the copy for the preview alone.
-    let mut after = draft.after;
-    let root = after.root();
-    if let (Some(old), Some(new)) = (before.child(before.root(), "status"), after.child(root, "status")) {
-        after.remove(new);
-        after.copy(root, &before, old);
-    }
-    match live.write(&before, &after, "console") {
-        Ok(Ok(())) => {}
-        Ok(Err(code)) => return Err(NotMade::Refused(code.text().to_owned())),
-        Err(error) => return Err(NotMade::Refused(error.to_string())),
-    }
-    for order in draft.orders {
-        live.order(order).map_err(|error| NotMade::Refused(error.to_string()))?;
-    }
-    Ok(draft.said)
 }
 
 #[cfg(test)]
@@ -353,6 +455,47 @@ mod tests {
         }
         assert!(Plan::read("# only a remark\n\n").is_err());
         assert!(Plan::read("resource move 'web").is_err());
+    }
+
+    fn after(cib: &Document, text: &str) -> Draft {
+        draft(&Plan::read(text).unwrap(), cib, None, &Places::default())
+    }
+
+    fn cluster() -> Document {
+        let empty = "<cib validate-with='pacemaker-3.9' epoch='1' num_updates='0' admin_epoch='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>";
+        let mut cib = Document::parse(empty).unwrap();
+        cib_core::crmsh::configure(
+            &mut cib,
+            "primitive a Dummy params x=1\nprimitive b Dummy\ngroup g a b\nproperty dc-deadtime=9s",
+        )
+        .unwrap();
+        cib
+    }
+
+    #[test]
+    fn a_change_is_taken_back_and_later_ones_stay() {
+        let first = cluster();
+        let back = |made: &Document, now: &Document| {
+            undo(&configuration(&first), &configuration(made), now, &Places::default())
+        };
+        for text in ["resource stop g", "configure delete g a b", "configure delete g", "resource param a set x 2"] {
+            let made = after(&first, text).after;
+            let later = |cib: &Document| after(cib, "configure property dc-deadtime=7s").after;
+            let undone = back(&made, &later(&made));
+            assert!(undone.refused.is_none() && !difference(&first, &made).is_empty(), "{text}");
+            assert_eq!(difference(&later(&first), &undone.after), [], "{text}");
+            assert!(back(&made, &undone.after).refused.is_some(), "{text}: it is taken back already");
+        }
+        let made = after(&first, "resource param a set x 2").after;
+        assert!(back(&made, &after(&made, "resource param a set x 3").after).refused.is_some());
+    }
+
+    #[test]
+    fn options_are_checked_however_they_are_set() {
+        assert!(after(&cluster(), "configure property dc-deadtime=bananas").refused.is_some());
+        assert!(after(&cluster(), "configure property stonith-watchdog-timeout=bananas").refused.is_some());
+        let off = after(&cluster(), "configure property stonith-enabled=no");
+        assert!(off.refused.is_none() && off.doubts.iter().any(|doubt| doubt.0 == t!("fencing-off").0));
     }
 
     #[test]

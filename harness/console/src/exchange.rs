@@ -12,16 +12,32 @@ pub(super) struct Asked {
     pub(super) words: Vec<(String, String)>,
     pub(super) host: Option<String>,
     pub(super) origin: Option<String>,
+    /// The line `Accept-Language`.
+    pub(super) languages: String,
     pub(super) cookies: Vec<(String, String)>,
     /// The address of the other side.
     pub(super) peer: Option<IpAddr>,
 }
 
 impl Asked {
+    /// The address that was asked for, without a token, to go on with.
+    pub(super) fn address(&self) -> String {
+        let mut query = form_urlencoded::Serializer::new(String::new());
+        let query = query.extend_pairs(self.words.iter().filter(|(name, _)| name != "token")).finish();
+        own_address(&if query.is_empty() { self.path.clone() } else { format!("{}?{query}", self.path) }).to_owned()
+    }
+
     /// The value of a word; the first, if it was given twice.
     pub(super) fn value(&self, name: &str) -> Option<&str> {
         self.words.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
+}
+
+/// The address if it is one of this console, else that of the first page. `//host` and `/\host` lead to other sites.
+pub(super) fn own_address(address: &str) -> &str {
+    let page = address.strip_prefix('/').and_then(|rest| rest.split('?').next());
+    let is_own = page.is_some_and(|page| page.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-'));
+    if is_own && address.bytes().all(|byte| byte.is_ascii_graphic()) { address } else { "/" }
 }
 
 /// An answer.

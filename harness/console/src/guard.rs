@@ -2,12 +2,13 @@
 //! Changes are accepted from the console's own pages only.
 
 use super::exchange::Asked;
+use super::{accounts, locked};
 use sha2::{Digest, Sha256};
 use std::io::{self, Read};
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// Wrong attempts within [`PERIOD`] after which an address has to wait, and after which everybody has to.
@@ -56,6 +57,28 @@ impl Passwords {
     }
 }
 
+/// Who may log in, and what they may do.
+#[derive(Debug, Default)]
+pub(super) struct People {
+    pub(super) passwords: Passwords,
+    /// Whether the members of `haclient` may, with the passwords of their accounts.
+    pub(super) accounts: bool,
+    /// Those who may change nothing: names, and `@GROUP` for the members of a group of this machine.
+    pub(super) read_only: Vec<String>,
+}
+
+impl People {
+    /// # Errors
+    /// One of those who may only read is unknown: with a misspelt name somebody could change more than is meant.
+    pub(super) fn check(&self) -> Result<(), String> {
+        let is_known = |name: &str| self.passwords.0.iter().any(|(known, _)| known == name) || accounts::exists(name);
+        match self.read_only.iter().find(|name| !is_known(name)) {
+            Some(name) => Err(format!("'{name}' is to read only, but there is no such person or group")),
+            None => Ok(()),
+        }
+    }
+}
+
 /// A person who has logged in.
 struct Session {
     secret: String,
@@ -70,8 +93,10 @@ pub(super) struct Guard {
     cookie: String,
     /// The console speaks TLS: a browser has checked the name that it asked for.
     encrypted: bool,
-    passwords: Passwords,
+    people: People,
     sessions: Mutex<Vec<Session>>,
+    /// Held while a password is checked.
+    door: Mutex<()>,
     /// Wrong attempts with their addresses.
     wrong: Mutex<Vec<(Option<IpAddr>, Instant)>>,
 }
@@ -107,14 +132,13 @@ impl Refusal {
         }
     }
 
-    pub(super) fn text(self) -> &'static str {
+    /// The key of its text.
+    pub(super) fn key(self) -> &'static str {
         match self {
-            Refusal::Host => "This console answers at 127.0.0.1 and localhost only.\n",
-            Refusal::Token => {
-                "This console opens with the address that 'metronome console' printed when it started: it ends in ?token=...\n"
-            }
-            Refusal::Attempts => "Too many wrong attempts. Wait a minute.\n",
-            Refusal::Origin => "A change has to come from a page of this console. Open the page anew and try again.\n",
+            Refusal::Host => "refused-host",
+            Refusal::Token => "refused-token",
+            Refusal::Attempts => "refused-attempts",
+            Refusal::Origin => "refused-origin",
         }
     }
 }
@@ -131,19 +155,41 @@ fn same(a: &str, b: &str) -> bool {
     Sha256::digest(a) == Sha256::digest(b)
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Guard {
-    pub(super) fn new(token: String, address: SocketAddr, encrypted: bool, passwords: Passwords) -> Guard {
+    pub(super) fn new(token: String, address: SocketAddr, encrypted: bool, people: People) -> Guard {
         let cookie = format!("metronome-{}", address.port());
-        Guard { token, cookie, encrypted, passwords, sessions: Mutex::default(), wrong: Mutex::default() }
+        Guard {
+            token,
+            cookie,
+            encrypted,
+            people,
+            sessions: Mutex::default(),
+            door: Mutex::default(),
+            wrong: Mutex::default(),
+        }
     }
 
     /// Whether people can log in with a password.
     pub(super) fn has_passwords(&self) -> bool {
-        !self.passwords.0.is_empty()
+        self.people.accounts || !self.people.passwords.0.is_empty()
+    }
+
+    /// Whether a name is that of an account of this machine. The file with passwords comes first.
+    pub(super) fn is_account(&self, name: &str) -> bool {
+        self.people.accounts && self.people.passwords.0.iter().all(|(known, _)| known != name)
+    }
+
+    /// Whether somebody has the role that changes things. Whoever started the console has no name, and has it.
+    pub(super) fn may_change(&self, name: Option<&str>) -> bool {
+        let names =
+            |name: &str, one: &str| one.strip_prefix('@').map_or(one == name, |group| accounts::is_in(name, group));
+        name.is_none_or(|name| !self.people.read_only.iter().any(|one| names(name, one)))
+    }
+
+    /// Ends the session of whoever asks; returns a cookie that replaces its own.
+    pub(super) fn logout(&self, asked: &Asked) -> String {
+        locked(&self.sessions).retain(|session| !asked.cookies.iter().any(|(_, secret)| same(secret, &session.secret)));
+        self.set_cookie("") + "; Max-Age=0"
     }
 
     /// The secret in all forms, which other sites do not know.
@@ -194,7 +240,10 @@ impl Guard {
         }
         let mut sessions = locked(&self.sessions);
         sessions.retain(|session| session.since.elapsed() < SESSION);
-        sessions.iter().find(|session| same(&session.secret, secret)).map(|session| Some(session.name.clone()))
+        let name = sessions.iter().find(|session| same(&session.secret, secret))?.name.clone();
+        drop(sessions);
+        // Whoever is taken out of the group is out at once.
+        (!self.is_account(&name) || accounts::is_client(&name)).then_some(Some(name))
     }
 
     /// Checks name and password; returns the cookie of the session.
@@ -202,12 +251,15 @@ impl Guard {
         if !self.is_called_right(asked) || !is_from_here(asked) {
             return Err(Refusal::Origin);
         }
+        // One at a time, or many attempts could begin before the first is counted.
+        let _alone = locked(&self.door);
         if self.has_to_wait(asked.peer) {
             return Err(Refusal::Attempts);
         }
         let (name, password) = (asked.value("name").unwrap_or_default(), asked.value("password").unwrap_or_default());
         // All are compared, so that the time does not tell which names exist.
-        let known = self.passwords.0.iter().filter(|(n, p)| same(n, name) & same(p, password)).count() > 0;
+        let known = self.people.passwords.0.iter().filter(|(n, p)| same(n, name) & same(p, password)).count() > 0;
+        let known = known || self.is_account(name) && accounts::accepts(name, password);
         let Some(secret) = random().ok().filter(|_| known) else { return Err(self.wrong_attempt(asked.peer)) };
         let mut sessions = locked(&self.sessions);
         if sessions.len() >= SESSIONS {
@@ -259,7 +311,12 @@ mod tests {
 
     fn guard(passwords: &[(&str, &str)]) -> Guard {
         let passwords = passwords.iter().map(|(name, password)| ((*name).to_owned(), (*password).to_owned())).collect();
-        Guard::new(TOKEN.to_owned(), HOST.parse().unwrap(), false, Passwords(passwords))
+        Guard::new(
+            TOKEN.to_owned(),
+            HOST.parse().unwrap(),
+            false,
+            People { passwords: Passwords(passwords), accounts: false, read_only: vec!["ben".to_owned()] },
+        )
     }
 
     fn asked(host: &str, cookie: Option<&str>, words: &[(&str, &str)]) -> Asked {
@@ -330,6 +387,9 @@ mod tests {
         let cookie = login("anna", "correct horse", own).unwrap();
         let secret = cookie.split(['=', ';']).nth(1).unwrap();
         assert_eq!(guard.admits(&asked(HOST, Some(secret), &[])), Ok(Admitted::WithCookie(Some("anna".to_owned()))));
+        assert_eq!([None, Some("anna"), Some("ben")].map(|name| guard.may_change(name)), [true, true, false]);
+        guard.logout(&asked(HOST, Some(secret), &[]));
+        assert_eq!(guard.admits(&asked(HOST, Some(secret), &[])), Err(Refusal::Token));
     }
 
     #[test]

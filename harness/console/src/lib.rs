@@ -16,15 +16,22 @@
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
 
+mod accounts;
 mod certificate;
 mod change;
+mod constraints;
+mod deeds;
 mod exchange;
 mod guard;
+mod journal;
+mod layout;
 mod pages;
 mod server;
 mod setups;
 mod snapshot;
 mod source;
+mod tasks;
+mod texts;
 mod timeline;
 mod watch;
 
@@ -32,8 +39,13 @@ use certificate::Certificate;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
+
+/// Locks a mutex, also after a page has panicked with it.
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// What a button of the program around the console does: a sentence about what happened, or why it did not.
 type Act = Box<dyn Fn() -> Result<String, String> + Send + Sync>;
@@ -52,14 +64,11 @@ pub struct Console {
     listen: SocketAddr,
     token: Option<String>,
     buttons: Vec<Button>,
-    others: Option<Others>,
-}
-
-/// What is needed to let in people from other machines: files with the certificate, its private key, and passwords.
-struct Others {
-    certificate: PathBuf,
-    key: PathBuf,
-    passwords: PathBuf,
+    /// Files with the certificate and its private key.
+    tls: Option<(PathBuf, PathBuf)>,
+    passwords: Option<PathBuf>,
+    accounts: bool,
+    read_only: Vec<String>,
 }
 
 impl Console {
@@ -79,7 +88,10 @@ impl Console {
             listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
             token: None,
             buttons: Vec::new(),
-            others: None,
+            tls: None,
+            passwords: None,
+            accounts: false,
+            read_only: Vec::new(),
         }
     }
 
@@ -94,15 +106,26 @@ impl Console {
     }
 
     /// Lets in people from other machines, too, over TLS: files with the certificate chain and its private key, both PEM, and with a line `NAME:PASSWORD`
-    /// for each person. Only with this the console listens at an address that other machines reach.
+    /// for each person. Only with this or [`for_accounts`](Console::for_accounts) the console listens at an address that other machines reach.
     pub fn for_others(
         self,
         certificate: impl Into<PathBuf>,
         key: impl Into<PathBuf>,
         passwords: impl Into<PathBuf>,
     ) -> Console {
-        let (certificate, key, passwords) = (certificate.into(), key.into(), passwords.into());
-        Console { others: Some(Others { certificate, key, passwords }), ..self }
+        Console { tls: Some((certificate.into(), key.into())), passwords: Some(passwords.into()), ..self }
+    }
+
+    /// Lets in the members of this machine's group `haclient`, over TLS, with the passwords of their accounts: files with the certificate chain and its
+    /// private key, both PEM. Their changes are made in their names, so the cluster's access rules hold. Only root can start such a console.
+    pub fn for_accounts(self, certificate: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Console {
+        Console { tls: Some((certificate.into(), key.into())), accounts: true, ..self }
+    }
+
+    /// Lets somebody who logs in see everything and change nothing: a name, or `@GROUP` for the members of a group of this machine.
+    pub fn read_only(mut self, name: impl Into<String>) -> Console {
+        self.read_only.push(name.into());
+        self
     }
 
     /// Adds a button to the first page: its label, what it is good for in a sentence, and what it does.
@@ -122,34 +145,34 @@ impl Console {
     /// The address is taken, other machines reach it though nobody there could log in, a file cannot be used, or the token is too short.
     pub fn start(self) -> io::Result<Running> {
         let invalid = |text: &str| Err(io::Error::new(io::ErrorKind::InvalidInput, text));
-        if !self.listen.ip().is_loopback() && self.others.is_none() {
+        if !self.listen.ip().is_loopback() && self.tls.is_none() {
             return invalid(
-                "other machines reach this address: that needs a certificate, its key and a file with passwords",
+                "other machines reach this address: that needs a certificate, its key, and accounts or a file with passwords",
             );
         }
-        let (tls, passwords) = match &self.others {
-            None => (None, guard::Passwords::default()),
-            Some(others) => {
-                let passwords = guard::Passwords::read(&others.passwords).map_err(io::Error::other)?;
-                (Some(Certificate::read(&others.certificate, &others.key).map_err(io::Error::other)?), passwords)
-            }
+        if self.accounts {
+            accounts::usable().map_err(io::Error::other)?;
+        }
+        let passwords = self.passwords.as_deref().map(guard::Passwords::read).transpose().map_err(io::Error::other)?;
+        let people = guard::People {
+            passwords: passwords.unwrap_or_default(),
+            accounts: self.accounts,
+            read_only: self.read_only,
         };
+        people.check().map_err(io::Error::other)?;
+        let tls = self.tls.map(|(chain, key)| Certificate::read(&chain, &key)).transpose().map_err(io::Error::other)?;
         let token = self.token.map_or_else(guard::random, Ok)?;
         if token.len() < 16 || !token.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
             return invalid("a token has at least 16 characters, letters and digits");
         }
+        let playground = self.place.playground();
         let source = self.place.open().map_err(io::Error::other)?;
         let listener = std::net::TcpListener::bind(self.listen);
         let listener = listener.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", self.listen)))?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
-        let site = Arc::new(pages::Site {
-            guard: guard::Guard::new(token.clone(), address, tls.is_some(), passwords),
-            watch: watch::Watch::begin(source),
-            buttons: self.buttons,
-            deeds: std::sync::Mutex::default(),
-            pressed: std::sync::Mutex::default(),
-        });
+        let guard = guard::Guard::new(token.clone(), address, tls.is_some(), people);
+        let site = Arc::new(pages::Site::new(guard, source, self.buttons, playground));
         let (stop, stopped) = tokio::sync::oneshot::channel();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().max_blocking_threads(16).build()?;
         let encrypted = tls.is_some();

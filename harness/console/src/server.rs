@@ -2,6 +2,7 @@
 
 use super::certificate::Certificate;
 use super::exchange::{Asked, Reply};
+use super::locked;
 use super::pages::Site;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
@@ -56,7 +57,7 @@ pub(super) async fn serve(
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
             _ = looks.tick() => {
-                certificate.as_mut().map(Certificate::current);
+                current(&mut certificate, &site);
                 continue;
             }
             _ = &mut stop => return,
@@ -66,7 +67,7 @@ pub(super) async fn serve(
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
-        let (site, tls) = (site.clone(), certificate.as_mut().map(|it| TlsAcceptor::from(it.current())));
+        let (site, tls) = (site.clone(), current(&mut certificate, &site));
         tokio::spawn(async move {
             match tls {
                 None => speak(stream, peer.ip(), site).await,
@@ -79,6 +80,14 @@ pub(super) async fn serve(
             drop(place);
         });
     }
+}
+
+/// The server's side of TLS with the newest certificate, of which the pages get to know, too.
+fn current(certificate: &mut Option<Certificate>, site: &Site) -> Option<TlsAcceptor> {
+    let certificate = certificate.as_mut()?;
+    let acceptor = TlsAcceptor::from(certificate.current());
+    *locked(&site.certificate) = certificate.first_to_end().cloned();
+    Some(acceptor)
 }
 
 async fn speak(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, peer: IpAddr, site: Arc<Site>) {
@@ -124,6 +133,7 @@ async fn read(request: Request<Incoming>) -> Result<Asked, Reply> {
         words: pairs(head.uri.query().unwrap_or_default().as_bytes()),
         host: line(header::HOST).map(str::to_owned),
         origin: line(header::ORIGIN).map(str::to_owned),
+        languages: line(header::ACCEPT_LANGUAGE).unwrap_or_default().to_owned(),
         cookies: cookies.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
     };
     if changes {

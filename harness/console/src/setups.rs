@@ -1,63 +1,45 @@
 //! The usual set-ups: questions, and the shell's lines that the answers make. To add one, add a [`SetUp`] to [`ALL`].
 
 use super::change::quoted;
+use super::tasks::{Check, Field, Form};
+use super::texts::{self, t};
 
-/// A set-up.
+/// A set-up. Its title and what it is good for have the keys `setup.NAME` and `setup.NAME.about`.
 #[derive(Debug)]
 pub(super) struct SetUp {
     /// In addresses.
     pub(super) name: &'static str,
-    pub(super) title: &'static str,
-    /// What it is good for, and what has to be there before.
-    pub(super) about: &'static str,
-    pub(super) questions: &'static [Question],
+    questions: &'static [Question],
     /// Lines with `{name}` where the answer to that question stands. One with an optional answer that was not given is left out.
     template: &'static str,
 }
 
-/// A question.
+/// A question. Its label has the key `ask.NAME`, its help `ask.NAME.SETUP` or else `ask.NAME.help`.
 #[derive(Debug)]
-pub(super) struct Question {
-    pub(super) name: &'static str,
-    pub(super) label: &'static str,
-    pub(super) help: &'static str,
-    pub(super) default: &'static str,
+struct Question {
+    name: &'static str,
+    default: &'static str,
+    check: Check,
     /// A form asks for it until it is answered.
-    pub(super) required: bool,
+    required: bool,
 }
 
-const fn ask(name: &'static str, label: &'static str, default: &'static str, help: &'static str) -> Question {
-    Question { name, label, help, default, required: true }
+const fn ask(name: &'static str, default: &'static str, check: Check) -> Question {
+    Question { name, default, check, required: true }
 }
 
-const fn perhaps(name: &'static str, label: &'static str, help: &'static str) -> Question {
-    Question { name, label, help, default: "", required: false }
-}
-
-const ADDRESS: Question = ask(
-    "ip",
-    "Address",
-    "",
-    "The address that moves with the service, such as 192.0.2.10. No machine may have it now.",
-);
-const BITS: Question = ask(
-    "bits",
-    "Length of the network's prefix",
-    "24",
-    "24 is 255.255.255.0; 'ip address' shows it behind the machine's own address.",
-);
+const ADDRESS: Question = ask("ip", "", Check::Address);
+const BITS: Question = ask("bits", "24", Check::Prefix);
 
 /// All of them, in the order of the page.
 pub(super) const ALL: &[SetUp] = &[
     SetUp {
         name: "web",
-        title: "Address and web server",
-        about: "A web server with an address of its own. When its node fails, both start on another. Install the server on every node, and let only the cluster start it: systemctl disable --now nginx.",
         questions: &[
-            ask("id", "Name", "web", "What the group is called; its parts begin with it."),
+            ask("id", "web", Check::NewId),
             ADDRESS,
             BITS,
-            ask("unit", "Service", "nginx", "The systemd unit of the server, such as nginx or apache2."),
+            ask("unit", "nginx", Check::Any),
         ],
         template: "configure primitive {id}-ip ocf:heartbeat:IPaddr2 params ip={ip} cidr_netmask={bits} op monitor interval=10s timeout=20s
 configure primitive {id}-server systemd:{unit} op start interval=0s timeout=100s op stop interval=0s timeout=100s op monitor interval=20s timeout=100s
@@ -65,17 +47,15 @@ configure group {id} {id}-ip {id}-server",
     },
     SetUp {
         name: "database",
-        title: "DRBD and a database",
-        about: "A database whose files DRBD copies to a second node. The DRBD resource exists, is in sync, and holds a file system with the data. Clusters with shared data need fencing.",
         questions: &[
-            ask("id", "Name", "db", "What the group is called; its parts begin with it."),
-            ask("drbd", "DRBD resource", "r0", "As 'drbdadm status' names it."),
-            ask("device", "Device", "/dev/drbd0", "The device of that resource."),
-            ask("directory", "Directory", "/var/lib/postgresql", "Where the database has its files."),
-            ask("kind", "File system", "ext4", "ext4, xfs and so on."),
+            ask("id", "db", Check::NewId),
+            ask("drbd", "r0", Check::Any),
+            ask("device", "/dev/drbd0", Check::Path),
+            ask("directory", "/var/lib/postgresql", Check::Path),
+            ask("kind", "ext4", Check::Any),
             ADDRESS,
             BITS,
-            ask("unit", "Service", "postgresql", "The systemd unit of the database, such as postgresql or mariadb. Only the cluster may start it."),
+            ask("unit", "postgresql", Check::Any),
         ],
         template: "configure primitive {id}-drbd ocf:linbit:drbd params drbd_resource={drbd} op start interval=0s timeout=240s op promote interval=0s timeout=90s op demote interval=0s timeout=90s op stop interval=0s timeout=100s op monitor interval=15s role=Promoted timeout=20s op monitor interval=30s role=Unpromoted timeout=20s
 configure clone {id}-copies {id}-drbd meta promotable=true promoted-max=1 promoted-node-max=1 clone-max=2 clone-node-max=1 notify=true
@@ -88,18 +68,16 @@ configure order {id}-after-copy Mandatory: {id}-copies:promote {id}:start",
     },
     SetUp {
         name: "nfs",
-        title: "NFS server",
-        about: "A directory for others, from a disk that all nodes reach. What the server remembers of its clients lies on the same disk, so that they go on after a failover. Install nfs-kernel-server on every node, and let only the cluster start it.",
         questions: &[
-            ask("id", "Name", "nfs", "What the group is called; its parts begin with it."),
-            ask("device", "Device", "", "The shared disk, best by a name that is the same everywhere: /dev/disk/by-id/..."),
-            ask("directory", "Directory", "/srv/nfs", "Where it is mounted, and what is exported."),
-            ask("kind", "File system", "ext4", "ext4, xfs and so on."),
-            ask("clients", "Clients", "", "Who may mount it, such as 192.0.2.0/24."),
-            ask("options", "Options of the export", "rw,sync", "As in /etc/exports."),
+            ask("id", "nfs", Check::NewId),
+            ask("device", "", Check::Path),
+            ask("directory", "/srv/nfs", Check::Path),
+            ask("kind", "ext4", Check::Any),
+            ask("clients", "", Check::Host),
+            ask("options", "rw,sync", Check::Any),
             ADDRESS,
             BITS,
-            perhaps("node", "Preferred node", "It runs there if it can. May stay empty."),
+            Question { required: false, ..ask("node", "", Check::Node) },
         ],
         template: "configure primitive {id}-files ocf:heartbeat:Filesystem params device={device} directory={directory} fstype={kind} op start interval=0s timeout=60s op stop interval=0s timeout=60s op monitor interval=20s timeout=40s
 configure primitive {id}-server ocf:heartbeat:nfsserver params nfs_shared_infodir={directory}/.nfs op start interval=0s timeout=60s op stop interval=0s timeout=60s op monitor interval=20s timeout=40s
@@ -116,8 +94,24 @@ pub(super) fn find(name: &str) -> Option<&'static SetUp> {
 }
 
 impl SetUp {
+    /// Its questions as a form.
+    pub(super) fn form<'s>(&'static self) -> Form<'s> {
+        let field = |&Question { name, default, check, required }: &Question| {
+            let own = format!("ask.{name}.{}", self.name);
+            let help = t!(&if texts::find(&own).is_some() { own } else { format!("ask.{name}.help") });
+            Field { help, value: default.to_owned(), required, ..Field::new(name, t!(&format!("ask.{name}")), check) }
+        };
+        Form {
+            title: t!(&format!("setup.{}", self.name)),
+            about: t!(&format!("setup.{}.about", self.name)),
+            fields: self.questions.iter().map(field).collect(),
+            back: "/set-up".to_owned(),
+            lines: Box::new(|answer| Ok(self.lines(answer))),
+        }
+    }
+
     /// The shell's lines. An answer stands in them as it was given, whatever characters it has.
-    pub(super) fn lines<'a>(&self, answer: &dyn Fn(&str) -> &'a str) -> String {
+    fn lines(&self, answer: &dyn Fn(&str) -> String) -> String {
         let mut text = String::new();
         'lines: for line in self.template.lines() {
             let mut words = Vec::new();
@@ -128,11 +122,11 @@ impl SetUp {
                     if !word.contains(&place) {
                         continue;
                     }
-                    let given = answer(question.name).trim();
+                    let given = answer(question.name);
                     if given.is_empty() && !question.required {
                         continue 'lines;
                     }
-                    filled = filled.replace(&place, given);
+                    filled = filled.replace(&place, &given);
                 }
                 words.push(quoted(&filled));
             }
@@ -155,7 +149,7 @@ mod tests {
             Some(question) => question.default,
             None => "",
         };
-        setup.lines(&answer)
+        setup.lines(&|name| answer(name).to_owned())
     }
 
     #[test]
@@ -164,15 +158,15 @@ mod tests {
             let cib = Document::parse("<cib validate-with='pacemaker-3.9' epoch='1' num_updates='0' admin_epoch='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>").unwrap();
             let text = answered(setup);
             assert!(!text.contains('{'), "{text}");
-            let made = draft(&Plan::read(&text).unwrap(), &cib, None);
-            assert_eq!(made.refused, None, "{}", setup.name);
+            let made = draft(&Plan::read(&text).unwrap(), &cib, None, &Default::default());
+            assert!(made.refused.is_none(), "{}", setup.name);
             assert!(made.after.write().contains("<group "));
         }
     }
 
     #[test]
     fn answers_stay_one_word() {
-        let text = ALL[0].lines(&|name| if name == "unit" { "a b; c" } else { "x" });
+        let text = ALL[0].lines(&|name| if name == "unit" { "a b; c" } else { "x" }.to_owned());
         assert!(text.contains("'systemd:a b; c'"), "{text}");
     }
 }

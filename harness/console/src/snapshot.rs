@@ -1,21 +1,24 @@
 //! One moment of a cluster, as the pages need it: read from a CIB by the status display, with the scheduler's reasons beside it.
 
-use cib_core::crmsh::Configuration;
+use super::constraints::{self, Constraint};
+use cib_core::options::ClusterOption;
 use cib_core::rules::DateTime;
 use cib_core::xml::{Document, XmlNode};
 use harness_drive::cluster::NodeReport;
+use harness_node::journal::Outcome;
 use harness_shell::cib_tools::local_now;
 use harness_shell::cluster::{Live, fencing_history};
 use harness_shell::history::is_secret;
-use policy_core::display::report::{DISK_FAILURE, Monitor, Report, monitor};
+use policy_core::display::report::{DISK_FAILURE, Monitor, Report, execution_status_text, monitor};
 use policy_core::scheduler::model::{Level, Model, Wants};
 use policy_core::{Options, prepare, schedule};
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
-/// Constraints that `crm resource move` and `ban` leave begin so.
-const LEFTOVER: &str = "cli-";
+/// For so many resources the scheduler is asked why they are as they are: each answer takes time in a large cluster.
+const EXPLAINED: usize = 200;
 
 /// What stands where a secret is.
 pub(super) const HIDDEN: &str = "****";
@@ -29,6 +32,8 @@ pub(super) struct Snapshot {
     pub(super) taken: Option<SystemTime>,
     pub(super) cib: Arc<Document>,
     pub(super) state: Arc<State>,
+    /// Answers about this CIB that took long, by their questions.
+    answers: Arc<Mutex<BTreeMap<String, String>>>,
 }
 
 /// What a CIB says.
@@ -47,6 +52,8 @@ pub(super) struct State {
     pub(super) options: BTreeMap<String, String>,
     /// What is wrong with the configuration, in the scheduler's words.
     pub(super) complaints: Vec<String>,
+    /// For the id of each resource, the place of its outermost one in `resources`.
+    tops: BTreeMap<String, usize>,
 }
 
 /// A node.
@@ -113,8 +120,7 @@ pub(super) struct Failure {
     pub(super) resource: String,
     pub(super) task: String,
     pub(super) node: String,
-    pub(super) result: String,
-    pub(super) said: String,
+    pub(super) result: Outcome,
     /// Milliseconds since 1970, if it is known.
     pub(super) time: Option<i64>,
 }
@@ -123,30 +129,22 @@ pub(super) struct Failure {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fencing {
     pub(super) target: String,
-    pub(super) action: String,
-    pub(super) by: String,
     pub(super) status: String,
     /// Milliseconds since 1970, once it has ended.
     pub(super) time: Option<i64>,
 }
 
-/// A constraint, and whom it is about.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Constraint {
-    pub(super) id: String,
-    /// In the shell's language.
-    pub(super) text: String,
-    pub(super) about: Vec<String>,
-}
-
-impl Constraint {
-    /// Whether a move left it, and somebody should remove it.
-    pub(super) fn is_leftover(&self) -> bool {
-        self.id.starts_with(LEFTOVER)
-    }
-}
-
 impl Resource {
+    /// Its id in the configuration: without the number of an instance.
+    pub(super) fn configured_id(&self) -> &str {
+        self.id.split(':').next().unwrap_or(&self.id)
+    }
+
+    /// The nodes on which anything of it runs.
+    pub(super) fn places(&self) -> BTreeSet<&str> {
+        self.all().into_iter().flat_map(|part| &part.nodes).map(String::as_str).collect()
+    }
+
     /// Whether it is a leaf that runs, or has one.
     pub(super) fn is_active(&self) -> bool {
         !self.nodes.is_empty() || self.children.iter().any(Resource::is_active)
@@ -175,28 +173,42 @@ impl Snapshot {
     /// It is none that can be shown.
     pub(super) fn of(cib: Document, view: Option<NodeReport>, live: Option<&Live>) -> Result<Snapshot, String> {
         let state = State::read(&cib, live)?;
-        Ok(Snapshot { view, taken: None, cib: Arc::new(cib), state: Arc::new(state) })
+        Ok(Snapshot { view, taken: None, cib: Arc::new(cib), state: Arc::new(state), answers: Arc::default() })
+    }
+
+    /// The answer to a question about this CIB, which is worked out only once.
+    pub(super) fn answer(&self, question: String, work: impl FnOnce() -> String) -> String {
+        let answers = || crate::locked(&self.answers);
+        let known = answers().get(&question).cloned();
+        known.unwrap_or_else(|| {
+            let answer = work();
+            answers().entry(question).or_insert(answer).clone()
+        })
     }
 }
 
 impl State {
+    /// Only what the status display tells of a CIB: no reasons, constraints or options, which take longer.
+    pub(super) fn displayed(cib: Document) -> Result<State, String> {
+        display(&prepare(cib).map_err(|error| error.to_string())?, None, &options(false))
+    }
+
     pub(super) fn read(cib: &Document, live: Option<&Live>) -> Result<State, String> {
         let doc = prepare(cib.clone()).map_err(|error| error.to_string())?;
-        let now = local_now();
-        let clock = now.epoch_seconds();
-        let wants = Wants { trace: true, ..Wants::default() };
-        let options = Options { now: None, clock, utc_offset: now.offset(), wants };
-        let mut model = Model::read(&doc, &options).map_err(|error| error.to_string())?;
-        let mut what = Monitor::whole();
-        what.fencing.history = live.map(|live| fencing_history(live, None).map_err(|error| error.to_string()));
-        let mut report = Report::of_elements("console");
-        monitor(&mut model, &doc, &what, clock, &mut report);
-        let schedule = schedule(&doc, &options).map_err(|error| error.to_string())?;
-        let mut state = report.elements().map(read).unwrap_or_default();
-        for resource in &mut state.resources {
-            explain(resource, false, &|id| schedule.why(id, None));
+        let mut state = display(&doc, live, &options(false))?;
+        let schedule = schedule(&doc, &options(true)).map_err(|error| error.to_string())?;
+        let asked = Cell::new(0);
+        let why = |id: &str| match asked.replace(asked.get() + 1) {
+            ..EXPLAINED => schedule.why(id, None),
+            _ => Some(String::new()),
+        };
+        for (top, resource) in state.resources.iter_mut().enumerate() {
+            explain(resource, false, &why);
+            for part in resource.all().into_iter().filter(|part| part.form != Form::Replica) {
+                state.tops.extend([&*part.id, part.configured_id()].map(|id| (id.to_owned(), top)));
+            }
         }
-        state.constraints = constraints(cib);
+        state.constraints = constraints::read(cib);
         state.options = set_options(cib);
         state.cluster = state.options.get("cluster-name").cloned().unwrap_or_default();
         let grave =
@@ -205,17 +217,81 @@ impl State {
         Ok(state)
     }
 
-    /// A resource, wherever it stands in the tree.
-    pub(super) fn resource(&self, id: &str) -> Option<&Resource> {
-        self.resources.iter().flat_map(Resource::all).find(|resource| resource.id == id)
+    /// The outermost resource that one is part of, by its place in the list.
+    pub(super) fn top(&self, id: &str) -> Option<usize> {
+        self.tops.get(id).copied()
     }
 
-    /// Its id and those of all that it is part of.
-    pub(super) fn family(&self, id: &str) -> Vec<&str> {
-        let top = self.resources.iter().find(|top| top.all().iter().any(|part| part.id == id));
-        let parts = top.into_iter().flat_map(Resource::all);
-        parts.filter(|part| part.all().iter().any(|part| part.id == id)).map(|part| part.id.as_str()).collect()
+    /// The ids of all resources.
+    pub(super) fn ids(&self) -> impl Iterator<Item = &str> {
+        self.tops.keys().map(String::as_str)
     }
+
+    /// All instances of a resource, wherever it stands in the tree.
+    fn instances(&self, id: &str) -> Vec<&Resource> {
+        let mut all = self.top(id).map(|top| self.resources[top].all()).unwrap_or_default();
+        all.retain(|resource| resource.id == id || resource.configured_id() == id);
+        all
+    }
+
+    /// A resource, or its first instance.
+    pub(super) fn resource(&self, id: &str) -> Option<&Resource> {
+        self.instances(id).first().copied()
+    }
+
+    /// The nodes on which anything of a resource runs.
+    pub(super) fn places(&self, id: &str) -> Vec<&str> {
+        let nodes: BTreeSet<&str> = self.instances(id).into_iter().flat_map(Resource::places).collect();
+        nodes.into_iter().collect()
+    }
+
+    /// Its id and those of all that it is part of, the outermost first.
+    pub(super) fn family(&self, id: &str) -> Vec<&str> {
+        let parts = self.top(id).into_iter().flat_map(|top| self.resources[top].all());
+        let holds = |part: &&Resource| part.all().iter().any(|part| part.id == id || part.configured_id() == id);
+        let mut family: Vec<&str> = Vec::new();
+        for part in parts.filter(holds).filter(|part| part.form != Form::Replica) {
+            if !family.contains(&part.configured_id()) {
+                family.push(part.configured_id());
+            }
+        }
+        family
+    }
+
+    pub(super) fn node(&self, name: &str) -> Option<&Node> {
+        self.nodes.iter().find(|node| node.name == name)
+    }
+
+    /// The value of an option, if it is set under one of its names.
+    pub(super) fn option(&self, option: &ClusterOption) -> Option<&str> {
+        option_in(&self.options, option)
+    }
+}
+
+/// The value of an option among those that are set.
+pub(super) fn option_in<'o>(options: &'o BTreeMap<String, String>, option: &ClusterOption) -> Option<&'o str> {
+    options.get(option.name).or_else(|| options.get(option.older_name?)).map(String::as_str)
+}
+
+/// `trace`: whether the scheduler notes its reasons.
+fn options(trace: bool) -> Options {
+    let now = local_now();
+    Options {
+        now: None,
+        clock: now.epoch_seconds(),
+        utc_offset: now.offset(),
+        wants: Wants { trace, ..Wants::default() },
+    }
+}
+
+/// Lets the status display work on a prepared CIB.
+fn display(doc: &Document, live: Option<&Live>, options: &Options) -> Result<State, String> {
+    let mut model = Model::read(doc, options).map_err(|error| error.to_string())?;
+    let mut what = Monitor::whole();
+    what.fencing.history = live.map(|live| fencing_history(live, None).map_err(|error| error.to_string()));
+    let mut report = Report::of_elements("console");
+    monitor(&mut model, doc, &what, options.clock, &mut report);
+    Ok(report.elements().map(read).unwrap_or_default())
 }
 
 /// Reads what the status display tells programs.
@@ -263,23 +339,21 @@ fn read(doc: &Document) -> State {
         let key = attr(failure, "op_key");
         let task = attr(failure, "task");
         let resource = key.rsplit_once(&format!("_{task}_")).map_or(key.clone(), |(resource, _)| resource.to_owned());
-        let said = attr(failure, "exitreason");
+        let mut result = Outcome::default();
+        result.code = attr(failure, "exitcode").parse().unwrap_or(1);
+        let is_named = |status: &i32| execution_status_text(*status).eq_ignore_ascii_case(&attr(failure, "status"));
+        result.status = (0..16).find(is_named).unwrap_or(0);
+        result.said = Some(attr(failure, "exitreason")).filter(|said| said != "none").unwrap_or_default();
         Failure {
             resource: if resource.is_empty() { attr(failure, "id") } else { resource },
             task,
             node: attr(failure, "node"),
-            result: match attr(failure, "status").as_str() {
-                "complete" | "Done" | "done" | "" => attr(failure, "exitstatus"),
-                status => status.to_owned(),
-            },
-            said: if said == "none" { String::new() } else { said },
+            result,
             time: time(failure, "last-rc-change"),
         }
     });
-    let fencings = section("fence_history").map(|event| Fencing {
+    let fencings = section("fence_history").filter(|&event| attr(event, "action") != "on").map(|event| Fencing {
         target: attr(event, "target"),
-        action: attr(event, "action"),
-        by: attr(event, "delegate"),
         status: attr(event, "status"),
         time: time(event, "completed"),
     });
@@ -327,7 +401,7 @@ fn resource(doc: &Document, node: XmlNode, counts: &BTreeMap<String, Vec<(String
 fn explain(resource: &mut Resource, spare: bool, why: &dyn Fn(&str) -> Option<String>) {
     let spare = spare || matches!(resource.form, Form::Clone | Form::Bundle) && resource.is_active();
     let stopped = resource.form == Form::Primitive && !resource.is_active() && !spare;
-    if stopped || resource.failed || resource.blocked || !resource.managed {
+    if (stopped && !resource.disabled) || resource.failed || resource.blocked || !resource.managed {
         resource.reason = why(&resource.id);
     }
     let disabled = resource.disabled;
@@ -337,26 +411,8 @@ fn explain(resource: &mut Resource, spare: bool, why: &dyn Fn(&str) -> Option<St
     }
 }
 
-/// All constraints with the resources that they name.
-fn constraints(cib: &Document) -> Vec<Constraint> {
-    let Some(section) = cib.path(cib.root(), &["configuration", "constraints"]) else { return Vec::new() };
-    let copy = Configuration::new(cib);
-    let texts: BTreeMap<&str, String> =
-        copy.show_each().into_iter().map(|(object, text)| (copy.object_id(object), text)).collect();
-    let mut found = Vec::new();
-    for node in cib.children(section) {
-        let Some(id) = cib.id(node) else { continue };
-        let ends = ["rsc", "with-rsc", "first", "then"].into_iter().filter_map(|end| cib.attr(node, end));
-        let members =
-            cib.descendants(node).filter(|&part| cib.name(part) == "resource_ref").filter_map(|part| cib.id(part));
-        let about = ends.chain(members).map(str::to_owned).collect();
-        let text = texts.get(id).map_or("", String::as_str).trim().replace(" \\\n\t", " ");
-        found.push(Constraint { id: id.to_owned(), text, about });
-    }
-    found
-}
-
-fn set_options(cib: &Document) -> BTreeMap<String, String> {
+/// The cluster options that are set, by name.
+pub(super) fn set_options(cib: &Document) -> BTreeMap<String, String> {
     let options = cib.path(cib.root(), &["configuration", "crm_config"]);
     let sets = options.into_iter().flat_map(|options| cib.children_named(options, "cluster_property_set"));
     let pairs = sets.flat_map(|set| cib.children_named(set, "nvpair"));

@@ -2,10 +2,11 @@
 
 use super::snapshot::Snapshot;
 use cib_core::xml::{Document, Limits};
-use harness_drive::cluster;
-use harness_drive::control::{Answer, Question, Reply, Request};
+use harness_drive::cluster::{self, NodeReport};
+use harness_drive::control::{Answer, Question, Reply, Request, socket_path};
 use harness_shell::cluster::{Live, Silent};
 use harness_shell::history::{History, Period, gather, read_report};
+use harness_shell::playground::Controls;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -24,6 +25,12 @@ pub(super) enum Place {
 }
 
 impl Place {
+    /// The switches of the playground that its nodes belong to, if they do.
+    pub(super) fn playground(&self) -> Option<Controls> {
+        let Place::Nodes(sockets) = self else { return None };
+        Controls::of(&sockets.first().cloned().unwrap_or_else(socket_path))
+    }
+
     /// # Errors
     /// The report cannot be read.
     pub(super) fn open(self) -> Result<Arc<dyn Source>, String> {
@@ -71,17 +78,21 @@ struct Nodes {
 impl Source for Nodes {
     fn look(&self, known: Option<&Snapshot>) -> Result<Snapshot, String> {
         let current = self.current.load(Ordering::Relaxed);
-        let mut trouble = None;
+        let mut best = Err(String::new());
         for at in (0..self.nodes.len()).map(|step| (current + step) % self.nodes.len()) {
-            match look_at(&self.nodes[at], known) {
-                Ok(snapshot) => {
-                    self.current.store(at, Ordering::Relaxed);
-                    return Ok(snapshot);
-                }
-                Err(error) => trouble = trouble.or(Some(error)),
+            let found = status(&self.nodes[at]).map(|report| (at, report));
+            // A node with quorum knows more of the cluster than one that is cut off.
+            let is_enough = found.as_ref().is_ok_and(|(_, report)| report.quorate);
+            if at == current || is_enough || best.is_err() && found.is_ok() {
+                best = found;
+            }
+            if is_enough {
+                break;
             }
         }
-        Err(trouble.unwrap_or_default())
+        let (at, report) = best?;
+        self.current.store(at, Ordering::Relaxed);
+        look_at(&self.nodes[at], report, known)
     }
 
     fn history(&self, period: Period) -> Result<History, String> {
@@ -129,8 +140,8 @@ impl Report {
         };
         let cib = cib.ok_or_else(|| format!("{}: it holds no configuration that can be read", path.display()))?;
         let end = u64::try_from(past.1).unwrap_or(0);
-        let snapshot =
-            Snapshot { taken: Some(UNIX_EPOCH + Duration::from_millis(end)), ..Snapshot::of(cib, None, None)? };
+        let mut snapshot = Snapshot::of(cib, None, None)?;
+        snapshot.taken = Some(UNIX_EPOCH + Duration::from_millis(end));
         Ok(Report { snapshot, history, past })
     }
 }
@@ -153,20 +164,25 @@ impl Source for Report {
     }
 }
 
-fn look_at(live: &Live, known: Option<&Snapshot>) -> Result<Snapshot, String> {
+fn status(live: &Live) -> Result<NodeReport, String> {
     let asked = Question::Request(Request::Cluster(cluster::Request::Status));
-    let report = match live.inquire_for(PATIENCE, asked) {
-        Ok(Reply::Answer(Answer::Cluster(cluster::Answer::Status(report)))) => report,
-        Ok(_) => return Err("only a ring runs there, no whole node".to_owned()),
-        Err(Silent::Nobody { .. }) => return Err("no node runs here".to_owned()),
-        Err(error) => return Err(error.to_string()),
-    };
+    match live.inquire_for(PATIENCE, asked) {
+        Ok(Reply::Answer(Answer::Cluster(cluster::Answer::Status(report)))) => Ok(report),
+        Ok(_) => Err("only a ring runs there, no whole node".to_owned()),
+        Err(Silent::Nobody { .. }) => Err("no node runs here".to_owned()),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+fn look_at(live: &Live, report: NodeReport, known: Option<&Snapshot>) -> Result<Snapshot, String> {
     // The status of a node says which version of the CIB it has: most of the time nothing else has to be read.
     match known {
         Some(known)
             if known.view.as_ref().is_some_and(|view| view.version == report.version && view.name == report.name) =>
         {
-            Ok(Snapshot { view: Some(report), ..known.clone() })
+            let mut snapshot = known.clone();
+            snapshot.view = Some(report);
+            Ok(snapshot)
         }
         _ => {
             let cib = live.read().map_err(|error| error.to_string())?;

@@ -40,8 +40,38 @@ pub(super) struct Lane<'e> {
     /// When it was a member.
     pub(super) up: Vec<Bar>,
     /// When each resource ran there.
-    pub(super) resources: BTreeMap<String, Vec<Bar>>,
+    pub(super) resources: BTreeMap<&'e str, Vec<Bar>>,
     pub(super) marks: Vec<Mark<'e>>,
+    /// The load of its machine from a time on, in per cent of its processors.
+    pub(super) loads: Vec<(i64, u32)>,
+}
+
+impl Lane<'_> {
+    /// Leaves out what lies outside of a period, but for the loads.
+    pub(super) fn clip(&mut self, from: i64, to: i64) {
+        let is_inside = |bar: &Bar| bar.to >= from && bar.from <= to;
+        self.up.retain(is_inside);
+        self.resources.values_mut().for_each(|bars| bars.retain(is_inside));
+        self.resources.retain(|_, bars| !bars.is_empty());
+        self.marks.retain(|mark| (from..=to).contains(&mark.entry.time));
+    }
+
+    /// At each of these moments, which are in order: the sum of the weights of the resources that ran here.
+    pub(super) fn sums(&self, moments: &[i64], weight: impl Fn(&str) -> i64) -> Vec<i64> {
+        let mut steps = vec![0_i64; moments.len() + 1];
+        for (resource, bars) in &self.resources {
+            let weight = weight(resource);
+            for bar in bars {
+                steps[moments.partition_point(|moment| *moment < bar.from)] += weight;
+                steps[moments.partition_point(|moment| *moment < bar.to.max(bar.from))] -= weight;
+            }
+        }
+        let sums = steps[..moments.len()].iter().scan(0, |sum, step| {
+            *sum += step;
+            Some(*sum)
+        });
+        sums.collect()
+    }
 }
 
 /// What is so at the end of the time: resources with their nodes, and whether they are promoted.
@@ -52,20 +82,25 @@ type Open = (i64, bool);
 
 /// The picture of a time from entries in their order. What is not told is concluded: what stops had run before, and what runs `now` without having been
 /// started has run all the time.
-pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[String], now: &Now) -> Vec<Lane<'e>> {
+pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[String], now: &'e Now) -> Vec<Lane<'e>> {
     let mut lanes: BTreeMap<String, Lane<'e>> = BTreeMap::new();
     for name in members.iter().chain(entries.iter().map(|entry| &entry.node)) {
-        lanes.entry(name.clone()).or_insert_with(|| Lane { node: name.clone(), ..Lane::default() });
+        if !lanes.contains_key(name) {
+            lanes.insert(name.clone(), Lane { node: name.clone(), ..Lane::default() });
+        }
     }
-    let mut running: BTreeMap<(String, String), Open> = BTreeMap::new();
+    let mut running: BTreeMap<(&str, &'e str), Open> = BTreeMap::new();
     let mut there: BTreeMap<String, Option<i64>> = BTreeMap::new();
-    let mut told: BTreeSet<(String, String)> = BTreeSet::new();
+    let mut told: BTreeSet<(&str, &str)> = BTreeSet::new();
     for entry in entries {
         if let Some(sign) = sign(entry) {
             let place = entry.target.as_ref().filter(|target| lanes.contains_key(*target)).unwrap_or(&entry.node);
             if let Some(lane) = lanes.get_mut(place) {
                 lane.marks.push(Mark { sign, entry });
             }
+        }
+        if let Some((load, lane)) = entry.load.and_then(|load| Some((load, lanes.get_mut(&entry.node)?))) {
+            lane.loads.push((entry.time, load));
         }
         let Some(node) = &entry.target else { continue };
         let Some(lane) = lanes.get_mut(node) else { continue };
@@ -78,7 +113,7 @@ pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[St
                     lane.up.push(Bar { from: since, to: entry.time, promoted: false });
                 }
                 // What ran there is gone with it; what was not told of is not known to have run.
-                let here: Vec<_> = running.keys().filter(|(place, _)| place == node).cloned().collect();
+                let here: Vec<_> = running.keys().filter(|(place, _)| *place == node).copied().collect();
                 for key in here {
                     let open = running.remove(&key);
                     lane.resources.entry(key.1).or_default().extend(open.map(|open| bar(open, entry.time)));
@@ -86,9 +121,9 @@ pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[St
             }
             (Kind::Resource, Some(task)) => {
                 let (Some(resource), Some(result)) = (&entry.resource, &entry.result) else { continue };
-                let resource = resource.split(':').next().unwrap_or(resource).to_owned();
-                let key = (node.clone(), resource.clone());
-                let first = told.insert(key.clone());
+                let resource = resource.split(':').next().unwrap_or(resource);
+                let key = (node.as_str(), resource);
+                let first = told.insert(key);
                 let Some(runs) = after(task, result.code, result.status) else { continue };
                 // A look at something that has not been told of finds what has run for a while.
                 let since = if first && task == "monitor" && result.interval_ms > 0 { from } else { entry.time };
@@ -110,12 +145,12 @@ pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[St
         }
     }
     for (resource, node, promoted) in now {
-        if !told.contains(&(node.clone(), resource.clone())) {
-            running.insert((node.clone(), resource.clone()), (from, *promoted));
+        if !told.contains(&(node.as_str(), resource.as_str())) {
+            running.insert((node, resource), (from, *promoted));
         }
     }
     for ((node, resource), open) in running {
-        if let Some(lane) = lanes.get_mut(&node) {
+        if let Some(lane) = lanes.get_mut(node) {
             lane.resources.entry(resource).or_default().push(bar(open, to));
         }
     }
@@ -187,10 +222,13 @@ mod tests {
         let before = result(5, "n2", "start", 0);
         let entries: Vec<&Entry> = std::iter::once(&before).chain(&told).collect();
         let members = ["n1".to_owned(), "n2".to_owned()];
-        let lanes = lanes(&entries, 0, 100, &members, &Now::new());
+        let now = Now::new();
+        let lanes = lanes(&entries, 0, 100, &members, &now);
         let bar = |from, to, promoted| Bar { from, to, promoted };
         assert_eq!(lanes[0].resources["web"], [bar(25, 30, false), bar(30, 100, true)]);
         assert_eq!(lanes[1].resources["web"], [bar(5, 20, false)]);
+        assert_eq!(lanes[0].sums(&[10, 25, 30, 99], |_| 4), [0, 4, 4, 4]);
+        assert_eq!(lanes[1].sums(&[0, 10, 25], |_| 1), [0, 1, 0]);
         assert_eq!(
             (&lanes[0].up[..], &lanes[1].up[..]),
             (&[bar(0, 100, false)][..], &[bar(0, 20, false), bar(40, 100, false)][..])

@@ -42,6 +42,8 @@ struct Seen {
     rest: Option<Instant>,
     /// When somebody looked last.
     asked: Instant,
+    /// Whether somebody waits for the next look.
+    awaited: bool,
     over: bool,
 }
 
@@ -65,19 +67,26 @@ pub(super) struct Watch {
 
 impl Watch {
     pub(super) fn begin(source: Arc<dyn Source>) -> Watch {
-        let seen =
-            Seen { snapshot: None, confirmed: None, trouble: None, rest: None, asked: Instant::now(), over: false };
+        let seen = Seen {
+            snapshot: None,
+            confirmed: None,
+            trouble: None,
+            rest: None,
+            asked: Instant::now(),
+            awaited: false,
+            over: false,
+        };
         let shared = Arc::new(Shared { seen: Mutex::new(seen), turn: Condvar::new() });
         let watch = Watch { shared: shared.clone(), source: source.clone() };
         std::thread::spawn(move || run(&shared, &*source));
         watch
     }
 
-    /// What is known now. The first look after a while waits a moment for something young.
-    pub(super) fn view(&self) -> View {
+    /// What is known now. The first look after a while waits a moment for something young; so does one that has to be `fresh`.
+    pub(super) fn view(&self, fresh: bool) -> View {
         let mut seen = self.shared.seen();
-        let (begin, rested) = (Instant::now(), seen.asked.elapsed() > INTEREST);
-        seen.asked = begin;
+        let (begin, rested) = (Instant::now(), fresh || seen.asked.elapsed() > INTEREST);
+        (seen.asked, seen.awaited) = (begin, seen.awaited || fresh);
         self.shared.turn.notify_all();
         let settled = |seen: &Seen| match seen.confirmed {
             Some((_, at)) => !rested || at >= begin || seen.trouble.is_some(),
@@ -109,10 +118,11 @@ fn run(shared: &Shared, source: &dyn Source) {
         let known = {
             let seen = shared.seen();
             let idle = |seen: &mut Seen| !seen.over && seen.asked.elapsed() > INTEREST;
-            let seen = shared.turn.wait_while(seen, idle).unwrap_or_else(PoisonError::into_inner);
+            let mut seen = shared.turn.wait_while(seen, idle).unwrap_or_else(PoisonError::into_inner);
             if seen.over {
                 return;
             }
+            seen.awaited = false;
             seen.snapshot.clone()
         };
         let asked = (SystemTime::now(), Instant::now());
@@ -130,6 +140,7 @@ fn run(shared: &Shared, source: &dyn Source) {
         }
         shared.turn.notify_all();
         // A look that takes long is work for the node, too.
-        std::thread::sleep((asked.1.elapsed() * 4).clamp(RHYTHM, SLOWEST));
+        let pause = (asked.1.elapsed() * 4).clamp(RHYTHM, SLOWEST);
+        drop(shared.turn.wait_timeout_while(shared.seen(), pause, |seen| !seen.awaited));
     }
 }

@@ -16,7 +16,7 @@ pub(super) struct Arguments {
     /// Show what 'crm_report' has collected, an archive or its folder, instead of the cluster.
     #[arg(value_name = "REPORT", conflicts_with = "socket")]
     report: Option<PathBuf>,
-    /// Where to answer. An address that other machines reach needs the last three options.
+    /// Where to answer. An address that other machines reach needs a certificate, its key, and --accounts or --password-file.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:7630")]
     listen: SocketAddr,
     /// Where the node listens that runs here; $METRONOME_SOCKET if not given. With several nodes of one cluster, the first that answers is asked.
@@ -31,6 +31,12 @@ pub(super) struct Arguments {
     /// Who may log in: a line NAME:PASSWORD for each person. Only its owner may read the file.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
+    /// Let the members of the group haclient log in with the passwords of their accounts. No token is printed then.
+    #[arg(long)]
+    accounts: bool,
+    /// Somebody who may log in, and change nothing: a name, or @GROUP. Can be given several times.
+    #[arg(long, value_name = "NAME")]
+    read_only: Vec<String>,
 }
 
 impl Arguments {
@@ -39,11 +45,15 @@ impl Arguments {
             Some(report) => Console::of_report(report),
             None => Console::of_nodes(self.socket),
         };
-        let console = console.listen(self.listen);
-        match (self.certificate, self.key, self.password_file) {
-            (None, None, None) => Ok(console),
-            (Some(certificate), Some(key), Some(passwords)) => Ok(console.for_others(certificate, key, passwords)),
-            _ => Err("--certificate, --key and --password-file belong together"),
+        let console = self.read_only.into_iter().fold(console.listen(self.listen), Console::read_only);
+        match (self.certificate, self.key, self.password_file, self.accounts) {
+            (None, None, None, false) => Ok(console),
+            (Some(certificate), Some(key), None, true) => Ok(console.for_accounts(certificate, key)),
+            (Some(certificate), Some(key), Some(passwords), accounts) => {
+                let console = if accounts { console.for_accounts(&certificate, &key) } else { console };
+                Ok(console.for_others(certificate, key, passwords))
+            }
+            _ => Err("--certificate, --key and --password-file belong together; --accounts can stand for the last"),
         }
     }
 }
@@ -54,6 +64,7 @@ pub(super) fn console(args: &[String]) -> ExitCode {
         Ok(arguments) => arguments,
         Err(code) => return code,
     };
+    let accounts = arguments.accounts;
     let console = match arguments.console() {
         Ok(console) => console,
         Err(text) => {
@@ -63,7 +74,9 @@ pub(super) fn console(args: &[String]) -> ExitCode {
     };
     match signals::end_at_once().and_then(|()| console.start()) {
         Ok(running) => {
-            harness_tool::print(&format!("The console is at {}\nIt ends with Ctrl-C.\n", running.url()));
+            // What a service prints is kept in a log that others read.
+            let url = if accounts { format!("https://{}/", running.address()) } else { running.url() };
+            harness_tool::print(&format!("The console is at {url}\nIt ends with Ctrl-C.\n"));
             running.wait();
             ExitCode::SUCCESS
         }

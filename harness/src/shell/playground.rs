@@ -2,7 +2,7 @@
 
 #[doc(hidden)]
 pub use harness_shell::playground::Arguments;
-use harness_shell::playground::{Button, Page};
+use harness_shell::playground::Page;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -12,14 +12,13 @@ pub fn playground(args: &[String]) -> ExitCode {
 }
 
 #[cfg(not(feature = "console"))]
-fn console(_nodes: Vec<PathBuf>, _buttons: Vec<Button>) -> Option<Page> {
+fn console(_nodes: Vec<PathBuf>) -> Option<Page> {
     None
 }
 
 #[cfg(feature = "console")]
-fn console(nodes: Vec<PathBuf>, buttons: Vec<Button>) -> Option<Page> {
+fn console(nodes: Vec<PathBuf>) -> Option<Page> {
     let console = harness_console::Console::of_nodes(nodes);
-    let console = buttons.into_iter().fold(console, |console, it| console.button(it.label, it.about, it.press));
     let running = console.start().inspect_err(|error| eprintln!("playground: no web console: {error}")).ok()?;
     Some(Page { address: running.url(), running: Box::new(running) })
 }

@@ -1,109 +1,186 @@
-//! A change: its command and what it would do, then how it goes, then what it did.
+//! A change before it is made: its commands and what it would do.
 
-use super::parts::{self, Mark};
-use super::{Page, Site};
-use crate::change::{self, Foreseen, NotMade, Plan};
-use crate::exchange::{Asked, Reply};
-use crate::setups;
-use crate::snapshot::{Snapshot, State};
-use crate::watch::View;
+use super::parts::{self, Mark, section};
+use super::{Page, Visit, task};
+use crate::change::{self, Draft, Foreseen, Nodes, Plan, Shift, quoted};
+use crate::deeds::{self, Deed, NotMade};
+use crate::exchange::Reply;
+use crate::snapshot::Snapshot;
+use crate::tasks::Form;
+use crate::texts::t;
 use cib_core::xml::Document;
-use harness_node::journal::{Kind, Severity};
-use harness_shell::history::{Period, day_and_time};
+use harness_shell::history::day_and_time;
 use maud::{Markup, html};
 use policy_core::display::report::printable;
 use std::io::Write;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::{Arc, OnceLock};
+use std::time::SystemTime;
 
-/// The cluster needs a moment to notice a change: it is at rest once it has been for so long after it.
-const REST: Duration = Duration::from_millis(1200);
+/// So many rows of a result are shown.
+const ROWS: usize = 200;
 
-/// A change that was made here.
-pub(crate) struct Deed {
-    lines: Vec<String>,
-    said: Vec<String>,
-    foreseen: Foreseen,
-    before: Arc<State>,
-    begun: (SystemTime, Instant),
-    /// When the cluster came to rest, and how it was then.
-    end: Mutex<Option<(SystemTime, Arc<State>)>>,
+/// What somebody wants.
+enum Wish {
+    Commands(Plan),
+    /// To take back the change with this number.
+    Undo(String, Arc<Deed>),
 }
 
-/// The commands that somebody asks for, in one text.
-pub(super) fn wanted(asked: &Asked) -> String {
-    // A single option comes from a form of its own.
-    if let Some(setup) = asked.value("setup").and_then(setups::find) {
-        return setup.lines(&|question| asked.value(question).unwrap_or_default());
+impl Wish {
+    /// # Errors
+    /// What is wrong with the commands, or that the change is forgotten.
+    fn of(visit: &Visit<'_>) -> Result<Wish, Markup> {
+        let Some(number) = visit.asked.value("undo") else { return Plan::read(visit.word("do")).map(Wish::Commands) };
+        let deed = visit.site.deeds.find(number).filter(|deed| deed.configurations.is_some());
+        deed.map(|deed| Wish::Undo(number.to_owned(), deed)).ok_or_else(|| t!("undo-forgotten"))
     }
-    match (asked.value("option"), asked.value("value")) {
-        (Some(option), Some(value)) => format!("configure property {}", change::quoted(&format!("{option}={value}"))),
-        _ => asked.value("do").unwrap_or_default().to_owned(),
-    }
-}
 
-fn here(snapshot: &Snapshot) -> Option<&str> {
-    snapshot.view.as_ref().map(|view| view.name.as_str())
-}
-
-/// What commands would do. `notice`: why they were not carried out just now.
-pub(super) fn preview(site: &Site, view: &View, text: &str, notice: Option<&str>) -> Page {
-    let page = |content| Page { title: "Change".to_owned(), menu: "/changes", live: false, content };
-    let command = |text: &str| {
-        html! {
-            h1 { "Change" }
-            @if let Some(notice) = notice { p.old role="alert" { (notice) } }
-            @if !text.is_empty() { pre.command aria-label="Commands" { @for line in text.lines() { "crm " (line) "\n" } } }
-        }
-    };
-    let plan = match Plan::read(text) {
-        Ok(plan) => plan,
-        Err(error) => {
-            return page(html! { (command("")) p role="alert" { (Mark::Bad.with(error)) } (entry(site, text)) });
-        }
-    };
-    let shown = command(&plan.lines.join("\n"));
-    let Some(snapshot) = &view.snapshot else {
-        return page(html! { (shown) p { "Nothing is known of the cluster yet." } });
-    };
-    let draft = change::draft(&plan, &snapshot.cib, here(snapshot));
-    if let Some(refused) = &draft.refused {
-        return page(html! { (shown) pre.refused role="alert" { (refused) } (entry(site, text)) });
-    }
-    let foreseen = change::foresee(&snapshot.state, &draft.after);
-    let may = view.is_young() && site.watch.source.live().is_some();
-    page(html! {
-        (shown)
-        @if plan.lines.len() > 1 { details { summary { "Edit these lines" } (entry(site, &plan.lines.join("\n"))) } }
-        @for said in &draft.said { p.note { (said) } }
-        (result(&foreseen))
-        (configuration(&snapshot.cib, &draft.after))
-        form method="post" action="/change" {
-            input type="hidden" name="key" value=(site.guard.form_key());
-            input type="hidden" name="do" value=(plan.lines.join("\n"));
-            input type="hidden" name="version" value=(change::version(&snapshot.cib));
-            @if !draft.doubts.is_empty() {
-                div.doubts {
-                    p { (Mark::Care.with("The shell would ask whether this is meant:")) }
-                    pre { (draft.doubts.join("\n")) }
-                    label { input type="checkbox" name="sure" value="yes" required; " Commit it all the same" }
-                }
+    /// What it makes of a copy of a CIB.
+    fn draft(&self, visit: &Visit<'_>, cib: &Document) -> Draft {
+        let here = visit.snapshot().and_then(|snapshot| snapshot.view.as_ref()).map(|view| view.name.as_str());
+        let places = &visit.site.places;
+        let mut draft = match self {
+            Wish::Commands(plan) => change::draft(plan, cib, here, places),
+            Wish::Undo(_, deed) => {
+                let (old, new) = deed.configurations.as_ref().expect("only such a deed can be wished back");
+                change::undo(old, new, cib, places)
             }
-            p.choices {
-                @if may { button.main { "Make this change" } } @else { "It cannot be made: no node takes changes at the moment. " }
-                a.button href="/" { "Leave it" }
-            }
+        };
+        // These would be sent with the rights of the console, not with those of the visitor.
+        if !draft.orders.is_empty() && visit.rules().is_some() {
+            draft.refused = Some(t!("refused-orders"));
         }
+        draft
+    }
+
+    /// Its commands without secrets, and whether it takes back what they did.
+    fn lines(&self) -> (Vec<String>, bool) {
+        match self {
+            Wish::Commands(plan) => (plan.without_secrets(), false),
+            Wish::Undo(_, deed) => (deed.lines.clone(), !deed.undoes),
+        }
+    }
+}
+
+fn titled(content: Markup) -> Page {
+    Page { title: t!("change"), menu: "/changes", live: false, content }
+}
+
+/// The preview of what is asked for: by a form, by commands, or as the opposite of an earlier change. A form that is wrong comes back.
+pub(super) fn page(visit: &Visit<'_>) -> Option<Page> {
+    let snapshot = visit.snapshot()?;
+    let Some(form) = Form::find(visit.asked, snapshot, &visit.site.places) else {
+        return Some(typed(visit, snapshot, None));
+    };
+    let whole = |complaint| vec![(String::new(), complaint)];
+    let plan = form.lines(visit.asked, snapshot).and_then(|lines| Plan::read(&lines).map_err(whole));
+    let shown = plan.and_then(|plan| preview(visit, snapshot, &Wish::Commands(plan), None).map_err(whole));
+    Some(shown.unwrap_or_else(|complaints| task::again(visit, &form, &complaints)))
+}
+
+/// The preview of a wish that has no form. `notice`: why it was not carried out just now.
+fn typed(visit: &Visit<'_>, snapshot: &Snapshot, notice: Option<Markup>) -> Page {
+    Wish::of(visit).and_then(|wish| preview(visit, snapshot, &wish, notice)).unwrap_or_else(|refused| {
+        titled(html! {
+            h1 { (t!("cannot-be-done")) }
+            pre.refused role="alert" { (refused) }
+            // Whoever has pressed a button has no use for an editor.
+            @if visit.asked.path == "/preview" { (entry(visit, visit.word("do"))) }
+            @else { p.choices { a.button href="/" { (t!("to-status")) } } }
+        })
     })
 }
 
-fn result(foreseen: &Result<Foreseen, String>) -> Markup {
+/// # Errors
+/// Why it cannot be made.
+fn preview(visit: &Visit<'_>, snapshot: &Snapshot, wish: &Wish, notice: Option<Markup>) -> Result<Page, Markup> {
+    let mut draft = wish.draft(visit, &snapshot.cib);
+    draft.refused.take().map_or(Ok(()), Err)?;
+    let foreseen = change::foresee(&snapshot.state, &draft.after);
+    let meanwhile = (!draft.halts.is_empty()).then(|| change::foresee(&snapshot.state, &draft.halted(&snapshot.cib)));
+    let (lines, undoes) = wish.lines();
+    let stops = |(_, was, is): &&Shift| is.as_ref().map(Vec::len) < was.as_ref().map(Vec::len);
+    let result = html! {
+        @if let Some(Ok(meanwhile)) = &meanwhile {
+            p { (t!("stops-first", resources = parts::list(meanwhile.places.iter().filter(stops).take(ROWS).map(|(id, ..)| parts::resource(id))))) }
+        }
+        @match &foreseen {
+            Err(error) => p { (Mark::Bad.with(error)) },
+            Ok(foreseen) if meanwhile.is_some() && foreseen.places.is_empty() => p { (t!("starts-again")) },
+            Ok(foreseen) => (foresight(foreseen)),
+        }
+        @if let (Wish::Undo(_, deed), Ok(foreseen)) = (wish, &foreseen) { (stays(deed, foreseen, snapshot)) }
+    };
+    Ok(titled(html! {
+        h1 { (t!(if undoes { "undo-title" } else { "change" })) }
+        @if let Some(notice) = notice { p.old role="alert" { (notice) } }
+        (parts::commands(&lines))
+        (section("would-do", result))
+        (configuration(&snapshot.cib, &draft.after))
+        (confirmation(visit, snapshot, wish, &draft))
+        @if let Wish::Commands(plan) = wish {
+            details {
+                summary { (t!("edit-commands")) }
+                @for said in &draft.said { p.note lang="en" { (said) } }
+                (entry(visit, &plan.lines.join("\n")))
+            }
+        }
+    }))
+}
+
+/// Resources that a change has moved need not return when it is taken back: they like to stay where they run.
+fn stays(deed: &Deed, foreseen: &Foreseen, snapshot: &Snapshot) -> Markup {
+    let state = &snapshot.state;
+    let is_left = |id: &str| foreseen.places.iter().all(|(moves, ..)| moves != id);
+    let mut away: Vec<(&str, &str)> = Vec::new();
+    for (id, was, _) in deed.foreseen.places.iter().filter(|(id, ..)| is_left(id)) {
+        if let (Some([(home, _)]), [now], Some(&whole)) =
+            (was.as_deref(), &state.places(id)[..], state.family(id).first())
+            && now != home
+            && !away.iter().any(|(known, _)| *known == whole)
+        {
+            away.push((whole, home));
+        }
+    }
     html! {
-        section aria-labelledby="result" {
-            h2 #result { "What it would do" }
-            @match foreseen {
-                Err(error) => p { (Mark::Bad.with(error)) },
-                Ok(foreseen) => (foresight(foreseen))
+        @for (id, home) in away.into_iter().take(ROWS) {
+            p {
+                (t!("stays-away", resource = parts::resource(id), node = parts::node(home))) " "
+                (parts::command(t!("move-to", node = home), &format!("resource move {} {}", quoted(id), quoted(home))))
+            }
+        }
+    }
+}
+
+/// The form that makes a change, with the questions that have to be answered for it.
+fn confirmation(visit: &Visit<'_>, snapshot: &Snapshot, wish: &Wish, draft: &Draft) -> Markup {
+    let is_possible = visit.view.is_young() && visit.site.watch.source.live().is_some();
+    html! {
+        form method="post" action="/change" {
+            (visit.key())
+            @match wish {
+                Wish::Commands(plan) => { input type="hidden" name="do" value=(plan.lines.join("\n")); }
+                Wish::Undo(number, _) => { input type="hidden" name="undo" value=(number); }
+            }
+            input type="hidden" name="version" value=(change::version(&snapshot.cib));
+            @if !draft.doubts.is_empty() {
+                div.doubts {
+                    @for doubt in &draft.doubts { p { (Mark::Care.with("")) (doubt) } }
+                    label { input #sure type="checkbox" name="sure" value="yes" required; " " (t!("all-the-same")) }
+                }
+            }
+            @if !draft.fenced.is_empty() {
+                div.doubts {
+                    p { (Mark::Care.with("")) (t!("fence-warning", node = draft.fenced.join(" "))) }
+                    label for="victim" { (t!("fence-question")) } " "
+                    input #victim name="victim" required autocomplete="off" spellcheck="false" autocapitalize="off";
+                }
+            }
+            p.choices {
+                @if !visit.may_change { (t!("read-only")) }
+                @else if is_possible { button.main { (t!("make")) } }
+                @else { (t!("no-node-takes")) }
+                a.button href="/" { (t!("leave-it")) }
             }
         }
     }
@@ -111,162 +188,115 @@ fn result(foreseen: &Result<Foreseen, String>) -> Markup {
 
 pub(super) fn foresight(foreseen: &Foreseen) -> Markup {
     html! {
-        @if foreseen.places.is_empty() && foreseen.actions.is_empty() { p { "Nothing starts, stops or moves." } }
-        @if !foreseen.places.is_empty() { (table(&foreseen.places, "Afterwards")) }
+        @if foreseen.places.is_empty() && foreseen.actions.is_empty() { p { (t!("nothing-moves")) } }
+        @if !foreseen.places.is_empty() { (table(&foreseen.places, t!("afterwards"))) }
         @if !foreseen.actions.is_empty() {
-            details { summary { "The scheduler's actions (" (foreseen.actions.len()) ")" } ul { @for action in &foreseen.actions { li { (action) } } } }
+            details open[foreseen.places.is_empty()] {
+                summary { (t!("actions", count = foreseen.actions.len())) }
+                ul lang="en" { @for action in foreseen.actions.iter().take(ROWS) { li { (action) } } }
+            }
         }
     }
 }
 
-fn table(places: &[(String, String, String)], after: &str) -> Markup {
+/// Where resources were, and where they are under the heading `after`.
+pub(super) fn table(shifts: &[Shift], after: Markup) -> Markup {
+    let node = |(name, promoted): &(String, bool)| html! { (name) @if *promoted { " (" (t!("role.promoted")) ")" } };
+    let place = |nodes: &Nodes| match nodes.as_deref() {
+        None => t!("not-there"),
+        Some([]) => t!("role.stopped"),
+        Some(nodes) => parts::list(nodes.iter().map(node)),
+    };
     html! {
         table {
-            thead { tr { th scope="col" { "Resource" } th scope="col" { "Before" } th scope="col" { (after) } } }
-            tbody { @for (id, was, is) in places { tr { th scope="row" { (parts::resource(id)) } td { (was) } td { strong { (is) } } } } }
+            thead { tr { th scope="col" { (t!("field-resource")) } th scope="col" { (t!("before")) } th scope="col" { (after) } } }
+            tbody {
+                @for (id, was, is) in shifts.iter().take(ROWS) {
+                    tr { th scope="row" { (id) } td { (place(was)) } td { strong { (place(is)) } } }
+                }
+            }
         }
+        @if shifts.len() > ROWS { p.note { (t!("and-more", count = shifts.len() - ROWS)) } }
     }
 }
 
 /// What differs between two configurations.
 pub(super) fn configuration(before: &Document, after: &Document) -> Markup {
     let rows = change::difference(before, after);
-    html! {
-        @if !rows.is_empty() {
-            section aria-labelledby="difference" {
-                h2 #difference { "What changes in the configuration" }
-                @for (was, is) in rows {
-                    pre.difference {
-                        @for line in was.iter().flat_map(|text| text.lines()) { del { "− " (line) } "\n" }
-                        @for line in is.iter().flat_map(|text| text.lines()) { ins { "+ " (line) } "\n" }
-                    }
-                }
+    let content = html! {
+        @for (was, is) in &rows {
+            pre.difference {
+                @for line in was.iter().flat_map(|text| text.lines()) { del { "− " (line) } "\n" }
+                @for line in is.iter().flat_map(|text| text.lines()) { ins { "+ " (line) } "\n" }
             }
+        }
+    };
+    html! { @if !rows.is_empty() { (section("difference", content)) } }
+}
+
+/// A field for commands.
+pub(super) fn entry(visit: &Visit<'_>, text: &str) -> Markup {
+    html! {
+        form method="post" action="/preview" {
+            (visit.key())
+            label for="do" { (t!("a-command", example = html! { code { "resource move web n2" } })) }
+            textarea #do name="do" rows="3" spellcheck="false" autocapitalize="off" { (text) }
+            p.choices { button { (t!("preview")) } }
         }
     }
 }
 
 /// Carries out what was seen, and leads to how it goes.
-/// `who`: the name of a person who has logged in; the console's terminal keeps a record of them.
-pub(super) fn make(site: &Site, asked: &Asked, who: Option<&str>) -> Reply {
-    let (view, text) = (site.watch.view(), wanted(asked));
-    let again = |notice: &str| Reply::page(site.whole(&view, preview(site, &view, &text, Some(notice))));
-    let (Ok(plan), Some(live), Some(snapshot)) = (Plan::read(&text), site.watch.source.live(), &view.snapshot) else {
-        return again("It was not made: no node takes changes at the moment.");
-    };
-    let draft = change::draft(&plan, &snapshot.cib, here(snapshot));
-    if !draft.doubts.is_empty() && asked.value("sure").is_none() {
-        return again("It was not made: confirm below that it is meant.");
-    }
-    let begun = (SystemTime::now(), Instant::now());
-    let foreseen = change::foresee(&snapshot.state, &draft.after).unwrap_or_default();
-    match change::make(&plan, asked.value("version").unwrap_or_default(), &live, here(snapshot)) {
-        Ok(said) => {
-            if let Some(who) = who {
-                let lines = printable(&plan.without_secrets().join("; ")).into_owned();
-                // The terminal may be gone.
-                let time = day_and_time(parts::milliseconds(begun.0));
-                let _ = writeln!(std::io::stdout(), "{time} {}: crm {lines}", printable(who));
-            }
-            let deed = Deed {
-                lines: plan.without_secrets(),
-                said,
-                foreseen,
-                before: snapshot.state.clone(),
-                begun,
-                end: Mutex::default(),
-            };
-            let mut deeds = site.deeds.lock().unwrap_or_else(PoisonError::into_inner);
-            deeds.push(Arc::new(deed));
-            Reply::to(format!("/done?number={}", deeds.len()))
-        }
-        Err(NotMade::Outdated) => {
-            again("It was not made: the configuration has changed since you looked. This is what it would do now.")
-        }
-        Err(NotMade::Refused(reason)) => again(&format!("It was not made: {reason}")),
+pub(super) fn make(visit: &Visit<'_>) -> Reply {
+    let Some(snapshot) = visit.snapshot() else { return visit.reply(visit.page()) };
+    match carry_out(visit, snapshot) {
+        Ok(number) => Reply::to(format!("/done?number={number}")),
+        Err(reason) => visit.reply(Some(typed(visit, snapshot, Some(t!("not-made", reason = reason))))),
     }
 }
 
-/// How a change goes, and what it did.
-pub(super) fn done(site: &Site, view: &View, number: &str) -> Option<Page> {
-    let deeds = site.deeds.lock().unwrap_or_else(PoisonError::into_inner);
-    let deed = deeds.get(number.parse::<usize>().ok()?.checked_sub(1)?)?.clone();
-    drop(deeds);
-    let mut end = deed.end.lock().unwrap_or_else(PoisonError::into_inner);
-    let rests = view.is_young() && view.rest.is_some_and(|rest| rest.max(deed.begun.1).elapsed() > REST);
-    if let (None, true, Some(snapshot)) = (&*end, rests, &view.snapshot) {
-        *end = Some((SystemTime::now(), snapshot.state.clone()));
+/// Returns the number of the change.
+fn carry_out(visit: &Visit<'_>, snapshot: &Snapshot) -> Result<usize, Markup> {
+    let (wish, live) = (Wish::of(visit)?, visit.site.watch.source.live().ok_or_else(|| t!("no-node-takes"))?);
+    let before = live.read().map_err(|error| html! { (error) })?;
+    if change::version(&before) != visit.word("version") {
+        return Err(t!("outdated"));
     }
-    let now = end.as_ref().map(|(_, state)| state).or(view.snapshot.as_ref().map(|snapshot| &snapshot.state));
-    let moved = now.map(|now| change::moved(&deed.before, now)).unwrap_or_default();
-    let expected = moved == deed.foreseen.places;
-    let content = html! {
-        div.verdict.(if end.is_none() { Mark::Busy } else if expected { Mark::Good } else { Mark::Care }.class()) {
-            h1 {
-                @match (end.is_some(), expected) {
-                    (false, _) => (Mark::Busy.with("The cluster is at work on it.")),
-                    (true, true) => (Mark::Good.with("Done, as foreseen.")),
-                    (true, false) => (Mark::Care.with("The cluster is at rest, and not as foreseen.")),
-                }
-            }
-        }
-        pre.command aria-label="Commands" { @for line in &deed.lines { "crm " (line) "\n" } }
-        @for said in &deed.said { p.note { (said) } }
-        section aria-labelledby="happened" {
-            h2 #happened { "What happened" }
-            @if moved.is_empty() { p { "Nothing has started, stopped or moved." } } @else { (table(&moved, "Now")) }
-            (events(site, deed.begun.0, end.as_ref().map(|(at, _)| *at)))
-        }
-        @if end.is_some() && !expected {
-            section aria-labelledby="foreseen" { h2 #foreseen { "What was foreseen" } (foresight(&deed.foreseen)) }
-        }
-        p.choices { a.button href="/" { "To the status" } }
-    };
-    Some(Page { title: "Change".to_owned(), menu: "/changes", live: end.is_none(), content })
-}
-
-/// What the journals tell of the time.
-fn events(site: &Site, from: SystemTime, to: Option<SystemTime>) -> Markup {
-    let period = Period { from: Some(parts::milliseconds(from)), to: to.map(parts::milliseconds) };
-    let history = site.watch.source.history(period).unwrap_or_default();
-    let entries = history.entries(period).into_iter();
-    let entries = entries.filter(|entry| {
-        let matters = matches!(entry.kind, Kind::Resource | Kind::Fencing | Kind::Node);
-        matters && entry.severity != Severity::Detail
+    let mut draft = wish.draft(visit, &before);
+    draft.refused.take().map_or(Ok(()), Err)?;
+    if !draft.doubts.is_empty() && visit.asked.value("sure").is_none() {
+        return Err(t!("confirm-below"));
+    }
+    if visit.word("victim").trim() != draft.fenced.join(" ") {
+        return Err(t!("fence-other-name"));
+    }
+    let (old, new) = (change::configuration(&before), change::configuration(&draft.after));
+    let (lines, undoes) = wish.lines();
+    let deed = Arc::new(Deed {
+        lines,
+        undoes,
+        who: visit.who.map(str::to_owned),
+        foreseen: change::foresee(&snapshot.state, &draft.after).unwrap_or_default(),
+        before: snapshot.state.clone(),
+        begun: SystemTime::now(),
+        configurations: (!cib_core::diff(&old, &new).is_empty()).then_some((old, new)),
+        fenced: draft.fenced.clone(),
+        sent: OnceLock::new(),
+        end: OnceLock::new(),
     });
-    parts::entries(entries)
-}
-
-/// A field for commands. They are posted, because an address with a password in it would be remembered by the browser.
-fn entry(site: &Site, text: &str) -> Markup {
-    html! {
-        form method="post" action="/preview" {
-            input type="hidden" name="key" value=(site.guard.form_key());
-            label for="do" { "A command of the shell that changes something, such as " code { "resource move web n2" } }
-            textarea #do name="do" rows="3" spellcheck="false" autocapitalize="off" { (text) }
-            p.choices { button { "Show what it would do" } }
-        }
+    deeds::make(&deed, draft, before, live.with_rights_of(visit.account())).map_err(|error| not_made(&error))?;
+    if let Some(who) = visit.who {
+        let (time, lines) = (day_and_time(parts::milliseconds(deed.begun)), deed.lines.join("; "));
+        let undo = if deed.undoes { "takes back " } else { "" };
+        // The terminal may be gone.
+        let _ = writeln!(std::io::stdout(), "{time} {}: {undo}crm {}", printable(who), printable(&lines));
     }
+    Ok(visit.site.deeds.add(deed))
 }
 
-/// The changes that were made here, the last one first: who wants to learn the shell finds its commands.
-pub(super) fn list(site: &Site) -> Page {
-    let deeds = site.deeds.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    let content = html! {
-        h1 { "Changes" }
-        section { (entry(site, "")) }
-        section aria-labelledby="made" {
-            h2 #made { "Made from this console" }
-            @if deeds.is_empty() { p { "None yet." } }
-            ul.tree {
-                @for (at, deed) in deeds.iter().enumerate().rev() {
-                    li {
-                        (parts::time(parts::milliseconds(deed.begun.0))) " "
-                        a href={ "/done?number=" (at + 1) } { code { "crm " (deed.lines.join("; ")) } }
-                    }
-                }
-            }
-        }
-    };
-    Page { title: "Changes".to_owned(), menu: "/changes", live: false, content }
+pub(super) fn not_made(error: &NotMade) -> Markup {
+    match error {
+        NotMade::Runs => t!("did-not-stop"),
+        NotMade::Refused(reason) => html! { span lang="en" { (reason) } },
+    }
 }

@@ -1,4 +1,5 @@
 // Keeps a page of this moment: asks for it again each second and changes what is different. Times become those of the viewer.
+// Every page works without this script.
 "use strict";
 
 const RHYTHM = 1000;
@@ -8,7 +9,10 @@ function localise(root) {
   const today = new Date().toDateString();
   const two = n => String(n).padStart(2, "0");
   const clockOf = at => [at.getHours(), at.getMinutes(), at.getSeconds()].map(two).join(":");
-  for (const tick of root.querySelectorAll("[data-time]")) tick.textContent = clockOf(new Date(tick.dataset.time));
+  for (const tick of root.querySelectorAll("[data-time]")) {
+    const at = new Date(tick.dataset.time);
+    tick.textContent = tick.hasAttribute("data-days") ? at.toLocaleDateString(document.documentElement.lang, { day: "numeric", month: "short" }) : clockOf(at);
+  }
   for (const time of root.querySelectorAll("time[datetime]")) {
     const at = new Date(time.dateTime);
     if (isNaN(at)) continue;
@@ -59,7 +63,7 @@ function morph(old, now) {
 
 function silent() {
   const seconds = Math.round((Date.now() - confirmed) / 1000);
-  if (seconds >= 3) warn(`Old data: the console does not answer. It has ended, or the way to it has. What stands here is ${seconds} s old.`);
+  if (seconds >= 3) warn(document.body.dataset.silent.replace("#", new Date(confirmed).toLocaleTimeString()));
 }
 
 function warn(text) {
@@ -71,7 +75,7 @@ function warn(text) {
     line.setAttribute("role", "alert");
     document.querySelector("header").append(line);
   }
-  line.textContent = text;
+  if (line.textContent !== text) line.textContent = text;
 }
 
 async function follow() {
@@ -80,13 +84,14 @@ async function follow() {
     try {
       const answer = await fetch(location.href, { cache: "no-store", signal: AbortSignal.timeout(10000) });
       if (answer.redirected) return location.assign(answer.url);
-      if (answer.status === 403) return warn("This console has ended. The new one has another address, which it printed when it started.");
+      if (answer.status === 403) return warn(document.body.dataset.ended);
       const now = new DOMParser().parseFromString(await answer.text(), "text/html");
       if (answer.ok && now.querySelector("main")) {
         confirmed = Date.now();
         localise(now);
         document.title = now.title;
         morph(document.body, now.body);
+        offerCopy();
       }
     } catch { /* said below */ }
     silent();
@@ -95,6 +100,40 @@ async function follow() {
   if (document.body.hasAttribute("data-live")) setTimeout(follow, Math.max(RHYTHM, 4 * (Date.now() - begin)));
 }
 
+// Says what is wrong with a field as soon as somebody has filled it in. The console checks, as it does when the form is sent.
+function checkFields(form) {
+  const touched = new Set([...form.querySelectorAll("[aria-invalid]")].map(field => field.name));
+  let asked = 0, timer;
+  async function check() {
+    const turn = ++asked;
+    const answer = await fetch("/check", { method: "POST", body: new URLSearchParams(new FormData(form)) }).catch(() => null);
+    if (!answer?.ok) return;
+    const complaints = [...new DOMParser().parseFromString(await answer.text(), "text/html").querySelectorAll("li")];
+    if (turn !== asked) return;
+    for (const name of touched) {
+      const text = complaints.find(item => item.dataset.field === name)?.textContent ?? "";
+      const line = document.getElementById(`${name}-wrong`);
+      if (line.textContent !== text) line.textContent = text;
+      document.getElementById(name).ariaInvalid = text ? "true" : null;
+    }
+  }
+  form.addEventListener("change", event => { touched.add(event.target.name); check() });
+  // A complaint goes while its field is being mended.
+  form.addEventListener("input", event => {
+    clearTimeout(timer);
+    if (event.target.ariaInvalid) timer = setTimeout(check, 400);
+  });
+}
+
+function offerCopy() {
+  const button = document.getElementById("copy");
+  if (!button || !navigator.clipboard) return;
+  button.hidden = false;
+  button.onclick = () => navigator.clipboard.writeText(location.href).then(() => { button.textContent = button.dataset.done });
+}
+
 localise(document);
+offerCopy();
+document.querySelectorAll("form#task").forEach(checkFields);
 if (document.body.hasAttribute("data-live")) setTimeout(follow, RHYTHM);
 document.addEventListener("visibilitychange", () => { if (!document.hidden) confirmed = Date.now() });

@@ -1,38 +1,38 @@
-//! What happened: a picture in time, decisions, and events.
+//! What happened: a picture in time, events, and decisions.
 
-use super::parts::{self, Mark, address};
-use super::{Page, Site};
+use super::parts::{self, DAY, HOUR, MINUTE, Mark, SECOND, address, section};
+use super::{Page, Visit, lanes};
 use crate::exchange::Asked;
-use crate::snapshot::{Form, Resource};
-use crate::timeline::{self, Lane, Now, Sign};
-use crate::watch::View;
-use harness_node::journal::{Entry, Kind, Severity};
-use harness_shell::history::{History, Period, Transition, parse_time, reasons, transitions};
-use jiff::Timestamp;
+use crate::journal::Excerpt;
+use crate::snapshot::{Snapshot, State};
+use crate::texts::{self, t};
+use harness_node::journal::story::Story;
+use harness_node::journal::{Entry, Kind, Step};
+use harness_shell::history::{Period, parse_time};
 use maud::{Markup, html};
-use std::time::SystemTime;
+use std::sync::Arc;
 
-const SECOND: i64 = 1000;
-const MINUTE: i64 = 60 * SECOND;
-const HOUR: i64 = 60 * MINUTE;
-const DAY: i64 = 24 * HOUR;
 /// What people look at most.
 const USUAL: i64 = HOUR;
-/// So many events stand on a page, the last ones.
-const EVENTS: usize = 400;
-const SPANS: [(i64, &str); 5] =
-    [(10 * MINUTE, "10 min"), (HOUR, "1 h"), (6 * HOUR, "6 h"), (DAY, "1 day"), (7 * DAY, "7 days")];
+const MONTH: i64 = 30 * DAY;
+/// No time is later than the year 10000.
+pub(super) const LATEST: i64 = 253_402_300_800_000;
+/// So many events and decisions stand on a page, the last ones.
+const EVENTS: usize = 200;
+const DECISIONS: usize = 30;
+const SPANS: [(i64, &str); 6] =
+    [(10 * MINUTE, "10 min"), (HOUR, "1 h"), (6 * HOUR, "6 h"), (DAY, "1 d"), (7 * DAY, "7 d"), (MONTH, "30 d")];
 
 /// What is looked at.
-struct Look {
-    from: i64,
-    to: i64,
+pub(super) struct Look {
+    pub(super) from: i64,
+    pub(super) to: i64,
     /// The end is now, and goes on.
     open: bool,
     /// Somebody wants to see exactly this stretch.
     chosen: bool,
     /// Only what is about this resource or node.
-    about: String,
+    pub(super) about: String,
     detailed: bool,
 }
 
@@ -42,7 +42,9 @@ impl Look {
         let now = jiff::Zoned::now();
         let time = |name: &str| match asked.value(name).filter(|text| !text.trim().is_empty()) {
             // Links have milliseconds.
-            Some(text) => text.parse::<i64>().or_else(|_| parse_time(text, &now)).map(Some),
+            Some(text) => {
+                text.parse::<i64>().or_else(|_| parse_time(text, &now)).map(|time| Some(time.clamp(0, LATEST)))
+            }
             None => Ok(None),
         };
         let (from, to, span) = (time("from")?, time("to")?, time("span")?);
@@ -50,12 +52,12 @@ impl Look {
         let to = to.unwrap_or(end).max(1);
         let chosen = from.is_some() || span.is_some() || begin.is_some();
         let from = from.or(span.map(|span| to - span)).or(begin).unwrap_or(to - USUAL).min(to - 1);
-        let about = asked.value("about").unwrap_or_default().to_owned();
+        let about = asked.value("about").unwrap_or_default().trim().to_owned();
         Ok(Look { from, to, open, chosen, about, detailed: asked.value("detailed").is_some() })
     }
 
     /// The address of another stretch of time.
-    fn at(&self, from: i64, to: i64) -> String {
+    pub(super) fn at(&self, from: i64, to: i64) -> String {
         let (from, to) = (from.to_string(), to.to_string());
         let mut words = vec![("from", from.as_str()), ("to", to.as_str())];
         words.extend((!self.about.is_empty()).then_some(("about", self.about.as_str())));
@@ -63,259 +65,148 @@ impl Look {
         address("/history", &words)
     }
 
-    fn concerns(&self, entry: &Entry) -> bool {
-        let is =
-            |name: &Option<String>| name.as_deref().is_some_and(|name| name.split(':').next() == Some(&self.about));
-        self.about.is_empty() || entry.node == self.about || is(&entry.resource) || is(&entry.target)
+    /// The node or the resources that it is about; none for everything.
+    pub(super) fn names<'a>(&'a self, state: &'a State) -> Vec<&'a str> {
+        let inside = state.resource(&self.about).into_iter().flat_map(|resource| resource.all());
+        let own = Some(self.about.as_str()).filter(|about| !about.is_empty());
+        own.into_iter().chain(inside.map(|part| part.configured_id())).collect()
     }
 }
 
-pub(super) fn page(site: &Site, view: &View, asked: &Asked) -> Page {
-    let past = site.watch.source.past();
-    let end = past.map_or_else(|| parts::milliseconds(SystemTime::now()), |(_, end)| end);
-    let page = |live, content| Page { title: "History".to_owned(), menu: "/history", live, content };
-    let mut look = match Look::read(asked, past.map(|(begin, _)| begin), end) {
+pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Page {
+    let (source, state) = (&*visit.site.watch.source, &*snapshot.state);
+    let page = |live, content| Page {
+        title: t!("history"),
+        menu: "/history",
+        live,
+        content: html! { h1 { (t!("history")) } (content) },
+    };
+    let mut look = match Look::read(visit.asked, source.past().map(|(begin, _)| begin), visit.now()) {
         Ok(look) => look,
-        Err(error) => return page(false, html! { h1 { "History" } p role="alert" { (Mark::Bad.with(error)) } }),
+        Err(error) => return page(false, html! { p role="alert" lang="en" { (Mark::Bad.with(error)) } }),
     };
     // What is still running at the beginning has begun before it.
-    let period = Period { from: Some(look.from), to: Some(look.to + 1) };
-    let history = match site.watch.source.history(period) {
-        Ok(history) => history,
-        Err(error) => return page(true, html! { h1 { "History" } p role="alert" { (Mark::Bad.with(error)) } }),
-    };
-    let entries = history.entries(period);
+    let journal = visit.journal(look.from - DAY);
+    // Whoever looks at the history often goes further back next.
+    visit.site.journal.fetch(visit.now() - MONTH - DAY, source, Some(snapshot));
+    let entries = journal.between(look.from, look.to);
     // The picture of a young cluster begins with it.
-    if let Some(first) = entries.first().filter(|_| !look.chosen) {
+    if let Some(first) = entries.first().filter(|_| !look.chosen && journal.between(0, look.from).is_empty()) {
         look.from = (first.time - (look.to - first.time) / 50).clamp(look.from, look.to - 1);
     }
+    let stories = parts::stories_of(entries, &look.names(state));
     let content = html! {
-        h1 { "History" }
-        (controls(&look, view, &history))
-        @for missing in &history.missing { p.note { (Mark::Care.with(missing)) } }
-        (picture(&look, view, &entries))
-        (decisions(&history, period))
-        (events(&look, &entries))
+        (controls(&look, state))
+        div #gaps { (gaps(&journal)) }
+        (lanes::pictures(&look, snapshot, lanes::known(visit, state, &journal, look.from)))
+        (section("events", if look.detailed { details(visit, &look, state) } else { events(&look, &stories) }))
+        (decisions(entries, &stories, !look.about.is_empty()))
     };
-    page(look.open && past.is_none(), content)
+    page(journal.is_coming || (look.open && source.past().is_none() && !look.detailed), content)
 }
 
-fn controls(look: &Look, view: &View, history: &History) -> Markup {
-    let (width, middle) = (look.to - look.from, i64::midpoint(look.from, look.to));
-    let mut names: Vec<&str> = history.parts.iter().map(|part| part.node.as_str()).collect();
-    let resources = view.snapshot.iter().flat_map(|snapshot| snapshot.state.resources.iter().flat_map(Resource::all));
-    names.extend(resources.map(|resource| resource.id.as_str()));
-    names.sort_unstable();
-    names.dedup();
+/// What is not known.
+pub(super) fn gaps(journal: &Excerpt) -> Markup {
     html! {
-        nav.period aria-label="Period" {
+        @if journal.is_coming { p.note { (Mark::Busy.with(t!("still-reading"))) } }
+        @if let Some(cut) = journal.cut { p.note { (Mark::Care.with(t!("journal-cut", time = parts::time(cut)))) } }
+        @for missing in &journal.missing { p.note lang="en" { (Mark::Care.with(missing)) } }
+    }
+}
+
+/// So many names are proposed in the field that chooses a resource or node.
+const PROPOSED: usize = 600;
+
+fn controls(look: &Look, state: &State) -> Markup {
+    let (width, middle) = (look.to - look.from, i64::midpoint(look.from, look.to));
+    let names = state.nodes.iter().map(|node| node.name.as_str()).chain(state.ids()).take(PROPOSED);
+    html! {
+        nav.period aria-label=(t!("period")) {
             @for (span, label) in SPANS {
                 a.button href=(address("/history", &[("span", &span.to_string()), ("about", &look.about)]))
                     aria-current=[(look.open && width == span).then_some("true")] { (label) }
             }
             span.steps {
-                a.button href=(look.at(look.from - width / 2, look.to - width / 2)) { "Earlier" }
-                a.button href=(look.at(look.from + width / 2, look.to + width / 2)) { "Later" }
-                a.button href=(look.at(middle - width / 4, middle + width / 4)) { "Closer" }
-                a.button href=(look.at(middle - width, middle + width)) { "Wider" }
+                a.button href=(look.at(look.from - width / 2, look.to - width / 2)) { (t!("earlier")) }
+                a.button href=(look.at(look.from + width / 2, look.to + width / 2)) { (t!("later")) }
+                a.button href=(look.at(middle - width / 4, middle + width / 4)) { (t!("closer")) }
+                a.button href=(look.at(middle - width, middle + width)) { (t!("wider")) }
             }
         }
         form.filter method="get" action="/history" {
-            label for="from" { "From" } input #from name="from" placeholder="02:13, 2 hours ago" size="14";
-            label for="to" { "to" } input #to name="to" placeholder="now" size="14";
-            label for="about" { "about" }
-            select #about name="about" {
-                option value="" { "everything" }
-                @for name in names { option selected[name == look.about] { (name) } }
-            }
-            label { input type="checkbox" name="detailed" value="yes" checked[look.detailed]; " details" }
-            button { "Show" }
+            label { (t!("from")) " " input #from name="from" placeholder="02:13, 2 hours ago" size="18"; }
+            label { (t!("to")) " " input #to name="to" placeholder="now" size="10"; }
+            label { (t!("about")) " " input #about name="about" value=(look.about) list="names" placeholder=(t!("everything")) size="14"; }
+            datalist #names { @for name in names { option value=(name) {} } }
+            label { input type="checkbox" name="detailed" value="yes" checked[look.detailed]; " " (t!("engine-words")) }
+            button { (t!("show")) }
         }
     }
 }
 
-/// Where a moment stands, in per cent of the width.
-fn place(look: &Look, time: i64) -> f64 {
-    let share = (time - look.from) as f64 / (look.to - look.from) as f64;
-    (share.clamp(0.0, 1.0) * 10_000.0).round() / 100.0
+fn earlier(look: &Look, time: Option<i64>) -> Markup {
+    html! { @if let Some(time) = time { p { a href=(look.at(look.from, time)) { (t!("earlier-events")) } } } }
 }
 
-/// Few enough moments to be told apart, at round times.
-fn ticks(look: &Look) -> Vec<i64> {
-    let steps = [
-        1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400, 172_800, 604_800,
-    ];
-    let width = look.to - look.from;
-    let step = steps.into_iter().map(|step| step * SECOND).find(|step| width / step <= 4).unwrap_or(width / 4 + 1);
-    let first = look.from.div_euclid(step) + 1;
-    (first..).map(|at| at * step).take_while(|at| *at < look.to).collect()
-}
-
-/// The shape of a mark, and its name.
-fn sign(sign: Sign) -> (&'static str, &'static str, Mark) {
-    match sign {
-        Sign::Failure => ("▲", "failure", Mark::Bad),
-        Sign::Fencing => ("✖", "fencing", Mark::Bad),
-        Sign::Membership => ("■", "node came or went", Mark::Care),
-        Sign::Coordinator => ("★", "new coordinator", Mark::Busy),
-        Sign::Configuration => ("◆", "configuration", Mark::Off),
+fn events(look: &Look, stories: &[Story<'_>]) -> Markup {
+    html! {
+        @if stories.is_empty() { p { (t!("nothing")) } }
+        (parts::told(stories.iter().rev().take(EVENTS)))
+        (earlier(look, stories.iter().rev().nth(EVENTS).map(|story| story.entry.time)))
     }
 }
 
-/// A lane for each node, a row for each resource that ran there. Without a script and at any width: places are per cents.
-fn picture(look: &Look, view: &View, entries: &[&Entry]) -> Markup {
-    let state = view.snapshot.as_ref().filter(|_| look.open && view.is_young()).map(|snapshot| &snapshot.state);
-    let members =
-        state.map(|state| state.nodes.iter().filter(|node| node.online).map(|node| node.name.clone()).collect());
-    let members: Vec<String> = members.unwrap_or_else(|| {
-        let mut names: Vec<String> = entries.iter().map(|entry| entry.node.clone()).collect();
-        names.sort_unstable();
-        names.dedup();
-        names
+/// All entries, which only the nodes have.
+fn details(visit: &Visit<'_>, look: &Look, state: &State) -> Markup {
+    let period = Period { from: Some(look.from), to: Some(look.to + 1) };
+    let history = match visit.site.watch.source.history(period) {
+        Ok(history) => history,
+        Err(error) => return html! { p role="alert" lang="en" { (Mark::Bad.with(error)) } },
+    };
+    let names = look.names(state);
+    let is = |name: &str| names.contains(&name.split(':').next().unwrap_or(name));
+    let mut all = history.entries(period);
+    all.retain(|entry| {
+        names.is_empty()
+            || is(&entry.node)
+            || [&entry.resource, &entry.target].into_iter().flatten().any(|name| is(name))
     });
-    let running = state.into_iter().flat_map(|state| state.resources.iter().flat_map(Resource::all));
-    let running = running.filter(|resource| resource.form == Form::Primitive);
-    let now: Now = running
-        .flat_map(|resource| {
-            resource.nodes.iter().map(|node| (resource.id.clone(), node.clone(), resource.role == "Promoted"))
+    html! {
+        (parts::entries(all.iter().rev().take(EVENTS).copied()))
+        (earlier(look, all.iter().rev().nth(EVENTS).map(|entry| entry.time)))
+    }
+}
+
+/// The address of the decision that a node made at a time.
+pub(super) fn decision(node: &str, time: i64) -> String {
+    address("/transition", &[("node", node), ("at", &time.to_string())])
+}
+
+/// The last decisions that did something, each with the first thing that came of it. `narrow`: only those that are about these stories.
+fn decisions(entries: &[Arc<Entry>], stories: &[Story<'_>], narrow: bool) -> Markup {
+    let step = |entry: &Entry| entry.transition.as_ref().map(|it| (it.step, it.number));
+    let ends = entries.iter().enumerate().rev().filter(|(_, entry)| {
+        entry.transition.as_ref().is_some_and(|it| it.step == Step::End && it.tally.is_some_and(|[done, ..]| done > 0))
+    });
+    let oldest = stories.first().map_or(i64::MAX, |story| story.entry.time);
+    let one = |(at, end): (usize, &Arc<Entry>)| {
+        let own = Some((Step::Plan, step(end)?.1));
+        let plan = entries[..at].iter().rev().find(|entry| entry.node == end.node && step(entry) == own)?;
+        // A failure is told with its recovery, and comes just before the decision.
+        let is_its = |story: &&Story<'_>| {
+            let begin = if story.entry.is_fault() { plan.time - SECOND } else { plan.time };
+            matches!(story.entry.kind, Kind::Resource | Kind::Fencing) && (begin..=end.time).contains(&story.entry.time)
+        };
+        let mut its = stories.iter().filter(is_its);
+        let (first, more) = (its.next()?, its.count());
+        Some(html! {
+            li {
+                a.when href=(decision(&plan.node, plan.time)) { (parts::time(plan.time)) }
+                span { (texts::told_plainly(&first.sentence)) "." @if more > 0 && !narrow { " " (t!("and-more", count = more)) } }
+            }
         })
-        .collect();
-    let lanes = timeline::lanes(entries, look.from, look.to, &members, &now);
-    let mut names: Vec<&String> = lanes.iter().flat_map(|lane| lane.resources.keys()).collect();
-    names.sort_unstable();
-    names.dedup();
-    let hue = |name: &String| names.iter().position(|known| *known == name).unwrap_or_default() % 8;
-    html! {
-        section.picture aria-labelledby="picture" {
-            h2 #picture { "What ran where" }
-            div.lane {
-                span {}
-                svg.ticks width="100%" height="16" aria-hidden="true" {
-                    @for at in ticks(look) {
-                        text x={ (place(look, at)) "%" } y="12" data-time=(Timestamp::from_millisecond(at).unwrap_or_default()) { (parts::clock(at)) }
-                    }
-                }
-            }
-            @for lane in &lanes { (node(look, lane, &hue)) }
-            p.legend {
-                @for kind in [Sign::Failure, Sign::Fencing, Sign::Membership, Sign::Coordinator, Sign::Configuration] {
-                    @let (shape, name, mark) = sign(kind);
-                    span.mark.(mark.class()) { (shape) " " (name) } " "
-                }
-            }
-        }
-    }
-}
-
-/// Marks that would cover each other stand together.
-fn heaps<'m, 'e>(look: &Look, marks: &'m [timeline::Mark<'e>]) -> Vec<&'m [timeline::Mark<'e>]> {
-    let near = (look.to - look.from) / 40;
-    let mut begin = marks.first().map_or(0, |mark| mark.entry.time);
-    let together = |_: &timeline::Mark<'e>, next: &timeline::Mark<'e>| {
-        let near = next.entry.time - begin < near;
-        if !near {
-            begin = next.entry.time;
-        }
-        near
     };
-    marks.chunk_by(together).collect()
-}
-
-fn node(look: &Look, lane: &Lane<'_>, hue: &dyn Fn(&String) -> usize) -> Markup {
-    html! {
-        div.lane.of-node {
-            span { strong { (parts::node(&lane.node)) } }
-            svg width="100%" height="22" role="group" aria-label={ "Events of " (lane.node) ": they stand below" } {
-                @for bar in &lane.up {
-                    @let (from, to) = (place(look, bar.from), place(look, bar.to));
-                    rect.up x={ (from) "%" } width={ (to - from) "%" } y="9" height="4" rx="2" { title { (lane.node) " is a member" } }
-                }
-                @for heap in heaps(look, &lane.marks) {
-                    @let worst = heap.iter().min_by_key(|mark| mark.sign).unwrap_or(&heap[0]);
-                    @let (shape, _, colour) = sign(worst.sign);
-                    a href={ "#" (parts::event_id(worst.entry)) } {
-                        text.sign.(colour.class()) x={ (place(look, worst.entry.time)) "%" } y="16" text-anchor="middle" {
-                            (shape) @if heap.len() > 1 { tspan.count { (heap.len()) } }
-                            title { @for mark in heap.iter().take(12) { (parts::clock(mark.entry.time)) " " (mark.entry.text) "\n" } }
-                        }
-                    }
-                }
-            }
-        }
-        @for (resource, bars) in &lane.resources {
-            div.lane {
-                span { (parts::resource(resource)) }
-                svg width="100%" height="16" role="img" aria-label={ (resource) " on " (lane.node) } {
-                    @for bar in bars {
-                        @let (from, to) = (place(look, bar.from), place(look, bar.to));
-                        rect.(format!("hue{}", hue(resource))).promoted[bar.promoted] x={ (from) "%" } width={ ((to - from).max(0.25)) "%" } y="2" height="12" rx="2" {
-                            title {
-                                (resource) @if bar.promoted { " promoted" } " on " (lane.node) ", "
-                                (parts::clock(bar.from)) " – " (parts::clock(bar.to))
-                            }
-                        }
-                    }
-                }
-            }
-        }
-    }
-}
-
-/// How long a decision took to be carried out.
-fn took(one: &Transition) -> String {
-    match one.end {
-        Some(end) if end - one.start < 10 * SECOND => format!("{:.1} s", (end - one.start) as f64 / 1000.0),
-        Some(end) => parts::span(std::time::Duration::from_millis((end - one.start).unsigned_abs())),
-        None => "no end".to_owned(),
-    }
-}
-
-/// The address of a decision.
-pub(super) fn decision(one: &Transition) -> String {
-    address("/transition", &[("node", &one.node), ("at", &one.start.to_string())])
-}
-
-fn decisions(history: &History, period: Period) -> Markup {
-    let all = transitions(history, period);
-    let nothing = |at: &usize| all[*at].is_empty() || all[*at].tags.is_empty();
-    let (idle, busy): (Vec<usize>, Vec<usize>) = (0..all.len()).rev().partition(nothing);
-    html! {
-        section aria-labelledby="decisions" {
-            h2 #decisions { "Decisions" }
-            @if busy.is_empty() { p { "None that did something." } }
-            @else {
-                ul.decisions {
-                    @for at in busy {
-                        li {
-                            a href=(decision(&all[at])) { (parts::time(all[at].start)) }
-                            strong { (all[at].tags.join(", ")) }
-                            span.why { (reasons(history, &all, at)) }
-                            span.took { (took(&all[at])) }
-                        }
-                    }
-                }
-            }
-            @if !idle.is_empty() { p.note { (idle.len()) " more had nothing to do." } }
-        }
-    }
-}
-
-fn events(look: &Look, entries: &[&Entry]) -> Markup {
-    let shown = |entry: &&&Entry| {
-        // Decisions stand above.
-        let plain =
-            entry.severity != Severity::Detail && (entry.kind != Kind::Transition || entry.severity < Severity::Notice);
-        look.concerns(entry) && (look.detailed || plain)
-    };
-    let all: Vec<&Entry> = entries.iter().filter(shown).copied().collect();
-    html! {
-        section aria-labelledby="events" {
-            h2 #events { "Events, the latest first" }
-            @if all.is_empty() { p { "None." } }
-            (parts::entries(all.iter().rev().take(EVENTS).copied()))
-            @if let Some(last) = all.len().checked_sub(EVENTS + 1).and_then(|at| all.get(at)) {
-                p { a href=(look.at(look.from, last.time + 1)) { (all.len() - EVENTS) " earlier ones" } }
-            }
-        }
-    }
+    let found: Vec<Markup> = ends.take_while(|(_, end)| end.time >= oldest).filter_map(one).take(DECISIONS).collect();
+    let content = html! { p.note { (t!("decisions-about")) } ol.events.decisions { @for row in &found { (row) } } };
+    html! { @if !found.is_empty() { (section("decisions", content)) } }
 }

@@ -2,28 +2,27 @@
 
 use super::document;
 use crate::guard::Refusal;
+use crate::texts::t;
 use maud::{Markup, html};
 
-/// `refusal`: why the last attempt failed.
-pub(super) fn page(refusal: Option<Refusal>) -> Markup {
-    let trouble = refusal.map(|refusal| match refusal {
-        Refusal::Token => "Name or password are wrong.",
-        refusal => refusal.text(),
-    });
+/// `refusal`: why the last attempt failed. `next`: the page that was asked for.
+pub(super) fn page(refusal: Option<Refusal>, next: &str) -> Markup {
+    let trouble = refusal.map(|refusal| t!(if refusal == Refusal::Token { "refused-password" } else { refusal.key() }));
     let body = html! {
         body {
             main.login {
                 h1 { "Metronome" }
                 @if let Some(trouble) = trouble { p.old role="alert" { (trouble) } }
                 form method="post" action="/login" {
-                    label for="name" { "Name" }
+                    input type="hidden" name="next" value=(next);
+                    label for="name" { (t!("field-name")) }
                     input #name name="name" autocomplete="username" autocapitalize="off" required autofocus;
-                    label for="password" { "Password" }
+                    label for="password" { (t!("field-password")) }
                     input #password name="password" type="password" autocomplete="current-password" required;
-                    button.main { "Log in" }
+                    button.main { (t!("log-in")) }
                 }
             }
         }
     };
-    document("Log in – Metronome", &Markup::default(), &body)
+    document(&html! { (t!("log-in")) " – Metronome" }, &Markup::default(), &body)
 }

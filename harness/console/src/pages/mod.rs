@@ -1,41 +1,76 @@
 //! The pages. Each is a function from what is known to HTML, in which every name that comes from a cluster is text [HC-10.2].
 
 mod change;
+mod constraints;
+mod done;
 mod history;
+mod lanes;
 mod login;
+mod moment;
 mod node;
 mod options;
-mod parts;
+pub(super) mod parts;
+mod picture;
+mod playground;
 mod resource;
+mod search;
 mod setup;
 mod status;
+mod task;
 mod transition;
+mod verdict;
 
-use super::Button;
-use super::exchange::{Asked, Reply};
+use super::deeds::Deeds;
+use super::exchange::{Asked, Reply, own_address};
 use super::guard::{Admitted, Guard, Refusal};
+use super::journal::{Excerpt, Journal};
+use super::snapshot::Snapshot;
+use super::source::Source;
+use super::texts::{self, t};
 use super::watch::{View, Watch};
+use super::{Button, locked};
+use agents::process::Places;
+use cib_core::acl::Acl;
+use harness_drive::certificates::Summary;
+use harness_drive::users::groups_of;
+use harness_shell::playground::Controls;
 use maud::{DOCTYPE, Markup, html};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Instant;
+use std::sync::{Arc, Mutex};
+use std::time::{Instant, SystemTime};
 
 const STYLE: &str = include_str!("console.css");
 const SCRIPT: &str = include_str!("console.js");
 
 /// Everything behind the pages.
 pub(super) struct Site {
-    pub(super) guard: Guard,
-    pub(super) watch: Watch,
-    pub(super) buttons: Vec<Button>,
-    /// The changes that were made here, the first one first.
-    pub(super) deeds: Mutex<Vec<Arc<change::Deed>>>,
+    guard: Guard,
+    watch: Watch,
+    journal: Arc<Journal>,
+    /// Where the agents are.
+    places: Places,
+    deeds: Deeds,
+    buttons: Vec<Button>,
     /// What the button said that was pressed last, and when.
-    pub(super) pressed: Mutex<Option<(Result<String, String>, Instant)>>,
+    pressed: Mutex<Option<(Result<String, String>, Instant)>>,
+    playground: Option<playground::Playground>,
+    /// The certificate of the console that ends first.
+    pub(super) certificate: Mutex<Option<Summary>>,
+}
+
+/// Somebody asks for a page.
+struct Visit<'a> {
+    site: &'a Site,
+    view: View,
+    asked: &'a Asked,
+    /// The name of a person who has logged in.
+    who: Option<&'a str>,
+    /// Whether that person has the role that changes things.
+    may_change: bool,
 }
 
 /// A page without what all of them have.
 struct Page {
-    title: String,
+    title: Markup,
     /// The address of the menu's entry that it belongs to.
     menu: &'static str,
     /// Whether it follows what happens; where somebody fills in a form it does not.
@@ -43,109 +78,223 @@ struct Page {
     content: Markup,
 }
 
-const MENU: [(&str, &str); 5] =
-    [("/", "Status"), ("/history", "History"), ("/changes", "Changes"), ("/set-up", "Set up"), ("/options", "Options")];
+const MENU: [(&str, &str); 7] = [
+    ("/", "status"),
+    ("/picture", "picture"),
+    ("/history", "history"),
+    ("/constraints", "constraints"),
+    ("/set-up", "set-up"),
+    ("/options", "options"),
+    ("/changes", "changes"),
+];
 
 impl Site {
+    pub(super) fn new(guard: Guard, source: Arc<dyn Source>, buttons: Vec<Button>, controls: Option<Controls>) -> Site {
+        Site {
+            guard,
+            watch: Watch::begin(source),
+            journal: Arc::default(),
+            places: controls.as_ref().and_then(Controls::agents).unwrap_or_default(),
+            deeds: Deeds::default(),
+            buttons,
+            pressed: Mutex::default(),
+            playground: controls.map(playground::Playground::new),
+            certificate: Mutex::default(),
+        }
+    }
+
     /// The answer to whatever is asked.
     pub(super) fn answer(&self, asked: &Asked) -> Reply {
+        texts::speak(&asked.languages);
         if asked.changes && asked.path == "/login" && self.guard.has_passwords() {
+            let next = own_address(asked.value("next").unwrap_or("/"));
             return match self.guard.login(asked) {
-                Ok(cookie) => Reply { cookie: Some(cookie), ..Reply::to("/") },
-                Err(refusal) => Reply { status: refusal.status(), ..Reply::page(login::page(Some(refusal))) },
+                Ok(cookie) => Reply { cookie: Some(cookie), ..Reply::to(next) },
+                Err(refusal) => Reply { status: refusal.status(), ..Reply::page(login::page(Some(refusal), next)) },
             };
         }
         match self.guard.admits(asked) {
             Err(Refusal::Token) if self.guard.has_passwords() && !asked.changes => match asked.path.as_str() {
                 "/console.css" => Reply::of("text/css; charset=utf-8", STYLE),
-                _ => Reply { status: 403, ..Reply::page(login::page(None)) },
+                _ => Reply { status: 403, ..Reply::page(login::page(None, &asked.address())) },
             },
-            Err(refusal) => Reply::text(refusal.status(), refusal.text()),
+            Err(refusal) => refuse(refusal.status(), refusal.key()),
             // A page that leads on, and no redirection: a browser that came from another site would leave the cookie out of that.
             Ok(Admitted::WithToken) if !asked.changes => {
-                Reply { cookie: Some(self.guard.token_cookie()), ..Reply::page(door()) }
+                Reply { cookie: Some(self.guard.token_cookie()), ..Reply::page(door(&asked.address())) }
             }
-            Ok(Admitted::WithToken) => Reply::text(403, Refusal::Token.text()),
-            Ok(Admitted::WithCookie(who)) if asked.changes => self.change(asked, who.as_deref()),
-            Ok(Admitted::WithCookie(_)) => self.page(asked),
+            Ok(Admitted::WithToken) => refuse(403, Refusal::Token.key()),
+            Ok(Admitted::WithCookie(who)) => self.admitted(asked, who.as_deref()),
         }
     }
 
-    fn page(&self, asked: &Asked) -> Reply {
-        match asked.path.as_str() {
-            "/console.css" => return Reply::of("text/css; charset=utf-8", STYLE),
-            "/console.js" => return Reply::of("text/javascript; charset=utf-8", SCRIPT),
+    fn admitted(&self, asked: &Asked, who: Option<&str>) -> Reply {
+        match (asked.changes, asked.path.as_str()) {
+            (false, "/console.css") => return Reply::of("text/css; charset=utf-8", STYLE),
+            (false, "/console.js") => return Reply::of("text/javascript; charset=utf-8", SCRIPT),
+            (true, "/logout") => return Reply { cookie: Some(self.guard.logout(asked)), ..Reply::to("/") },
             _ => {}
         }
-        let view = self.watch.view();
-        let page = match asked.path.as_str() {
-            "/" => Some(status::page(self, &view)),
-            "/resource" => resource::page(self, &view, asked.value("id").unwrap_or_default()),
-            "/node" => node::page(self, &view, asked.value("name").unwrap_or_default()),
-            "/history" => Some(history::page(self, &view, asked)),
-            "/transition" => transition::page(self, asked),
-            "/set-up" => setup::page(asked.value("name")),
-            "/options" => Some(options::page(&view)),
-            "/changes" => Some(change::list(self)),
-            "/change" => Some(change::preview(self, &view, &change::wanted(asked), None)),
-            "/done" => change::done(self, &view, asked.value("number").unwrap_or_default()),
-            _ => None,
-        };
-        let Some(page) = page else {
-            return Reply { status: 404, ..Reply::page(self.whole(&view, nothing())) };
-        };
-        Reply::page(self.whole(&view, page))
-    }
-
-    fn change(&self, asked: &Asked, who: Option<&str>) -> Reply {
-        match asked.path.as_str() {
-            "/preview" => {
-                let view = self.watch.view();
-                Reply::page(self.whole(&view, change::preview(self, &view, &change::wanted(asked), None)))
-            }
-            "/change" => change::make(self, asked, who),
-            "/button" => {
+        // A change that has just been made has to be part of what the next one is tried on.
+        let fresh = matches!(asked.path.as_str(), "/change" | "/preview" | "/task");
+        let visit =
+            Visit { site: self, view: self.watch.view(fresh), asked, who, may_change: self.guard.may_change(who) };
+        match (asked.changes, asked.path.as_str()) {
+            _ if !visit.may_see_all() => refuse(403, "refused-partly"),
+            // What was made a moment ago has its page, too.
+            (false, _) => visit.reply(visit.page().or_else(|| visit.afresh().filter(Visit::may_see_all)?.page())),
+            // These change nothing. They are posted, because a browser would remember an address with a password in it.
+            (true, "/preview" | "/task") => visit.reply(change::page(&visit)),
+            (true, "/check") => task::check(&visit),
+            _ if !visit.may_change => refuse(403, "read-only"),
+            (true, "/change") => change::make(&visit),
+            (true, "/play") => playground::play(&visit),
+            (true, "/button") => {
                 let button = asked.value("number").and_then(|number| self.buttons.get(number.parse::<usize>().ok()?));
-                let Some(button) = button else { return Reply::text(404, "There is no such button.\n") };
+                let Some(button) = button else { return visit.reply(None) };
                 let said = (button.act)();
-                *self.pressed.lock().unwrap_or_else(PoisonError::into_inner) = Some((said, Instant::now()));
+                *locked(&self.pressed) = Some((said, Instant::now()));
                 Reply::to("/")
             }
-            _ => Reply::text(404, "There is nothing to change there.\n"),
+            _ => visit.reply(None),
         }
+    }
+}
+
+fn refuse(status: u16, key: &str) -> Reply {
+    Reply::text(status, format!("{}\n", texts::find(key).unwrap_or(key)))
+}
+
+impl Visit<'_> {
+    fn snapshot(&self) -> Option<&Snapshot> {
+        self.view.snapshot.as_deref()
+    }
+
+    /// The same visit with a view of this very moment, if it is about a resource.
+    fn afresh(&self) -> Option<Self> {
+        (self.asked.path == "/resource").then(|| Visit { view: self.site.watch.view(true), ..*self })
+    }
+
+    /// A word of the address or the form; empty if it is not there.
+    fn word(&self, name: &str) -> &str {
+        self.asked.value(name).unwrap_or_default()
+    }
+
+    /// Whether pages have buttons that lead to changes.
+    fn has_buttons(&self) -> bool {
+        self.may_change && self.site.watch.source.past().is_none()
+    }
+
+    /// The name of the visitor, if that is an account of this machine.
+    fn account(&self) -> Option<&str> {
+        self.who.filter(|name| self.site.guard.is_account(name))
+    }
+
+    /// The cluster's access rules for the visitor, if there are any.
+    fn rules(&self) -> Option<Acl> {
+        let name = self.account()?;
+        Acl::for_user(&self.snapshot()?.cib, Some(name), &groups_of(name))
+    }
+
+    /// All visitors see the same, so those from whom the cluster hides something cannot be let in.
+    fn may_see_all(&self) -> bool {
+        let (Some(rules), Some(snapshot)) = (self.rules(), self.snapshot()) else { return true };
+        let sees_all = || {
+            let seen = rules.filter(&snapshot.cib).map(|seen| seen.write());
+            (seen == Some(snapshot.cib.write())).to_string()
+        };
+        let name = self.who.unwrap_or_default();
+        snapshot.answer(format!("sees all {name} {:?}", groups_of(name)), sees_all) == "true"
+    }
+
+    /// How far the history goes, in milliseconds since 1970.
+    fn now(&self) -> i64 {
+        self.site.watch.source.past().map_or_else(|| parts::milliseconds(SystemTime::now()), |(_, end)| end)
+    }
+
+    /// The journals from a time on.
+    fn journal(&self, from: i64) -> Excerpt {
+        self.site.journal.since(from, &*self.site.watch.source, self.snapshot())
+    }
+
+    /// The secret that every form has to send.
+    fn key(&self) -> Markup {
+        html! { input type="hidden" name="key" value=(self.site.guard.form_key()); }
+    }
+
+    fn page(&self) -> Option<Page> {
+        let page: fn(&Visit<'_>, &Snapshot) -> Option<Page> = match self.asked.path.as_str() {
+            "/" => |visit, snapshot| Some(status::page(visit, snapshot)),
+            "/resource" => resource::page,
+            "/node" => node::page,
+            "/picture" => |visit, snapshot| Some(picture::page(visit, &snapshot.state)),
+            "/history" => |visit, snapshot| Some(history::page(visit, snapshot)),
+            "/moment" => moment::page,
+            "/transition" => |visit, _| transition::page(visit),
+            "/constraints" => |visit, snapshot| Some(constraints::page(visit, &snapshot.state)),
+            "/set-up" => setup::page,
+            "/options" => |visit, snapshot| Some(options::page(visit, &snapshot.state)),
+            "/task" => task::page,
+            "/changes" => |visit, _| Some(done::list(visit)),
+            "/change" => |visit, _| change::page(visit),
+            "/done" => done::page,
+            _ => return None,
+        };
+        let Some(snapshot) = self.snapshot() else {
+            let content = html! { h1 { (t!("waiting")) } (playground::panel(self)) };
+            return Some(Page { title: t!("status"), menu: "/", live: true, content });
+        };
+        page(self, snapshot)
+    }
+
+    fn reply(&self, page: Option<Page>) -> Reply {
+        let status = if page.is_some() { 200 } else { 404 };
+        Reply { status, ..Reply::page(self.whole(page.unwrap_or_else(nothing))) }
     }
 
     /// A page with what all of them have: whose view it is, and of when.
-    fn whole(&self, view: &View, page: Page) -> Markup {
-        let cluster = view.snapshot.as_ref().map_or("", |snapshot| snapshot.state.cluster.as_str());
+    fn whole(&self, page: Page) -> Markup {
+        let cluster = self.snapshot().map_or("", |snapshot| snapshot.state.cluster.as_str());
         let name = if cluster.is_empty() { "Metronome" } else { cluster };
+        let certificate = locked(&self.site.certificate).clone();
+        let ending = certificate.filter(|summary| summary.warning(jiff::Timestamp::now()).is_some());
         let body = html! {
-            body data-live[page.live] {
-                a.skip href="#main" { "Skip to the content" }
+            body data-live[page.live] data-silent=(t!("silent", time = "#")) data-ended=(t!("ended")) {
                 header {
-                    nav aria-label="Pages" {
+                    a.skip href="#main" { (t!("skip")) }
+                    nav aria-label=(t!("pages")) {
                         strong.brand { (name) }
-                        @for (address, label) in MENU {
-                            a href=(address) aria-current=[(address == page.menu).then_some("page")] { (label) }
+                        @for (address, key) in MENU {
+                            a href=(address) aria-current=[(address == page.menu).then_some("page")] { (t!(key)) }
                         }
                     }
-                    (parts::view_line(view))
+                    @if let Some(summary) = ending {
+                        @let key = if summary.end < jiff::Timestamp::now() { "certificate-ended" } else { "certificate-ends" };
+                        p.warning #certificate { (t!(key, name = summary.name, day = summary.last_day().to_string())) }
+                    }
+                    (parts::view_line(&self.view))
                 }
                 main #main { (page.content) }
                 footer {
-                    p { "Times in " span #zone { (parts::zone()) } "." }
+                    p { (t!("times-in", zone = html! { span #zone { (parts::zone()) } })) }
+                    @if let Some(who) = self.who {
+                        form method="post" action="/logout" {
+                            (self.key()) (t!(if self.may_change { "logged-in" } else { "logged-in-to-read" }, name = who))
+                            " " button { (t!("log-out")) }
+                        }
+                    }
                 }
             }
         };
-        document(&format!("{} – {name}", page.title), &html! { script src="/console.js" defer {} }, &body)
+        document(&html! { (page.title) " – " (name) }, &html! { script src="/console.js" defer {} }, &body)
     }
 }
 
 /// A whole document. `head` is what only this one has there.
-fn document(title: &str, head: &Markup, body: &Markup) -> Markup {
+fn document(title: &Markup, head: &Markup, body: &Markup) -> Markup {
     html! {
         (DOCTYPE)
-        html lang="en" {
+        html lang=(texts::language()) {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
@@ -159,24 +308,15 @@ fn document(title: &str, head: &Markup, body: &Markup) -> Markup {
     }
 }
 
-/// The page behind the address with the token.
-fn door() -> Markup {
-    html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta http-equiv="refresh" content="0; url=/";
-                title { "Metronome" }
-            }
-            body { p { a href="/" { "To the console" } } }
-        }
-    }
+/// The page behind an address with the token: it leads to the same without.
+fn door(address: &str) -> Markup {
+    let head = html! { meta http-equiv="refresh" content={ "0; url=" (address) }; };
+    document(&html! { "Metronome" }, &head, &html! { body { main { p { a href=(address) { (t!("to-console")) } } } } })
 }
 
 fn nothing() -> Page {
-    let content = html! { h1 { "There is no such page" } p { a href="/" { "To the status of the cluster" } } };
-    Page { title: "No such page".to_owned(), menu: "", live: false, content }
+    let content = html! { h1 { (t!("no-page")) } p { a href="/" { (t!("to-status")) } } };
+    Page { title: t!("no-page"), menu: "", live: false, content }
 }
 
 #[cfg(test)]

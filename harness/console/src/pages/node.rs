@@ -1,43 +1,48 @@
 //! One node: how it is, what runs there, and what can be done with it.
 
-use super::parts::{self, node_state};
+use super::parts::{self, node_state, section};
 use super::status::resource_state;
-use super::{Page, Site};
+use super::{Page, Visit};
 use crate::change::quoted;
-use crate::snapshot::{Form, Resource};
-use crate::watch::View;
+use crate::snapshot::{Form, Resource, Snapshot};
+use crate::texts::t;
 use maud::html;
 
-pub(super) fn page(site: &Site, view: &View, name: &str) -> Option<Page> {
-    let snapshot = view.snapshot.as_ref()?;
-    let node = snapshot.state.nodes.iter().find(|node| node.name == name)?;
-    let (mark, word) = node_state(node);
+/// So many of its resources are listed; the search on the first page has all.
+const LISTED: usize = 50;
+
+pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
+    let name = visit.word("name");
+    let node = snapshot.state.node(name)?;
     let all = snapshot.state.resources.iter().flat_map(Resource::all);
-    let here: Vec<_> = all
-        .filter(|resource| resource.form == Form::Primitive && resource.nodes.iter().any(|node| node == name))
-        .collect();
-    let command = |label: &str, verb: &str| parts::command(label, &format!("node {verb} {}", quoted(name)));
+    let here: Vec<_> =
+        all.filter(|one| one.form == Form::Primitive && one.nodes.iter().any(|node| node == name)).collect();
+    let command = |key: &str, verb: &str| parts::command(t!(key), &format!("node {verb} {}", quoted(name)));
     let content = html! {
         h1 { (name) }
-        p { (mark.with(word)) " " small { (node.kind) } }
-        @if snapshot.view.is_some() {
+        p { (node_state(node)) @if node.kind != "member" { " " small { (node.kind) } } }
+        @if visit.has_buttons() {
             div.buttons {
-                @if node.standby { (command("End standby", "online")) } @else { (command("Standby", "standby")) }
-                @if node.maintenance { (command("End maintenance", "ready")) } @else { (command("Maintenance", "maintenance")) }
+                @if node.standby { (command("end-standby", "online")) } @else { (command("standby", "standby")) }
+                @if node.maintenance { (command("end-maintenance", "ready")) } @else { (command("maintenance", "maintenance")) }
+                (command("fence", "fence"))
             }
         }
-        section aria-labelledby="here" {
-            h2 #here { "Runs here" }
-            @if here.is_empty() { p { "Nothing." } }
-            ul.tree { @for resource in here { li { div.row { span.name { (parts::resource(&resource.id)) " " small { (resource.agent) } } (resource_state(resource)) } } } }
-        }
+        (section("runs-here", html! {
+            @if here.is_empty() { p { (t!("nothing")) } }
+            ul.tree {
+                @for resource in here.iter().take(LISTED) {
+                    li { div.row { span.name { (parts::resource(&resource.id)) " " small { (resource.agent) } } (resource_state(resource)) } }
+                }
+            }
+            @if here.len() > LISTED { p { a href=(parts::address("/", &[("node", name)])) { (t!("and-more", count = here.len() - LISTED)) } } }
+        }))
         @if !node.attributes.is_empty() {
-            section aria-labelledby="attributes" {
-                h2 #attributes { "Attributes" }
+            (section("attributes", html! {
                 table { tbody { @for (name, value) in &node.attributes { tr { th scope="row" { (name) } td { (value) } } } } }
-            }
+            }))
         }
-        (parts::recent(site, |entry| entry.node == name || entry.target.as_deref() == Some(name)))
+        (parts::recent(visit, &[name]))
     };
-    Some(Page { title: name.to_owned(), menu: "/", live: true, content })
+    Some(Page { title: html! { (name) }, menu: "/", live: true, content })
 }

@@ -1,53 +1,37 @@
 //! The options of the cluster, with what they do.
 
-use super::Page;
-use crate::watch::View;
-use cib_core::options::{CLUSTER_OPTIONS, ClusterOption, Kind, Standing};
-use maud::{Markup, html};
+use super::parts::{address, section};
+use super::{Page, Visit};
+use crate::snapshot::State;
+use crate::tasks::about_option;
+use crate::texts::t;
+use cib_core::options::{CLUSTER_OPTIONS, ClusterOption, Standing};
+use maud::html;
 
-pub(super) fn page(view: &View) -> Page {
-    let set = |option: &ClusterOption| {
-        let options = view.snapshot.as_ref().map(|snapshot| &snapshot.state.options)?;
-        options.get(option.name).or_else(|| options.get(option.older_name?)).cloned()
+pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
+    let part = |option: &ClusterOption| match (option.standing, state.option(option)) {
+        (Standing::Generated, _) | (Standing::Deprecated, None) => None,
+        (_, Some(_)) => Some("options-set"),
+        // Whether there is fencing is a question for everybody.
+        (Standing::Advanced, None) if option.name != "fencing-enabled" => Some("options-advanced"),
+        (_, None) => Some("options-usual"),
     };
-    let shown =
-        CLUSTER_OPTIONS.iter().filter(|option| !matches!(option.standing, Standing::Generated | Standing::Deprecated));
-    let mut rows: Vec<(&ClusterOption, Option<String>)> = shown.map(|option| (option, set(option))).collect();
-    // What was set is what people look for.
-    rows.sort_by_key(|(_, value)| value.is_none());
-    let content = html! {
-        h1 { "Options of the cluster" }
-        p.note { "A change shows first what it would do." }
-        section {
-            ul.tree.options {
-                @for (option, value) in rows {
-                    li {
-                        form method="get" action="/change" {
-                            input type="hidden" name="option" value=(option.older_name.unwrap_or(option.name));
-                            label for=(option.name) { (option.name) @if value.is_some() { " " small { "set" } } }
-                            (field(option, value.as_deref()))
-                            button { "Preview" }
-                        }
-                        p.note { (option.about) "." }
-                    }
-                }
+    let row = |option: &ClusterOption| {
+        let name = option.older_name.unwrap_or(option.name);
+        html! {
+            li {
+                @if visit.has_buttons() { a href=(address("/task", &[("option", name)])) { (name) } } @else { strong { (name) } }
+                " " code { (state.option(option).or(option.default).unwrap_or_default()) }
+                p.note { (about_option(option)) }
             }
         }
     };
-    Page { title: "Options".to_owned(), menu: "/options", live: false, content }
-}
-
-fn field(option: &ClusterOption, value: Option<&str>) -> Markup {
-    let shown = value.or(option.default).unwrap_or_default();
-    let choices: &[&str] = match option.kind {
-        Kind::Boolean => &["true", "false"],
-        kind => kind.choices(),
-    };
-    html! {
-        @if choices.contains(&shown) {
-            select #(option.name) name="value" { @for choice in choices { option selected[*choice == shown] { (choice) } } }
-        } @else {
-            input #(option.name) name="value" value=(shown) spellcheck="false" autocapitalize="off";
+    let content = html! {
+        h1 { (t!("options-title")) }
+        @for key in ["options-set", "options-usual", "options-advanced"] {
+            @let options: Vec<_> = CLUSTER_OPTIONS.iter().filter(|option| part(option) == Some(key)).collect();
+            @if !options.is_empty() { (section(key, html! { ul.options { @for option in options { (row(option)) } } })) }
         }
-    }
+    };
+    Page { title: t!("options"), menu: "/options", live: false, content }
 }

@@ -1,16 +1,25 @@
 //! What several pages have in common.
 
-use super::Site;
-use crate::snapshot::Node;
+use super::Visit;
+use crate::change::without_status;
+use crate::snapshot::{Node, Snapshot};
+use crate::texts::{self, t};
 use crate::watch::View;
 use cib_core::crmsh::Configuration;
-use cib_core::xml::Document;
-use harness_node::journal::{Entry, Severity};
-use harness_shell::history::{Period, without_secrets};
+use harness_node::journal::story::{Story, stories};
+use harness_node::journal::{Entry, Kind, Severity};
+use harness_shell::history::without_secrets;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use maud::{Markup, html};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+// Lengths of time, in milliseconds.
+pub(super) const SECOND: i64 = 1000;
+pub(super) const MINUTE: i64 = 60 * SECOND;
+pub(super) const HOUR: i64 = 60 * MINUTE;
+pub(super) const DAY: i64 = 24 * HOUR;
 
 /// How a thing is, as a shape, a colour and a word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +50,10 @@ impl Mark {
         html! { span.mark.(class) { span.shape aria-hidden="true" { (shape) } " " (word) } }
     }
 
+    pub(super) fn symbol(self) -> &'static str {
+        self.shape().1
+    }
+
     pub(super) fn class(self) -> &'static str {
         self.shape().0
     }
@@ -57,7 +70,7 @@ fn local(time: i64) -> Zoned {
 }
 
 /// A moment. The script turns it into the viewer's time; without one it is that of this machine.
-pub(super) fn time(at: i64) -> Markup {
+pub(crate) fn time(at: i64) -> Markup {
     let local = local(at);
     let same_day = local.date() == Zoned::now().date();
     let shown = local.strftime(if same_day { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" });
@@ -65,13 +78,8 @@ pub(super) fn time(at: i64) -> Markup {
 }
 
 /// A moment as a text, in the time of this machine.
-pub(super) fn clock(at: i64) -> String {
+pub(crate) fn clock(at: i64) -> String {
     local(at).strftime("%H:%M:%S").to_string()
-}
-
-/// Where an entry stands on a page.
-pub(super) fn event_id(entry: &Entry) -> String {
-    format!("event-{}-{}", entry.node, entry.number)
 }
 
 /// The zone of this machine.
@@ -82,16 +90,6 @@ pub(super) fn zone() -> String {
     if name.is_empty() { offset } else { format!("{name} ({offset})") }
 }
 
-/// `3 s`, `2 min`, `5 h`, `3 days`.
-pub(super) fn span(span: Duration) -> String {
-    match span.as_secs() {
-        seconds @ ..120 => format!("{seconds} s"),
-        seconds @ ..7200 => format!("{} min", seconds / 60),
-        seconds @ ..172_800 => format!("{} h", seconds / 3600),
-        seconds => format!("{} days", seconds / 86_400),
-    }
-}
-
 /// The address of a page, with words for it.
 pub(super) fn address(path: &str, words: &[(&str, &str)]) -> String {
     let mut query = form_urlencoded::Serializer::new(String::new());
@@ -99,121 +97,177 @@ pub(super) fn address(path: &str, words: &[(&str, &str)]) -> String {
     format!("{path}?{}", query.finish())
 }
 
+/// The address of the page that shows a moment.
+pub(super) fn moment_address(time: i64) -> String {
+    format!("/moment?at={time}")
+}
+
+/// A part of a page, under the heading with this key.
+pub(super) fn section(key: &str, content: Markup) -> Markup {
+    html! { section #{ "part-" (key) } aria-labelledby=(key) { h2 #(key) { (t!(key)) } (content) } }
+}
+
 /// A button that leads to the preview of a command.
-pub(super) fn command(label: &str, line: &str) -> Markup {
+pub(super) fn command(label: Markup, line: &str) -> Markup {
     html! { a.button href=(address("/change", &[("do", line)])) title={ "crm " (line) } { (label) } }
 }
 
+/// A button that leads to the form of a task.
+pub(super) fn task(label: Markup, task: &str, of: &str) -> Markup {
+    html! { a.button href=(address("/task", &[("task", task), ("of", of)])) { (label) } }
+}
+
+/// Lines of the shell.
+pub(super) fn commands(lines: &[String]) -> Markup {
+    html! { pre.command { @for line in lines { "crm " (line) "\n" } } }
+}
+
+/// The address of a resource's page.
+pub(crate) fn resource_address(id: &str) -> String {
+    address("/resource", &[("id", id)])
+}
+
 /// A resource's name, leading to its page.
-pub(super) fn resource(id: &str) -> Markup {
-    html! { a href=(address("/resource", &[("id", id)])) { (id) } }
+pub(crate) fn resource(id: &str) -> Markup {
+    html! { a href=(resource_address(id)) { (id) } }
 }
 
 /// A node's name, leading to its page.
-pub(super) fn node(name: &str) -> Markup {
+pub(crate) fn node(name: &str) -> Markup {
     html! { a href=(address("/node", &[("name", name)])) { (name) } }
 }
 
+/// Things with commas between them.
+pub(super) fn list(things: impl IntoIterator<Item = Markup>) -> Markup {
+    html! { @for (at, thing) in things.into_iter().enumerate() { @if at > 0 { ", " } (thing) } }
+}
+
 /// Names of nodes, each leading to its page.
-pub(super) fn nodes(names: &[String]) -> Markup {
-    html! { @for (at, name) in names.iter().enumerate() { @if at > 0 { ", " } (node(name)) } }
+pub(super) fn nodes(names: impl IntoIterator<Item = impl AsRef<str>>) -> Markup {
+    list(names.into_iter().map(|name| node(name.as_ref())))
 }
 
 /// One word for how a node is.
-pub(super) fn node_state(node: &Node) -> (Mark, &'static str) {
-    match node {
-        Node { unclean: true, .. } => (Mark::Bad, "lost, to be fenced"),
-        Node { pending: true, .. } => (Mark::Busy, "joining"),
-        Node { online: false, .. } => (Mark::Off, "offline"),
-        Node { leaving: true, .. } => (Mark::Busy, "leaving"),
-        Node { maintenance: true, .. } => (Mark::Care, "maintenance"),
-        Node { standby: true, .. } => (Mark::Care, "standby"),
-        _ => (Mark::Good, "online"),
-    }
+pub(super) fn node_state(node: &Node) -> Markup {
+    let (mark, key) = match node {
+        Node { unclean: true, .. } => (Mark::Bad, "node-unclean"),
+        Node { pending: true, .. } => (Mark::Busy, "node-joining"),
+        Node { online: false, .. } => (Mark::Off, "node-offline"),
+        Node { leaving: true, .. } => (Mark::Busy, "node-leaving"),
+        Node { maintenance: true, .. } => (Mark::Care, "node-maintenance"),
+        Node { standby: true, .. } => (Mark::Care, "node-standby"),
+        _ => (Mark::Good, "node-online"),
+    };
+    mark.with(t!(key))
 }
 
 /// Whose view the page shows, and of when [HC-9.3]. What is old says so.
 pub(super) fn view_line(view: &View) -> Markup {
+    let trouble = view.trouble.as_ref().map_or_else(|| t!("no-answer"), |trouble| texts::reason(trouble));
     let Some(snapshot) = &view.snapshot else {
-        let trouble = view.trouble.as_deref().unwrap_or("no answer yet");
-        return html! { p.old role="alert" { "Nothing is known of the cluster: " (trouble) ". This page goes on by itself." } };
+        return html! { p.old #unknown role="alert" { (t!("nothing-known", reason = trouble)) } };
     };
     let state = &snapshot.state;
     let confirmed = snapshot.taken.or(view.confirmed).map(milliseconds).unwrap_or_default();
-    let members: Vec<&str> = match &snapshot.view {
-        Some(report) => report.online.iter().map(String::as_str).collect(),
-        None => state.nodes.iter().filter(|node| node.online).map(|node| node.name.as_str()).collect(),
+    let members = match &snapshot.view {
+        Some(report) => report.online.len(),
+        None => state.nodes.iter().filter(|node| node.online).count(),
     };
-    let known = state.nodes.iter().filter(|node| node.kind == "member").count().max(members.len());
+    let known = state.nodes.iter().filter(|node| node.kind == "member").count().max(members);
     let (coordinator, quorate) = match &snapshot.view {
         Some(report) => (report.dc.as_ref(), report.quorate),
         None => (state.coordinator.as_ref(), state.quorate),
     };
+    let names = snapshot.view.as_ref().map(|report| report.online.join(" ")).filter(|_| members <= NAMED);
     html! {
         @if !view.is_young() {
-            p.old role="alert" {
-                strong { "Old data: " }
-                (view.trouble.as_deref().unwrap_or("the node does not answer")) ". What stands here was so "
-                strong { (span(view.age)) } " ago, at " (time(confirmed)) "."
+            // The age changes each second, and is not announced each time.
+            p.old #old {
+                span role="alert" { strong { (t!("old-data")) } " " (trouble) "." } " "
+                (t!("old-age", age = html! { strong #age { (view.age.as_secs()) " s" } }, time = time(confirmed)))
             }
         }
-        dl.view {
-            div { dt { "Seen from" } dd { (snapshot.view.as_ref().map_or("a report", |report| report.name.as_str())) } }
-            div { dt { "Members" } dd { (members.len()) " of " (known) ": " (members.join(" ")) } }
-            div { dt { "Quorum" } dd { @if quorate { (Mark::Good.with("yes")) } @else { (Mark::Bad.with("no")) } } }
-            div { dt { "Coordinator" } dd { (coordinator.map_or("none", String::as_str)) } }
-            div { dt { "As of" } dd #as-of { (time(confirmed)) } }
+        dl.view #view {
+            div { dt { (t!("seen-from")) } dd { @match &snapshot.view { Some(report) => (report.name), None => (t!("a-report")) } } }
+            div { dt { (t!("members")) } dd { (t!("some-of", some = members, all = known)) @if let Some(names) = names { ": " (names) } } }
+            div { dt { (t!("has-quorum")) } dd { @if quorate { (Mark::Good.with(t!("yes"))) } @else { (Mark::Bad.with(t!("no"))) } } }
+            div { dt { (t!("the-coordinator")) } dd { @match coordinator { Some(name) => (name), None => (t!("nobody")) } } }
+            div { dt { (t!("as-of")) } dd #as-of { a href=(moment_address(confirmed)) title=(t!("moment-link")) { (time(confirmed)) } } }
         }
     }
 }
+
+/// Up to so many members are named on every page.
+const NAMED: usize = 8;
 
 /// An object in the shell's language, without secrets.
-pub(super) fn configuration(cib: &Document, id: &str) -> String {
-    let copy = Configuration::new(&without_secrets(cib));
-    copy.show_selection(&copy.select(&[id]))
+pub(super) fn configuration(snapshot: &Snapshot, id: &str) -> String {
+    snapshot.answer(format!("configuration {id}"), || {
+        let copy = Configuration::new(&without_secrets(&without_status(&snapshot.cib)));
+        copy.show_selection(&copy.select(&[id]))
+    })
 }
 
-/// Entries of journals, in the order in which they come.
+/// What the scheduler says, line by line.
+pub(super) fn reasons(text: &str) -> Markup {
+    html! { div.reason { @for line in text.lines() { p.detail[line.starts_with(' ')] { (texts::reason(line.trim())) } } } }
+}
+
+fn event(at: i64, severity: Severity, text: Markup) -> Markup {
+    let mark = match severity {
+        Severity::Error => Some(Mark::Bad),
+        Severity::Warning => Some(Mark::Care),
+        _ => None,
+    };
+    html! { li { a.when href=(moment_address(at)) { (time(at)) } span { @if let Some(mark) = mark { (mark.with("")) } (text) } } }
+}
+
+/// Entries of journals in the engine's own words, in the order in which they come.
 pub(super) fn entries<'e>(entries: impl Iterator<Item = &'e Entry>) -> Markup {
-    html! {
-        ol.events {
-            @for entry in entries {
-                @let mark = match entry.severity { Severity::Error => Mark::Bad, Severity::Warning => Mark::Care, _ => Mark::Off };
-                li #(event_id(entry)) {
-                    (time(entry.time)) " " span.from { (entry.node) } " "
-                    span.text.(mark.class()) {
-                        @if matches!(mark, Mark::Bad | Mark::Care) { (mark.with("")) }
-                        (entry.text)
-                    }
-                }
-            }
-        }
-    }
+    let text = |entry: &Entry| html! { small { (entry.node) } " " span lang="en" { (entry.text) } };
+    html! { ol.events { @for entry in entries { (event(entry.time, entry.severity, text(entry))) } } }
 }
 
-/// So many entries are shown beside other things.
-const RECENT: usize = 12;
+/// Stories, in the order in which they come.
+pub(super) fn told<'s, 'e: 's>(stories: impl IntoIterator<Item = &'s Story<'e>>) -> Markup {
+    let text = |story: &Story<'_>| html! { (texts::told(&story.sentence)) "." };
+    html! { ol.events { @for story in stories { (event(story.entry.time, story.severity, text(story))) } } }
+}
 
-/// The last entries of a day that a page is about.
-pub(super) fn recent(site: &Site, about: impl Fn(&Entry) -> bool) -> Markup {
-    let day = 24 * 60 * 60 * 1000;
-    let end = site.watch.source.past().map_or_else(|| milliseconds(SystemTime::now()), |(_, end)| end);
-    let period = Period { from: Some(end - day), to: None };
-    let history = site.watch.source.history(period);
-    let found: Vec<Entry> = history
-        .iter()
-        .flat_map(|history| history.entries(period))
-        .filter(|entry| entry.severity != Severity::Detail && about(entry))
-        .cloned()
-        .collect();
-    html! {
-        section aria-labelledby="recent" {
-            h2 #recent { "Lately" }
-            @match &history {
-                Err(error) => p.note { (error) },
-                Ok(_) if found.is_empty() => p { "Nothing in the last day." },
-                Ok(_) => (entries(found.iter().rev().take(RECENT)))
-            }
-        }
-    }
+/// Stories are made of the last so many entries that may belong to them.
+const READ: usize = 5000;
+
+/// The last stories in these entries that name one of these resources or nodes; with no names, about anything.
+pub(super) fn stories_of<'e>(entries: &'e [Arc<Entry>], names: &[&str]) -> Vec<Story<'e>> {
+    let is = |name: &Option<String>| {
+        name.as_deref().and_then(|name| name.split(':').next()).is_some_and(|name| names.contains(&name))
+    };
+    let nodes = entries.iter().rev().take(READ).any(|entry| is(&entry.target));
+    let counts = |entry: &&Entry| match entry.kind {
+        Kind::Transition => false,
+        // A resource that comes to a node has left another.
+        Kind::Resource => names.is_empty() || nodes || is(&entry.resource) || is(&entry.target),
+        _ => true,
+    };
+    let last: Vec<&Entry> = entries.iter().map(Arc::as_ref).rev().filter(counts).take(READ).collect();
+    let mut found = stories(last.into_iter().rev());
+    found.retain(|story| {
+        names.is_empty() || is(&story.entry.resource) || names.iter().any(|name| story.sentence.names(name))
+    });
+    found
+}
+
+/// So many stories are shown beside other things.
+const RECENT: usize = 8;
+
+/// The last stories of a day that name one of these resources or nodes.
+pub(super) fn recent(visit: &Visit<'_>, names: &[&str]) -> Markup {
+    let journal = visit.journal(visit.now() - DAY);
+    let found = stories_of(journal.between(visit.now() - DAY, i64::MAX), names);
+    let content = html! {
+        @if found.is_empty() { p { (t!(if journal.is_coming { "still-reading" } else { "nothing-lately" })) } }
+        @else { (told(found.iter().rev().take(RECENT))) }
+        p { a href=(address("/history", &[("span", &DAY.to_string()), ("about", names.first().unwrap_or(&""))])) { (t!("whole-history")) } }
+    };
+    section("lately", content)
 }

@@ -1,64 +1,78 @@
 //! One resource: where it is and why, what applies to it, and what can be done with it.
 
-use super::parts::{self, Mark};
-use super::status::{constraint_row, count_word, resource_state};
-use super::{Page, Site};
+use super::parts::{self, section};
+use super::status::{self, fail_counts, resource_state};
+use super::{Page, Visit, constraints};
 use crate::change::quoted;
-use crate::snapshot::{Resource, Snapshot};
-use crate::watch::View;
+use crate::snapshot::{Form, Resource, Snapshot, State};
+use crate::texts::t;
 use harness_shell::cib_tools::local_now;
 use harness_shell::scheduler::sentences;
 use maud::{Markup, html};
 
-pub(super) fn page(site: &Site, view: &View, id: &str) -> Option<Page> {
-    let snapshot = view.snapshot.as_ref()?;
-    let state = &snapshot.state;
+/// In a cluster of up to so many nodes, each has a button that moves a resource there.
+const FEW: usize = 4;
+
+pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
+    let (state, id) = (&*snapshot.state, visit.word("id"));
     let resource = state.resource(id)?;
     let family = state.family(id);
-    let reason = sentences((*snapshot.cib).clone(), id, None, local_now()).unwrap_or_else(|(_, text)| text);
-    let concerns = |about: &[String]| about.iter().any(|name| family.contains(&name.as_str()));
-    let constraints: Vec<_> = state.constraints.iter().filter(|constraint| concerns(&constraint.about)).collect();
+    let above: Vec<&str> = family.iter().copied().filter(|part| *part != resource.configured_id()).collect();
+    let inside: Vec<&str> = resource.all().into_iter().map(Resource::configured_id).collect();
+    let why = || sentences((*snapshot.cib).clone(), id, None, local_now()).unwrap_or_else(|(_, text)| text);
+    let concerns = |name: &String| family.contains(&name.as_str()) || inside.contains(&name.as_str());
+    let applying: Vec<_> = state.constraints.iter().filter(|one| one.about.iter().any(concerns)).collect();
     let content = html! {
         h1 { (id) }
-        p { (resource_state(resource)) " " (parts::nodes(&resource.nodes)) " " small { (resource.agent) } }
-        @if family.len() > 1 {
-            p { "Part of " @for part in family.iter().filter(|part| **part != id) { (parts::resource(part)) " " } }
-        }
-        @if snapshot.view.is_some() { (actions(snapshot, resource)) }
-        section aria-labelledby="why" { h2 #why { "Why" } p.reason { (reason) } }
-        @if !resource.fail_counts.is_empty() {
-            section aria-labelledby="counts" {
-                h2 #counts { "Failures that count" }
-                ul.tree { @for (node, count) in &resource.fail_counts { li { (Mark::Bad.with(count_word(count))) " on " (parts::node(node)) } } }
+        p { (resource_state(resource)) " " (parts::nodes(state.places(id))) " " small { (status::form(resource)) } }
+        @if !above.is_empty() { p { (t!("part-of", resources = parts::list(above.iter().map(|id| parts::resource(id))))) } }
+        (fail_counts(resource))
+        @if visit.has_buttons() { (actions(state, resource, &family)) }
+        @if !resource.children.is_empty() { (section("its-members", html! { ul.tree { (status::row(resource)) } })) }
+        (section("why", parts::reasons(&snapshot.answer(format!("why {id}"), why))))
+        (parts::recent(visit, &inside))
+        (section("constraints", html! {
+            @if applying.is_empty() { p { (t!("no-constraints")) } }
+            (constraints::rows(visit, &applying))
+            div.buttons {
+                @if visit.has_buttons() { (parts::task(t!("constraint-new"), "constraint", family.first().unwrap_or(&id))) }
+                a.button href=(parts::address("/picture", &[("q", id)])) { (t!("as-picture")) }
             }
-        }
-        section aria-labelledby="constraints" {
-            h2 #constraints { "Constraints that apply" }
-            @if constraints.is_empty() { p { "None." } }
-            ul.tree { @for constraint in constraints { li { (constraint_row(constraint)) } } }
-        }
-        section aria-labelledby="configuration" {
-            h2 #configuration { "Configuration" }
-            pre { (parts::configuration(&snapshot.cib, id)) }
-        }
-        (parts::recent(site, |entry| entry.resource.as_deref().is_some_and(|name| family.contains(&name.split(':').next().unwrap_or(name)))))
+        }))
+        (section("configuration", html! { pre { (parts::configuration(snapshot, resource.configured_id())) } }))
     };
-    Some(Page { title: id.to_owned(), menu: "/", live: true, content })
+    Some(Page { title: html! { (id) }, menu: "/", live: true, content })
 }
 
-fn actions(snapshot: &Snapshot, resource: &Resource) -> Markup {
-    let id = quoted(&resource.id);
-    let others = snapshot.state.nodes.iter().filter(|node| node.online && !resource.nodes.contains(&node.name));
-    let moves = resource.nodes.len() == 1;
+/// `family`: its id and those of all that it is part of, the outermost first.
+fn actions(state: &State, resource: &Resource, family: &[&str]) -> Markup {
+    let own = resource.configured_id();
+    let command = |key: &str, verb: &str| parts::command(t!(key), &format!("resource {verb} {}", quoted(own)));
+    // The copies of a clone are placed as a whole.
+    let has_copies = |id: &&str| state.resource(id).is_some_and(|one| matches!(one.form, Form::Clone | Form::Bundle));
+    let whole = family.iter().copied().find(has_copies);
+    let (placed, here) = (whole.unwrap_or(own), state.places(own));
+    let others = state.nodes.iter().filter(|node| node.online && !node.standby && !here.contains(&node.name.as_str()));
+    let is_outermost = family.len() == 1;
     html! {
         div.buttons {
-            @if moves { @for node in others { (parts::command(&format!("Move to {}", node.name), &format!("resource move {id} {}", quoted(&node.name)))) } }
-            @if resource.disabled { (parts::command("Start", &format!("resource start {id}"))) }
-            @else { (parts::command("Stop", &format!("resource stop {id}"))) }
-            @if resource.managed { (parts::command("Leave alone", &format!("resource unmanage {id}"))) }
-            @else { (parts::command("Manage again", &format!("resource manage {id}"))) }
-            (parts::command("Clean up", &format!("resource cleanup {id}")))
-            @if !resource.is_active() { (parts::command("Delete", &format!("configure delete {id}"))) }
+            @if resource.disabled { (command("start", "start")) } @else { (command("stop", "stop")) }
+            @if !here.is_empty() && resource.managed { (command("restart", "restart")) }
+            @if whole.is_none() && !here.is_empty() && state.nodes.len() <= FEW {
+                @for node in others {
+                    (parts::command(t!("move-to", node = node.name), &format!("resource move {} {}", quoted(own), quoted(&node.name))))
+                }
+            }
+            (parts::task(t!("move"), "move", placed))
+            (parts::task(t!("ban"), "ban", placed))
+            (command("clean-up", "cleanup"))
+            @if resource.managed { (command("unmanage", "unmanage")) } @else { (command("manage", "manage")) }
+        }
+        div.buttons {
+            @if resource.form == Form::Primitive { (parts::task(t!("parameters"), "parameters", own)) }
+            @if is_outermost && resource.form == Form::Primitive { (parts::task(t!("group"), "group", own)) }
+            @if is_outermost && whole.is_none() { (parts::task(t!("clone"), "clone", own)) }
+            (parts::task(t!("delete"), "delete", own))
         }
     }
 }

@@ -1,49 +1,41 @@
-//! The usual set-ups, as forms.
+//! Ways to a new service: the usual set-ups, and any agent.
 
-use super::Page;
-use super::parts::address;
-use crate::setups::{self, SetUp};
-use maud::{Markup, html};
+use super::parts::{Mark, address};
+use super::{Page, Visit, task};
+use crate::setups;
+use crate::snapshot::Snapshot;
+use crate::tasks::installed;
+use crate::texts::t;
+use maud::html;
 
 /// The list of them, or the form of one.
-pub(super) fn page(name: Option<&str>) -> Option<Page> {
-    let (title, content) = match name {
-        Some(name) => {
-            let setup = setups::find(name)?;
-            (setup.title.to_owned(), form(setup))
-        }
-        None => ("Set up".to_owned(), list()),
-    };
-    Some(Page { title, menu: "/set-up", live: false, content })
-}
-
-fn list() -> Markup {
-    html! {
-        h1 { "Set up a service" }
-        p.note { "Questions first, then the commands and what they would do. Nothing is changed before you say so." }
-        @for setup in setups::ALL {
-            section { h2.large { a href=(address("/set-up", &[("name", setup.name)])) { (setup.title) } } p { (setup.about) } }
-        }
+pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
+    if let Some(name) = visit.asked.value("name") {
+        return Some(task::form(visit, &setups::find(name)?.form(), &[("setup", name)], &[]));
     }
-}
-
-fn form(setup: &SetUp) -> Markup {
-    html! {
-        h1 { (setup.title) }
-        p { (setup.about) }
+    let agent = visit.word("agent");
+    let agents = snapshot.answer("agents".to_owned(), || installed(&visit.site.places).join("\n"));
+    let content = html! {
+        h1 { (t!("set-up-title")) }
+        p.note { (t!("set-up-about")) }
         section {
-            form.questions method="get" action="/change" {
-                input type="hidden" name="setup" value=(setup.name);
-                @for question in setup.questions {
-                    div {
-                        label for=(question.name) { (question.label) }
-                        input #(question.name) name=(question.name) value=(question.default) required[question.required]
-                            aria-describedby={ (question.name) "-help" } spellcheck="false" autocapitalize="off";
-                        p.note #{ (question.name) "-help" } { (question.help) }
-                    }
-                }
-                p.choices { button.main { "Show the commands and what they would do" } a.button href="/set-up" { "Back" } }
+            h2.large { label for="agent" { (t!("any-agent")) } }
+            p #agent-help { (t!("any-agent-about")) }
+            @if !agent.is_empty() { p role="alert" { (Mark::Bad.with(t!("wrong-agent", value = agent))) } }
+            form.filter method="get" action="/task" {
+                input type="hidden" name="task" value="create";
+                input #agent name="agent" value=(agent) list="agents" size="36" placeholder="ocf:heartbeat:IPaddr2" required
+                    aria-describedby="agent-help" spellcheck="false" autocapitalize="off";
+                datalist #agents { @for agent in agents.lines() { option value=(agent) {} } }
+                button { (t!("to-parameters")) }
             }
         }
-    }
+        @for setup in setups::ALL {
+            section {
+                h2.large { a href=(address("/set-up", &[("name", setup.name)])) { (t!(&format!("setup.{}", setup.name))) } }
+                p { (t!(&format!("setup.{}.about", setup.name))) }
+            }
+        }
+    };
+    Some(Page { title: t!("set-up"), menu: "/set-up", live: false, content })
 }

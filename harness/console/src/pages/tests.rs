@@ -2,10 +2,9 @@
 
 use super::Site;
 use crate::exchange::{Asked, Reply};
-use crate::guard::{Guard, Passwords};
+use crate::guard::{Guard, People};
 use crate::snapshot::Snapshot;
 use crate::source::Source;
-use crate::watch::Watch;
 use cib_core::xml::Document;
 use harness_drive::cluster::NodeReport;
 use harness_node::journal::{Entry, Kind, Severity};
@@ -56,9 +55,8 @@ fn site() -> (Site, Arc<Fixed>) {
     let history = History { parts: vec![part], missing: vec![EVIL.to_owned()], ..History::default() };
     let snapshot = Mutex::new(Some(Snapshot::of(cib, Some(view), None).unwrap()));
     let source = Arc::new(Fixed { snapshot, history });
-    let guard = Guard::new(TOKEN.to_owned(), "127.0.0.1:1".parse().unwrap(), false, Passwords::default());
-    let watch = Watch::begin(source.clone());
-    (Site { guard, watch, buttons: Vec::new(), deeds: Mutex::default(), pressed: Mutex::default() }, source)
+    let guard = Guard::new(TOKEN.to_owned(), "127.0.0.1:1".parse().unwrap(), false, People::default());
+    (Site::new(guard, source.clone(), Vec::new(), None), source)
 }
 
 fn get(site: &Site, path: &str) -> Reply {
@@ -81,6 +79,11 @@ fn names_are_text_on_every_page() {
         "/resource?id=web",
         "/node?name=n1",
         "/options",
+        "/picture",
+        "/constraints",
+        "/moment?at=99999999999999",
+        "/task?task=move&of=web",
+        "/task?option=cluster-name",
         "/changes",
         "/history",
         "/history?detailed=yes&about=web",
@@ -93,6 +96,9 @@ fn names_are_text_on_every_page() {
         format!("/change?do={evil}"),
         format!("/history?from={evil}"),
         format!("/resource?id={evil}"),
+        format!("/picture?q={evil}&node={evil}"),
+        format!("/change?setup=web&ip={evil}"),
+        format!("/task?task=create&agent={evil}"),
     ]) {
         let reply = get(&site, &path);
         assert!(reply.body.contains("&lt;script&gt;"), "{path}: nothing to try");

@@ -1,55 +1,53 @@
 //! One decision: why it was made, what it did, and what had changed since the one before.
 
 use super::change::{configuration, foresight};
-use super::history::decision;
-use super::parts::{self, Mark, address};
+use super::history::{LATEST, decision};
+use super::parts::{self, MINUTE, Mark, section};
 use super::status::row;
-use super::{Page, Site};
+use super::{Page, Visit};
 use crate::change;
-use crate::exchange::Asked;
 use crate::snapshot::Snapshot;
+use crate::texts::t;
 use cib_core::xml::{Document, Limits};
-use harness_node::journal::{Kind, Severity};
-use harness_shell::history::{History, Period, Transition, during, transitions, triggers};
+use harness_node::journal::story::stories;
+use harness_shell::history::{History, Period, Transition, during, reasons, transitions, triggers};
 use maud::{Markup, html};
 
-/// How far around a moment its decision is looked for: milliseconds.
-const AROUND: i64 = 10 * 60 * 1000;
+/// How far around a moment its decision is looked for.
+const AROUND: i64 = 10 * MINUTE;
+/// So many resources are shown as they were.
+const SHOWN: usize = 100;
 
 /// `at`: when it was made, with the name of the coordinator; or `after`: the first that did something after that.
-pub(super) fn page(site: &Site, asked: &Asked) -> Option<Page> {
-    let time = |name: &str| asked.value(name)?.parse::<i64>().ok();
+pub(super) fn page(visit: &Visit<'_>) -> Option<Page> {
+    let time = |name: &str| visit.word(name).parse::<i64>().ok().filter(|time| (0..LATEST).contains(time));
     let (at, after) = (time("at"), time("after"));
     let moment = at.or(after)?;
-    let period = Period { from: Some(moment.saturating_sub(AROUND)), to: Some(moment.saturating_add(AROUND)) };
-    let page = |title: String, content| Some(Page { title, menu: "/history", live: false, content });
-    let history = match site.watch.source.history(period) {
+    let period = Period { from: Some(moment - AROUND), to: Some(moment + AROUND) };
+    let page = |content| Some(Page { title: t!("decision"), menu: "/history", live: false, content });
+    let history = match visit.site.watch.source.history(period) {
         Ok(history) => history,
         Err(error) => {
-            return page("Decision".to_owned(), html! { h1 { "Decision" } p role="alert" { (Mark::Bad.with(error)) } });
+            return page(html! { h1 { (t!("decision")) } p role="alert" lang="en" { (Mark::Bad.with(error)) } });
         }
     };
     let all = transitions(&history, period);
     let found = match at {
-        Some(at) => all.iter().position(|one| one.start == at && Some(one.node.as_str()) == asked.value("node")),
+        Some(at) => all.iter().position(|one| one.start == at && one.node == visit.word("node")),
         None => all.iter().position(|one| one.start >= moment && !one.is_empty()),
     };
-    let Some(found) = found else {
-        let around =
-            address("/history", &[("from", &(moment - 60_000).to_string()), ("to", &(moment + 60_000).to_string())]);
-        return page(
-            "Decision".to_owned(),
-            html! { h1 { "No decision is known of that moment" } p { a href=(around) { "What happened around it" } } },
-        );
-    };
-    page(all[found].name(), content(&history, period, &all, found))
+    page(match found {
+        Some(found) => content(&history, period, &all, found),
+        None => html! { h1 { (t!("no-decision")) } p { a href=(parts::moment_address(moment)) { (t!("around-it")) } } },
+    })
 }
 
 /// The state that a decision was made on.
-fn state(history: &History, one: &Transition) -> Result<Snapshot, String> {
-    let input = one.input.as_ref().ok_or("its input was not kept")?;
-    let cib = Document::parse_with(&history.input(input)?, &Limits::file()).map_err(|error| error.to_string())?;
-    Snapshot::of(cib, None, None)
+fn state(history: &History, one: &Transition) -> Result<Snapshot, Markup> {
+    let input = one.input.as_ref().ok_or_else(|| t!("input-not-kept"))?;
+    let parsed = |text: String| Document::parse_with(&text, &Limits::file()).map_err(|error| error.to_string());
+    let snapshot = history.input(input).and_then(parsed).and_then(|cib| Snapshot::of(cib, None, None));
+    snapshot.map_err(|error| html! { span lang="en" { (error) } })
 }
 
 fn content(history: &History, period: Period, all: &[Transition], at: usize) -> Markup {
@@ -59,40 +57,38 @@ fn content(history: &History, period: Period, all: &[Transition], at: usize) -> 
     let previous = all[..at].iter().rev().find(|other| !other.is_empty());
     let snapshot = state(history, one);
     let entries = during(history, period, all, at);
+    let (causes, effects) = (stories(triggers(history, all, at)), stories(entries.iter().copied()));
     html! {
-        h1 { "Decision of " (parts::time(one.start)) }
-        p.note { (one.name()) ", by " (parts::node(&one.node)) }
-        nav.period aria-label="Decisions" {
-            @if let Some(previous) = previous { a.button href=(decision(previous)) { "The one before" } }
-            @if let Some(next) = next { a.button href=(decision(next)) { "The next one" } }
+        h1 { (t!("decision-of", time = parts::time(one.start))) }
+        p.note { (t!("decided-by", node = parts::node(&one.node), name = one.name())) }
+        nav.period aria-label=(t!("decisions")) {
+            @if let Some(it) = previous { a.button href=(decision(&it.node, it.start)) { (t!("previous")) } }
+            @if let Some(it) = next { a.button href=(decision(&it.node, it.start)) { (t!("next")) } }
         }
-        section aria-labelledby="why" {
-            h2 #why { "Why" }
-            @if !one.causes.is_empty() { p { (one.causes.join(", ")) } }
-            (parts::entries(triggers(history, all, at).into_iter()))
-        }
-        section aria-labelledby="plan" {
-            h2 #plan { "What was decided" }
+        (section("why", if causes.is_empty() { html! { p { (t!("no-cause")) } } } else { parts::told(&causes) }))
+        (section("decided", html! {
             @match &snapshot {
                 Err(error) => p.note { (error) },
                 Ok(snapshot) => @match change::foresee(&snapshot.state, &snapshot.cib) {
                     Ok(foreseen) => (foresight(&foreseen)),
-                    Err(error) => p.note { (error) },
+                    Err(error) => p.note lang="en" { (error) },
                 }
             }
-        }
-        section aria-labelledby="happened" {
-            h2 #happened { "What happened" }
-            @if let Some([completed, skipped, incomplete]) = one.tally {
-                p { (completed) " actions were done, " (skipped) " skipped, " (incomplete) " could not be done." }
+        }))
+        (section("happened", html! {
+            (parts::told(&effects))
+            @match one.tally {
+                Some([_, 0, 0]) => p { (t!("carried-out")) },
+                Some(_) => p { (t!("overtaken")) },
+                None => {}
             }
-            (parts::entries(entries.into_iter().filter(|entry| entry.severity != Severity::Detail && entry.kind != Kind::Transition)))
-        }
+            details { summary { (t!("engine-words")) } p lang="en" { (reasons(history, all, at)) } (parts::entries(entries.iter().copied())) }
+        }))
         @if let Ok(snapshot) = &snapshot {
             @if let Some(Ok(before)) = before.map(|before| state(history, before)) { (configuration(&before.cib, &snapshot.cib)) }
             details {
-                summary { "The resources as they were when it was made, with the reasons" }
-                section { ul.tree { @for resource in &snapshot.state.resources { (row(resource)) } } }
+                summary { (t!("as-they-were")) }
+                section { ul.tree { @for resource in snapshot.state.resources.iter().take(SHOWN) { (row(resource)) } } }
             }
         }
     }

@@ -95,7 +95,9 @@ impl Live {
     }
 
     /// The same node, with the rights of this user for its CIB.
-    pub(crate) fn with_rights_of(self, user: Option<&str>) -> Live {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_rights_of(self, user: Option<&str>) -> Live {
         Live { user: user.map(str::to_owned), ..self }
     }
 

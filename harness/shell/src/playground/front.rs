@@ -2,7 +2,7 @@
 
 use super::place::{MACHINES, Place};
 use super::words::{self, Sight, Word};
-use super::{Button, OpenConsole, Page};
+use super::{OpenConsole, Page};
 use crate::cluster::Live;
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
@@ -22,6 +22,8 @@ pub(super) const WORDS: &str = "Words:
   kill n2       take the power from a machine: the others notice, make sure, and go on
   kill web      end a service's process (web, address, database): the cluster starts it again
   cut n2        take its network away; `mend n2` gives it back
+  pause n2      freeze it; `slow n2` lets it run a quarter of the time; `resume n2` ends both
+  fill n2       leave no room on its disk for the configuration; `free n2` makes room
   stop n2       shut it down in order
   start n2      switch it on
   status        what the cluster says of itself
@@ -124,7 +126,7 @@ fn present(place: &Place, begin: Instant, ends: &Sender<End>, open: OpenConsole)
     configured.map_err(|text| format!("{text}: {refused}"))?;
     let sight = until("the services", || words::look(place).ok().filter(|sight| sight.services.len() == SHOP.len()))?;
     let seconds = begin.elapsed().as_secs_f64();
-    let console = console(place, open);
+    let console = open(MACHINES.map(|name| place.socket(name)).into());
     println!("{}", welcome(place, &sight, console.as_ref(), seconds));
     if io::stdin().is_terminal() {
         let (place, ends) = (place.clone(), ends.clone());
@@ -154,24 +156,6 @@ fn configure(node: &Live) -> Result<(), String> {
     cib_core::crmsh::configure(&mut after, SERVICES).map_err(|error| error.to_string())?;
     let written = node.write(&before, &after, "playground").map_err(|error| error.to_string())?;
     written.map_err(|code| code.text().to_owned())
-}
-
-/// The web console of this cluster, with buttons for what can be typed here.
-fn console(place: &Place, open: OpenConsole) -> Option<Page> {
-    let button = |label: String, about: &'static str, word: Word| {
-        let place = place.clone();
-        Button { label, about, press: Box::new(move || words::say(&place, &word)) }
-    };
-    let machines = MACHINES.iter().flat_map(|&name| {
-        [
-            button(format!("Kill {name}"), "Takes the power from this machine.", Word::Kill(name.to_owned())),
-            button(format!("Start {name}"), "Switches it on.", Word::Start(name.to_owned())),
-        ]
-    });
-    let services = SHOP
-        .iter()
-        .map(|&name| button(format!("Kill {name}"), "Ends this service's process.", Word::Kill(name.to_owned())));
-    open(MACHINES.map(|name| place.socket(name)).into(), machines.chain(services).collect())
 }
 
 fn welcome(place: &Place, sight: &Sight, console: Option<&Page>, seconds: f64) -> String {
@@ -237,11 +221,7 @@ fn find(at: Option<&Path>) -> Result<Place, String> {
 fn perform(place: &Place, words: &[String]) -> Result<ExitCode, String> {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let word = match words[..] {
-        ["kill", name] => Word::Kill(name.to_owned()),
-        ["start", name] => Word::Start(name.to_owned()),
-        ["stop", name] => Word::Stop(name.to_owned()),
-        ["cut", name] => Word::Cut(name.to_owned()),
-        ["mend", name] => Word::Mend(name.to_owned()),
+        [verb, name] if verb != "shell" => Word::of(verb, name),
         ["status"] => return status(place),
         ["shell"] => return shell(place, None),
         ["shell", name] => return shell(place, Some(name)),
@@ -253,11 +233,12 @@ fn perform(place: &Place, words: &[String]) -> Result<ExitCode, String> {
             println!("{WORDS}");
             return Ok(ExitCode::SUCCESS);
         }
-        ["kill" | "start" | "stop" | "cut" | "mend"] => {
-            return Err(format!("{} what? For instance: {} n2", words[0], words[0]));
+        [verb] if Word::VERBS.contains(&verb) => {
+            return Err(format!("{verb} what? For instance: {verb} n2"));
         }
-        _ => return Err(format!("'{}' means nothing here; `help` lists the words", words.join(" "))),
+        _ => None,
     };
+    let word = word.ok_or_else(|| format!("'{}' means nothing here; `help` lists the words", words.join(" ")))?;
     let said = words::say(place, &word)?;
     if !said.is_empty() {
         println!("{said}");
@@ -274,7 +255,7 @@ pub(super) fn switch(place: &Place, action: &str, machine: &str) -> Result<ExitC
 /// A machine whose node answers; those of the larger part come first.
 fn speaker(sight: &Sight) -> Result<&words::Machine, String> {
     let mut there: Vec<&words::Machine> = sight.machines.iter().filter(|machine| machine.node.is_some()).collect();
-    there.sort_by_key(|machine| !machine.connected);
+    there.sort_by_key(|machine| (machine.paused, !machine.connected));
     there.first().copied().ok_or_else(|| "no node runs: `start n1` starts one".to_owned())
 }
 
@@ -285,6 +266,9 @@ fn status(place: &Place) -> Result<ExitCode, String> {
             words::Machine { power: false, .. } => "off",
             words::Machine { node: None, .. } => "on, without a node",
             words::Machine { connected: false, .. } => "on, cut off from the others",
+            words::Machine { paused: true, .. } => "on, paused",
+            words::Machine { slow: true, .. } => "on, slow",
+            words::Machine { full: true, .. } => "on, with a full disk",
             _ => "on",
         };
         let services = sight.services.iter().filter(|service| service.machine == machine.name);

@@ -24,9 +24,7 @@ pub fn keep_out() -> Result<(), String> {
 /// The agents of the machine whose node tools speak to, where that is one of a playground.
 #[doc(hidden)]
 pub fn agents() -> Option<Places> {
-    let (place, root) = (here()?, harness_drive::control::socket_path().parent()?.join("ocf"));
-    let ocf_path = vec![root.join("resource.d")];
-    Some(Places { ocf_root: root, ocf_path, fence_dir: place.path().to_owned(), ..Places::default() })
+    here()?.agents(&harness_drive::control::socket_path())
 }
 
 /// Where tools speak to a node of a playground, its machines are started and stopped, and no real one. `None` elsewhere.

@@ -13,6 +13,7 @@
 //! the front.
 
 mod cables;
+mod controls;
 mod front;
 #[doc(hidden)]
 pub mod inside;
@@ -22,6 +23,12 @@ mod processes;
 mod service;
 mod site;
 mod words;
+
+#[doc(hidden)]
+pub use {
+    controls::Controls,
+    words::{Machine, Service, Sight},
+};
 
 use clap::{Parser, ValueEnum};
 use place::Place;
@@ -51,17 +58,7 @@ pub struct Arguments {
 }
 
 /// Opens a web console of nodes with these control sockets, if there is one in this program.
-pub type OpenConsole = fn(nodes: Vec<PathBuf>, buttons: Vec<Button>) -> Option<Page>;
-
-/// A button of that console.
-pub struct Button {
-    /// What it says.
-    pub label: String,
-    /// What it is good for, in a sentence.
-    pub about: &'static str,
-    /// What it does; the result is a text for the person.
-    pub press: Box<dyn Fn() -> Result<String, String> + Send + Sync>,
-}
+pub type OpenConsole = fn(nodes: Vec<PathBuf>) -> Option<Page>;
 
 /// A console that is there until this is dropped.
 pub struct Page {

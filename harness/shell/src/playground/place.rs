@@ -8,6 +8,7 @@
 //! | `disk/` | what all machines reach, as a shared disk |
 //! | `n1/` | a machine: `corosync.conf`, `node.log`, `control.sock`, `state/`, `ocf/` with its agent, `run/` with what runs |
 
+use agents::process::Places;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
@@ -196,6 +197,18 @@ impl Place {
     /// Where tools reach a node.
     pub(super) fn socket(&self, name: &str) -> PathBuf {
         self.machine(name).join("control.sock")
+    }
+
+    /// The agents of the machine whose node listens at this socket.
+    pub(super) fn agents(&self, socket: &Path) -> Option<Places> {
+        let root = socket.parent()?.join("ocf");
+        let ocf_path = vec![root.join("resource.d")];
+        Some(Places { ocf_root: root, ocf_path, fence_dir: self.0.clone(), ..Places::default() })
+    }
+
+    /// The file into which a node writes its next configuration.
+    pub(super) fn next_configuration(&self, name: &str) -> PathBuf {
+        self.machine(name).join("state/cib.new")
     }
 
     /// Where a service notes its process; empty after each boot.

@@ -3,8 +3,9 @@
 use super::cables::Cables;
 use super::place::{MACHINES, Place};
 use super::processes;
-use super::words::{Machine, Service, Sight, Word};
+use super::words::{Machine, Pace, Service, Sight, Word};
 use crate::cluster::Live;
+use harness_drive::cluster::Request;
 use rustix::process::{Signal, set_child_subreaper};
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,6 +21,10 @@ const BOOT: Duration = Duration::from_secs(2);
 const LEAVE: Duration = Duration::from_secs(60);
 /// How often it is looked at what runs.
 const LOOK: Duration = Duration::from_millis(50);
+/// A slow machine stands still for so long, and then runs for a third of that.
+const HALT: Duration = Duration::from_millis(300);
+/// Writes to it fail as on a full disk: full(4).
+const FULL: &str = "/dev/full";
 /// What has happened longer ago is forgotten.
 const KEPT: usize = 1000;
 
@@ -36,6 +41,7 @@ struct Switch {
     running: Option<Running>,
     /// Counts what was done to it: a boot that waits is off if it was switched meanwhile.
     switched: u64,
+    pace: Pace,
 }
 
 struct Site {
@@ -70,7 +76,7 @@ pub(super) fn run(place: Place) -> io::Result<()> {
         let _ = io::stdin().lock().read_to_end(&mut Vec::new());
         over.end();
     });
-    for part in [Site::watch_services as fn(&Site), Site::watch_cluster] {
+    for part in [Site::watch_services as fn(&Site), Site::watch_cluster, Site::brake] {
         let site = site.clone();
         std::thread::spawn(move || part(&site));
     }
@@ -123,7 +129,70 @@ impl Site {
             }
             let _ = running.process.kill().and_then(|()| running.process.wait());
         }
+        switch.pace = Pace::Full;
+        self.free(MACHINES[machine]);
         let _ = fs::remove_dir_all(self.place.run(MACHINES[machine]));
+    }
+
+    /// Sends a signal to everything that runs on a machine.
+    fn signal(switch: &Switch, signal: Signal) {
+        let root = switch.running.as_ref().and_then(|running| i32::try_from(running.process.id()).ok());
+        root.into_iter().flat_map(processes::below).for_each(|pid| processes::signal(pid, signal));
+    }
+
+    fn pace(&self, machine: usize, pace: Pace) -> Result<String, String> {
+        let (name, mut switch) = (MACHINES[machine], lock(&self.switches[machine]));
+        let what = match pace {
+            Pace::Full => "runs at full speed",
+            Pace::Slow => "runs only a quarter of the time",
+            Pace::Paused => "is paused",
+        };
+        if switch.running.is_none() {
+            return Err(format!("{name} has no power: `start {name}` gives it some"));
+        }
+        if std::mem::replace(&mut switch.pace, pace) == pace {
+            return Err(format!("{name} {what} already"));
+        }
+        Site::signal(&switch, if pace == Pace::Paused { Signal::STOP } else { Signal::CONT });
+        self.tell(&format!("{name} {what}"));
+        Ok(String::new())
+    }
+
+    /// Stops slow machines, and lets them go on, again and again.
+    fn brake(&self) {
+        for (signal, time) in [(Signal::STOP, HALT), (Signal::CONT, HALT / 3)].into_iter().cycle() {
+            let slow = self.switches.iter().map(lock).filter(|switch| switch.pace == Pace::Slow);
+            slow.for_each(|switch| Site::signal(&switch, signal));
+            std::thread::sleep(time);
+        }
+    }
+
+    fn is_full(&self, name: &str) -> bool {
+        self.place.next_configuration(name).is_symlink()
+    }
+
+    /// A real disk cannot be filled without rights, but the file that the node writes next can lead to a device that is always full.
+    fn fill(&self, machine: usize) -> Result<String, String> {
+        let name = MACHINES[machine];
+        let switch = lock(&self.switches[machine]);
+        if switch.running.is_none() || self.is_full(name) {
+            return Err(format!("{name} has no power, or its disk is full already"));
+        }
+        let linked = std::os::unix::fs::symlink(FULL, self.place.next_configuration(name));
+        linked.map_err(|error| format!("the disk of {name} is in use, try again: {error}"))?;
+        drop(switch);
+        self.tell(&format!("the disk of {name} is full"));
+        // A node notices it when it has something to store.
+        let (node, value) = (Some(name.to_owned()), Some(jiff::Zoned::now().strftime("%T%.3f").to_string()));
+        let note = Request::SetAttribute { node, name: "filled-at".to_owned(), value, delay_ms: None, permanent: true };
+        let live = Live::at(self.place.socket(name).to_str());
+        std::thread::spawn(move || live.order(note));
+        Ok(String::new())
+    }
+
+    /// Returns whether the disk was full.
+    fn free(&self, name: &str) -> bool {
+        self.is_full(name) && fs::remove_file(self.place.next_configuration(name)).is_ok()
     }
 
     fn boot_later(self: &Arc<Site>, machine: usize, switch: &Switch) {
@@ -215,6 +284,13 @@ impl Site {
                 Ok(String::new())
             }
             Word::Stop(name) => self.stop(number(name)?),
+            Word::Pace(name, pace) => self.pace(number(name)?, *pace),
+            Word::Fill(name) => self.fill(number(name)?),
+            Word::Free(name) if self.free(MACHINES[number(name)?]) => {
+                self.tell(&format!("the disk of {name} has room again"));
+                Ok(String::new())
+            }
+            Word::Free(name) => Err(format!("the disk of {name} is not full")),
             Word::Cut(name) | Word::Mend(name) => {
                 let (machine, cut) = (number(name)?, matches!(word, Word::Cut(_)));
                 if self.cables.is_cut(machine) == cut {
@@ -318,6 +394,9 @@ impl Site {
                 power: switch.running.is_some(),
                 node: self.node(&switch),
                 connected: !self.cables.is_cut(machine),
+                paused: switch.pace == Pace::Paused,
+                slow: switch.pace == Pace::Slow,
+                full: self.is_full(name),
                 socket: self.place.socket(name),
             }
         });
@@ -381,7 +460,9 @@ impl Site {
             std::thread::sleep(4 * LOOK);
             let reports = MACHINES.iter().filter_map(|name| {
                 let socket = self.place.socket(name);
-                Live::at(Some(socket.to_str()?)).status().ok().filter(|report| report.quorate && report.dc.is_some())
+                // A paused node does not answer.
+                let live = Live::at(Some(socket.to_str()?)).with_patience(2 * HALT);
+                live.status().ok().filter(|report| report.quorate && report.dc.is_some())
             });
             let Some(mut now) = reports.map(|report| report.online).next() else { continue };
             now.sort();

@@ -20,6 +20,12 @@ pub(super) enum Word {
     Cut(String),
     /// Give it back.
     Mend(String),
+    /// Freeze it, slow it down, or end that.
+    Pace(String, Pace),
+    /// Leave no room on its disk.
+    Fill(String),
+    /// Make room again.
+    Free(String),
     /// What the fence device wants.
     Switch { action: String, machine: String },
     /// What there is: a [`Sight`].
@@ -30,34 +36,83 @@ pub(super) enum Word {
     End,
 }
 
+impl Word {
+    /// What people say before the name of a machine.
+    pub(super) const VERBS: [&str; 10] =
+        ["kill", "start", "stop", "cut", "mend", "pause", "slow", "resume", "fill", "free"];
+
+    /// What one of these means.
+    pub(super) fn of(verb: &str, name: &str) -> Option<Word> {
+        let name = name.to_owned();
+        Some(match verb {
+            "kill" => Word::Kill(name),
+            "start" => Word::Start(name),
+            "stop" => Word::Stop(name),
+            "cut" => Word::Cut(name),
+            "mend" => Word::Mend(name),
+            "pause" => Word::Pace(name, Pace::Paused),
+            "slow" => Word::Pace(name, Pace::Slow),
+            "resume" => Word::Pace(name, Pace::Full),
+            "fill" => Word::Fill(name),
+            "free" => Word::Free(name),
+            _ => return None,
+        })
+    }
+}
+
+/// How much of the time a machine runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Pace {
+    #[default]
+    Full,
+    Slow,
+    Paused,
+}
+
 /// What there is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Sight {
-    pub(super) machines: Vec<Machine>,
-    pub(super) services: Vec<Service>,
+#[non_exhaustive]
+pub struct Sight {
+    /// Its machines.
+    pub machines: Vec<Machine>,
+    /// The services that run.
+    pub services: Vec<Service>,
     /// Where the web server is for browsers.
-    pub(super) web: String,
+    pub web: String,
 }
 
 /// A machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Machine {
-    pub(super) name: String,
-    pub(super) power: bool,
+#[non_exhaustive]
+pub struct Machine {
+    /// Its name.
+    pub name: String,
+    /// Whether it is switched on.
+    pub power: bool,
     /// The process of its node.
-    pub(super) node: Option<i32>,
+    pub node: Option<i32>,
     /// Whether its network is whole.
-    pub(super) connected: bool,
+    pub connected: bool,
+    /// Whether it is frozen.
+    pub paused: bool,
+    /// Whether it runs only a part of the time.
+    pub slow: bool,
+    /// Whether its disk has no room for the configuration.
+    pub full: bool,
     /// Where tools reach the node.
-    pub(super) socket: PathBuf,
+    pub socket: PathBuf,
 }
 
 /// A service that runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Service {
-    pub(super) name: String,
-    pub(super) machine: String,
-    pub(super) process: i32,
+#[non_exhaustive]
+pub struct Service {
+    /// Its name.
+    pub name: String,
+    /// Where it runs.
+    pub machine: String,
+    /// Its process.
+    pub process: i32,
 }
 
 fn send(place: &Place, word: &Word) -> io::Result<UnixStream> {

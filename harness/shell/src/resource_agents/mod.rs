@@ -74,7 +74,8 @@ pub enum Lacking {
 }
 
 /// The meta-data of an agent. Waits as long as an agent may take for that.
-pub(crate) fn metadata(places: &Places, agent: &AgentName) -> Result<String, Lacking> {
+#[doc(hidden)]
+pub fn metadata(places: &Places, agent: &AgentName) -> Result<String, Lacking> {
     let (start, missing) = (Instant::now(), || Lacking::Missing(agent.clone()));
     // The service manager answers for every name, so check that the unit exists.
     if agent.standard == Standard::Systemd && !places.has_unit(&agent.type_name) {

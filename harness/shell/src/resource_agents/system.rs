@@ -19,11 +19,17 @@ pub struct SystemAgents {
 
 impl Default for SystemAgents {
     fn default() -> Self {
-        SystemAgents { places: places(), known: RefCell::default() }
+        SystemAgents::at(places())
     }
 }
 
 impl SystemAgents {
+    /// The agents in these folders.
+    #[doc(hidden)]
+    pub fn at(places: Places) -> SystemAgents {
+        SystemAgents { places, known: RefCell::default() }
+    }
+
     /// Names of the providers of class `ocf`.
     pub fn ocf_providers(&self) -> Vec<String> {
         sorted(Listing::new(&self.places).providers())

@@ -1,0 +1,233 @@
+//! Constraints as people think of them: sentences such as "web runs where address runs", and what depends on what.
+
+use super::change::quoted;
+use cib_core::crmsh::Configuration;
+use cib_core::xml::{Document, XmlNode};
+use std::collections::BTreeMap;
+
+/// Constraints that `crm resource move` and `ban` leave begin so.
+const LEFTOVER: &str = "cli-";
+/// Scores from this one on are infinite.
+pub(super) const INFINITE: i64 = 1_000_000;
+
+/// The three kinds of constraints.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Colocation,
+    Order,
+    Location,
+}
+
+/// What a constraint says of a resource and another one, or a node.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Verb {
+    /// In forms and ids. Its text has the key `verb.NAME`.
+    pub(super) name: &'static str,
+    pub(super) kind: Kind,
+    /// Whether it draws, and does not repel.
+    pub(super) draws: bool,
+    /// Whether it is a rule, and not a wish.
+    pub(super) binds: bool,
+}
+
+const fn verb(name: &'static str, kind: Kind, draws: bool, binds: bool) -> Verb {
+    Verb { name, kind, draws, binds }
+}
+
+/// All of them, in the order of the form.
+pub(super) const VERBS: &[Verb] = &[
+    verb("with", Kind::Colocation, true, true),
+    verb("rather-with", Kind::Colocation, true, false),
+    verb("rather-apart", Kind::Colocation, false, false),
+    verb("apart", Kind::Colocation, false, true),
+    verb("after", Kind::Order, true, true),
+    verb("rather-after", Kind::Order, true, false),
+    verb("on", Kind::Location, true, true),
+    verb("rather-on", Kind::Location, true, false),
+    verb("rather-not-on", Kind::Location, false, false),
+    verb("never-on", Kind::Location, false, true),
+];
+
+/// A constraint that is one sentence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Relation {
+    pub(super) resource: String,
+    pub(super) verb: &'static Verb,
+    /// A resource; for a location, a node.
+    pub(super) other: String,
+    /// How strong a wish is.
+    pub(super) weight: i64,
+    /// The role or action of each side, where one is given.
+    pub(super) roles: [Option<String>; 2],
+    /// Whether the sentence says all that the constraint does.
+    pub(super) is_whole: bool,
+}
+
+impl Relation {
+    /// The shell's line that makes it.
+    pub(super) fn line(&self, id: &str) -> String {
+        let (id, resource, other) = (quoted(id), quoted(&self.resource), quoted(&self.other));
+        let Verb { kind, draws, binds, .. } = *self.verb;
+        let size = if binds { "inf".to_owned() } else { self.weight.to_string() };
+        let sign = if draws { "" } else { "-" };
+        match kind {
+            Kind::Colocation => format!("configure colocation {id} {sign}{size}: {resource} {other}"),
+            Kind::Location => format!("configure location {id} {resource} {sign}{size}: {other}"),
+            Kind::Order => {
+                format!("configure order {id} {}: {other} {resource}", if binds { "Mandatory" } else { "Optional" })
+            }
+        }
+    }
+
+    fn read(cib: &Document, node: XmlNode, kind: Kind) -> Option<Relation> {
+        let attr = |name: &str| cib.attr(node, name);
+        let (ends, roles) = match kind {
+            Kind::Colocation => (["rsc", "with-rsc"], ["rsc-role", "with-rsc-role"]),
+            Kind::Order => (["then", "first"], ["then-action", "first-action"]),
+            Kind::Location => (["rsc", "node"], ["role", ""]),
+        };
+        let score = match (kind, attr("kind")) {
+            (Kind::Order, Some("Optional")) => 0,
+            (Kind::Order, Some("Serialize")) => return None,
+            (Kind::Order, Some(_)) => INFINITE,
+            (Kind::Order, None) => attr("score").and_then(score).filter(|score| *score == 0).unwrap_or(INFINITE),
+            _ => score(attr("score")?)?,
+        };
+        let is_usual = |role: &str| matches!(role, "start" | "Started");
+        let is_told = |(name, value): (&str, &str)| {
+            ["id", "score", "kind"].contains(&name) || ends.contains(&name) || roles.contains(&name) && is_usual(value)
+        };
+        let says = |verb: &&Verb| (verb.kind, verb.draws, verb.binds) == (kind, score >= 0, score.abs() >= INFINITE);
+        // What else a constraint may say, such as `node-attribute`, changes the meaning of the sentence.
+        let is_changed = attr("node-attribute").is_some() || attr("then-action") == Some("stop");
+        Some(Relation {
+            resource: attr(ends[0])?.to_owned(),
+            verb: VERBS.iter().find(says).filter(|_| !is_changed)?,
+            other: attr(ends[1])?.to_owned(),
+            weight: score.abs(),
+            roles: roles.map(|role| attr(role).filter(|role| !is_usual(role)).map(str::to_owned)),
+            is_whole: cib.attrs(node).all(is_told) && cib.children(node).next().is_none(),
+        })
+    }
+}
+
+fn score(text: &str) -> Option<i64> {
+    match text {
+        "INFINITY" | "+INFINITY" => Some(INFINITE),
+        "-INFINITY" => Some(-INFINITE),
+        _ => text.parse::<i64>().ok().map(|score| score.clamp(-INFINITE, INFINITE)),
+    }
+}
+
+/// A resource depends on another one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Tie {
+    pub(super) resource: String,
+    pub(super) on: String,
+    pub(super) kind: Kind,
+    pub(super) draws: bool,
+}
+
+/// A constraint, and whom it is about.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Constraint {
+    pub(super) id: String,
+    /// In the shell's language.
+    pub(super) text: String,
+    pub(super) about: Vec<String>,
+    /// None for those with sets or rules.
+    pub(super) relation: Option<Relation>,
+    pub(super) ties: Vec<Tie>,
+}
+
+impl Constraint {
+    /// Whether a move left it, and somebody should remove it.
+    pub(super) fn is_leftover(&self) -> bool {
+        self.id.starts_with(LEFTOVER)
+    }
+}
+
+/// All constraints of a configuration.
+pub(super) fn read(cib: &Document) -> Vec<Constraint> {
+    let Some(section) = cib.path(cib.root(), &["configuration", "constraints"]) else { return Vec::new() };
+    let copy = Configuration::new(cib);
+    let texts: BTreeMap<&str, String> =
+        copy.show_each().into_iter().map(|(object, text)| (copy.object_id(object), text)).collect();
+    let one = |node: XmlNode| {
+        let id = cib.id(node)?;
+        let ends = ["rsc", "with-rsc", "first", "then"].into_iter().filter_map(|end| cib.attr(node, end));
+        let members = cib.descendants(node).filter(|&part| cib.name(part) == "resource_ref");
+        let kind = match cib.name(node) {
+            "rsc_colocation" => Some(Kind::Colocation),
+            "rsc_order" => Some(Kind::Order),
+            "rsc_location" => Some(Kind::Location),
+            _ => None,
+        };
+        Some(Constraint {
+            id: id.to_owned(),
+            text: texts.get(id).map_or("", String::as_str).trim().replace(" \\\n\t", " "),
+            about: ends.chain(members.filter_map(|part| cib.id(part))).map(str::to_owned).collect(),
+            relation: kind.and_then(|kind| Relation::read(cib, node, kind)),
+            ties: kind.filter(|kind| *kind != Kind::Location).map(|kind| ties(cib, node, kind)).unwrap_or_default(),
+        })
+    };
+    cib.children(section).filter_map(one).collect()
+}
+
+/// In a set each resource depends on the one before. Of two sets, the later depends on the earlier in an order, and the other way round in a colocation.
+fn ties(cib: &Document, node: XmlNode, kind: Kind) -> Vec<Tie> {
+    let ends = if kind == Kind::Order { ["then", "first"] } else { ["rsc", "with-rsc"] };
+    let mut pairs: Vec<(&str, &str)> = cib.attr(node, ends[0]).zip(cib.attr(node, ends[1])).into_iter().collect();
+    let set = |set| {
+        let members: Vec<&str> = cib.children_named(set, "resource_ref").filter_map(|member| cib.id(member)).collect();
+        (members, cib.attr(set, "sequential") != Some("false"))
+    };
+    let mut sets: Vec<_> = cib.children_named(node, "resource_set").map(set).collect();
+    if kind == Kind::Colocation {
+        sets.reverse();
+    }
+    let mut before: &[&str] = &[];
+    for (members, is_sequence) in &sets {
+        let width = if *is_sequence { members.len().min(1) } else { members.len() };
+        pairs.extend(members[..width].iter().flat_map(|&member| before.iter().map(move |&on| (member, on))));
+        pairs.extend(members.windows(2).filter(|_| *is_sequence).map(|two| (two[1], two[0])));
+        before = &members[members.len() - width..];
+    }
+    let draws = !cib.attr(node, "score").is_some_and(|score| score.starts_with('-'));
+    pairs
+        .into_iter()
+        .map(|(resource, on)| Tie { resource: resource.to_owned(), on: on.to_owned(), kind, draws })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn made(line: &str) -> Constraint {
+        let mut cib = Document::parse("<cib validate-with='pacemaker-3.9'><configuration/></cib>").unwrap();
+        let text = format!("node n1\nprimitive a Dummy\nprimitive b Dummy\nprimitive c Dummy\n{line}");
+        cib_core::crmsh::configure(&mut cib, &text).unwrap();
+        read(&cib).remove(0)
+    }
+
+    #[test]
+    fn every_sentence_is_read_as_it_was_written() {
+        for verb in VERBS {
+            let other = if verb.kind == Kind::Location { "n1" } else { "b" }.to_owned();
+            let relation =
+                Relation { resource: "a".to_owned(), verb, other, weight: 70, roles: [None, None], is_whole: true };
+            let found = made(relation.line("x").strip_prefix("configure ").unwrap()).relation.unwrap();
+            assert_eq!(found.line("x"), relation.line("x"));
+            assert!(found.is_whole && found.verb == verb, "{found:?}");
+        }
+    }
+
+    #[test]
+    fn a_set_is_a_chain_and_no_sentence() {
+        let found = made("order x Mandatory: a b c");
+        let ties: Vec<_> = found.ties.iter().map(|tie| (&*tie.resource, &*tie.on)).collect();
+        assert_eq!((ties, found.relation), (vec![("b", "a"), ("c", "b")], None));
+        assert!(!made("order x Mandatory: a b symmetrical=false").relation.unwrap().is_whole);
+    }
+}

@@ -1,0 +1,77 @@
+//! Arranges resources that depend on each other. Each cluster of them is a small graph of its own, so that hundreds of resources stay readable.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// Resources that are tied together, in columns: each stands to the right of those that it depends on, where no circle forbids that.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Graph {
+    /// The column and row of each resource.
+    pub(super) places: BTreeMap<usize, (usize, usize)>,
+    /// How many more are tied to these, and have no room.
+    pub(super) more: usize,
+}
+
+/// The graphs around `wanted` resources, each with at most `most` of those nearest to the first wanted one. A tie is a resource and one that it depends on.
+pub(super) fn graphs(ties: &[(usize, usize)], wanted: &[usize], most: usize) -> Vec<Graph> {
+    let mut neighbours: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
+    let mut needs: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
+    for &(resource, on) in ties {
+        neighbours.entry(resource).or_default().insert(on);
+        neighbours.entry(on).or_default().insert(resource);
+        needs.entry(resource).or_default().insert(on);
+    }
+    let (mut seen, mut graphs) = (BTreeSet::new(), Vec::new());
+    for &first in wanted.iter().filter(|first| neighbours.contains_key(first)) {
+        let (mut members, mut next) = (Vec::new(), VecDeque::from_iter(seen.insert(first).then_some(first)));
+        while let Some(member) = next.pop_front() {
+            members.push(member);
+            next.extend(neighbours[&member].iter().filter(|other| seen.insert(**other)));
+        }
+        let more = members.len().saturating_sub(most);
+        members.truncate(most);
+        graphs.extend((!members.is_empty()).then(|| Graph { places: arrange(members, &needs), more }));
+    }
+    graphs
+}
+
+fn arrange(mut left: Vec<usize>, needs: &BTreeMap<usize, BTreeSet<usize>>) -> BTreeMap<usize, (usize, usize)> {
+    let needed = |member: &usize| needs.get(member).into_iter().flatten();
+    let mut places = BTreeMap::new();
+    for column in 0.. {
+        let Some(&first) = left.first() else { break };
+        let mut free: Vec<usize> =
+            left.iter().copied().filter(|one| !needed(one).any(|on| left.contains(on))).collect();
+        // A circle is opened anywhere.
+        free.extend(free.is_empty().then_some(first));
+        // Each stands beside the topmost of those that it needs, or as near below as there is room.
+        let beside = |one: &usize| needed(one).filter_map(|on| places.get(on)).map(|&(_, row)| row).min().unwrap_or(0);
+        let mut rows: Vec<(usize, usize)> = free.iter().map(|one| (beside(one), *one)).collect();
+        rows.sort_unstable();
+        let mut next = 0;
+        for (row, one) in rows {
+            places.insert(one, (column, row.max(next)));
+            next = row.max(next) + 1;
+        }
+        left.retain(|one| !free.contains(one));
+    }
+    places
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_needed_stands_left_and_circles_end() {
+        let found = graphs(&[(1, 0), (2, 0), (3, 2), (7, 8), (8, 7)], &[3, 5, 0, 7], 10);
+        assert_eq!(found[0].places, [(0, (0, 0)), (1, (1, 0)), (2, (1, 1)), (3, (2, 1))].into());
+        assert_eq!((found.len(), &found[1].places), (2, &[(7, (0, 0)), (8, (1, 0))].into()));
+    }
+
+    #[test]
+    fn a_large_graph_shows_the_neighbours_of_what_is_wanted() {
+        let chain: Vec<_> = (1..500).map(|one| (one, one - 1)).collect();
+        let found = graphs(&chain, &[250], 3);
+        assert_eq!((found[0].places.keys().copied().collect::<Vec<_>>(), found[0].more), (vec![249, 250, 251], 497));
+    }
+}

@@ -1,0 +1,257 @@
+//! Pictures of a stretch of time: what ran where, and how much each node had to do. They need no script and fit any width: places are per cents.
+
+use super::Visit;
+use super::history::Look;
+use super::parts::{self, DAY, Mark, SECOND, section};
+use crate::journal::Excerpt;
+use crate::snapshot::{Form, Resource, Snapshot, State};
+use crate::texts::t;
+use crate::timeline::{self, Bar, Lane, Now, Sign};
+use cib_core::xml::Document;
+use harness_node::journal::Entry;
+use jiff::Timestamp;
+use maud::{Markup, html};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// So many rows of resources are drawn in all, and at least so many for a node.
+const ROWS: usize = 120;
+const LEAST: usize = 3;
+/// Marks stand together in so many slots, each wide enough for a finger.
+const SLOTS: i64 = 10;
+/// At so many moments a curve is measured; bars that are nearer than one of so many parts are joined.
+const POINTS: i64 = 120;
+const PARTS: i64 = 400;
+
+/// What lanes are made from.
+pub(super) struct Known<'j> {
+    entries: Vec<&'j Entry>,
+    period: (i64, i64),
+    members: Vec<String>,
+    now: Now,
+}
+
+/// What is known from a day before `from` until now. The present state tells of all that has not changed.
+pub(super) fn known<'j>(visit: &Visit<'_>, state: &State, journal: &'j Excerpt, from: i64) -> Known<'j> {
+    let running = state.resources.iter().flat_map(Resource::all).filter(|resource| resource.form == Form::Primitive);
+    let places = |one: &Resource| -> Vec<_> {
+        one.nodes.iter().map(|node| (one.configured_id().to_owned(), node.clone(), one.role == "Promoted")).collect()
+    };
+    Known {
+        entries: journal.between(from - DAY, i64::MAX).iter().map(AsRef::as_ref).collect(),
+        period: (from - DAY, visit.now() + 1),
+        members: state.nodes.iter().filter(|node| node.online).map(|node| node.name.clone()).collect(),
+        now: running.flat_map(places).collect(),
+    }
+}
+
+impl Known<'_> {
+    /// A lane for each node, with what lies between two times.
+    pub(super) fn lanes(&self, from: i64, to: i64) -> Vec<Lane<'_>> {
+        let mut lanes = timeline::lanes(&self.entries, self.period.0, self.period.1, &self.members, &self.now);
+        lanes.iter_mut().for_each(|lane| lane.clip(from, to));
+        lanes
+    }
+}
+
+pub(super) fn pictures(look: &Look, snapshot: &Snapshot, known: Known<'_>) -> Markup {
+    let (mut lanes, names) = (known.lanes(look.from, look.to), look.names(&snapshot.state));
+    let of_node = lanes.iter().any(|lane| lane.node == look.about);
+    lanes.retain(|lane| !of_node || lane.node == look.about);
+    let wanted = |id: &str| of_node || names.is_empty() || names.contains(&id);
+    let ids: BTreeSet<&str> =
+        lanes.iter().flat_map(|lane| lane.resources.keys().copied()).filter(|id| wanted(id)).collect();
+    let ids = Vec::from_iter(ids);
+    let rows = (ROWS / lanes.len().max(1)).max(LEAST);
+    let places = html! {
+        (ticks(look))
+        @for lane in &lanes { (node(look, lane)) (resources(look, lane, &ids, rows)) }
+        p.legend {
+            @for kind in [Sign::Failure, Sign::Fencing, Sign::Membership, Sign::Coordinator, Sign::Configuration] {
+                @let (shape, key, mark) = sign(kind);
+                span.mark.(mark.class()) { span aria-hidden="true" { (shape) } " " (t!(key)) } " "
+            }
+        }
+    };
+    html! {
+        div.picture #pictures {
+            (section("ran-where", places))
+            @if of_node || names.is_empty() { (section("load", html! { (ticks(look)) (loads(look, &snapshot.cib, &lanes)) })) }
+        }
+    }
+}
+
+/// Where a moment stands, in per cent of the width.
+fn place(look: &Look, time: i64) -> f64 {
+    let share = (time - look.from) as f64 / (look.to - look.from) as f64;
+    (share.clamp(0.0, 1.0) * 10_000.0).round() / 100.0
+}
+
+/// Few enough moments to be told apart, at round times.
+fn ticks(look: &Look) -> Markup {
+    let steps = [
+        1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400, 172_800, 604_800,
+    ];
+    let width = look.to - look.from;
+    let step = steps.into_iter().map(|step| step * SECOND).find(|step| width / step <= 4).unwrap_or(width / 4 + 1);
+    let moments = (look.from.div_euclid(step) + 1..).map(|at| at * step).take_while(|at| *at < look.to);
+    html! {
+        div.lane {
+            span {}
+            svg.ticks width="100%" height="16" aria-hidden="true" {
+                @for at in moments.filter(|at| (6.0..94.0).contains(&place(look, *at))) {
+                    @let moment = Timestamp::from_millisecond(at).unwrap_or_default();
+                    text x={ (place(look, at)) "%" } y="12" data-time=(moment) data-days[width > DAY] {
+                        @if width > DAY { (moment.strftime("%m-%d").to_string()) } @else { (parts::clock(at)) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The shape of a mark, and the key of its name.
+fn sign(sign: Sign) -> (&'static str, &'static str, Mark) {
+    match sign {
+        Sign::Failure => ("▲", "sign-failure", Mark::Bad),
+        Sign::Fencing => ("✖", "sign-fencing", Mark::Bad),
+        Sign::Membership => ("■", "sign-membership", Mark::Care),
+        Sign::Coordinator => ("★", "sign-coordinator", Mark::Busy),
+        Sign::Configuration => ("◆", "sign-configuration", Mark::Off),
+    }
+}
+
+/// When a node was a member, and what happened there. Each heap of marks leads to its stretch of time.
+fn node(look: &Look, lane: &Lane<'_>) -> Markup {
+    let length = (look.to - look.from) / SLOTS + 1;
+    let slot = |mark: &timeline::Mark<'_>| (mark.entry.time - look.from) / length;
+    html! {
+        div.lane.of-node {
+            span { strong { (parts::node(&lane.node)) } }
+            svg width="100%" height="26" role="group" aria-label=(t!("events-of", node = lane.node)) {
+                @for bar in &joined(look, &lane.up) {
+                    @let (from, to) = (place(look, bar.from), place(look, bar.to));
+                    rect.up x={ (from) "%" } width={ (to - from) "%" } y="11" height="4" rx="2" {}
+                }
+                @for heap in lane.marks.chunk_by(|a, b| slot(a) == slot(b)) {
+                    @let worst = heap.iter().min_by_key(|mark| mark.sign).unwrap_or(&heap[0]);
+                    @let ((shape, key, colour), begin) = (sign(worst.sign), look.from + slot(worst) * length);
+                    @let x = place(look, worst.entry.time).clamp(place(look, begin) + 2.0, place(look, begin) + 7.0);
+                    a href=(look.at(begin, begin + length)) {
+                        title { (parts::clock(worst.entry.time)) " " (t!(key)) @if heap.len() > 1 { ". " (t!("and-more", count = heap.len() - 1)) } }
+                        rect.slot x={ (place(look, begin)) "%" } width={ (100 / SLOTS) "%" } height="26" {}
+                        text.sign.(colour.class()) x={ (x) "%" } y="18" text-anchor="middle" aria-hidden="true" { (shape) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Bars without those gaps that nobody could see.
+fn joined(look: &Look, bars: &[Bar]) -> Vec<Bar> {
+    let mut joined: Vec<Bar> = Vec::new();
+    for bar in bars {
+        match joined.last_mut() {
+            Some(last) if last.promoted == bar.promoted && bar.from - last.to < (look.to - look.from) / PARTS => {
+                last.to = bar.to
+            }
+            _ => joined.push(bar.clone()),
+        }
+    }
+    joined
+}
+
+/// A row for each resource among `ids`, which are sorted, that ran on a node. Of too many, those are shown that came or went.
+fn resources(look: &Look, lane: &Lane<'_>, ids: &[&str], most: usize) -> Markup {
+    let mut rows: Vec<_> = lane.resources.iter().filter(|(id, _)| ids.binary_search(id).is_ok()).collect();
+    let more = rows.len().saturating_sub(most);
+    if more > 0 {
+        rows.sort_by_key(|(_, bars)| bars[0].from <= look.from && bars[0].to >= look.to);
+        rows.truncate(most);
+    }
+    let hue = |id: &str| ids.partition_point(|known| *known < id) % 8;
+    html! {
+        @for (resource, bars) in rows {
+            div.lane {
+                span { (parts::resource(resource)) }
+                @let stretch = |bar: &Bar| html! { (parts::clock(bar.from.max(look.from))) " – " (parts::clock(bar.to.min(look.to))) };
+                @let bars = joined(look, bars);
+                svg width="100%" height="16" role="img" aria-label=(parts::list(bars.iter().rev().take(LEAST).map(stretch))) {
+                    @for bar in &bars {
+                        @let (from, to) = (place(look, bar.from), place(look, bar.to));
+                        rect.(format!("hue{}", hue(resource))).promoted[bar.promoted] x={ (from) "%" } width={ (format!("{:.2}%", (to - from).max(0.25))) } y="2" height="12" rx="2" {
+                            title { (stretch(bar)) @if bar.promoted { " (" (t!("role.promoted")) ")" } }
+                        }
+                    }
+                }
+            }
+        }
+        @if more > 0 {
+            p.note { a href=(parts::address("/", &[("node", &lane.node)])) { (t!("and-more", count = more)) } }
+        }
+    }
+}
+
+/// For each kind of utilization, how much of it resources need or nodes have: by their ids, or names.
+fn utilization<'d>(cib: &'d Document, section: &str) -> BTreeMap<&'d str, BTreeMap<&'d str, i64>> {
+    let mut found: BTreeMap<&str, BTreeMap<&str, i64>> = BTreeMap::new();
+    let all = cib.path(cib.root(), &["configuration", section]).into_iter().flat_map(|all| cib.descendants(all));
+    for set in all.filter(|&set| cib.name(set) == "utilization") {
+        let owner = cib.parent(set).and_then(|owner| cib.attr(owner, "uname").or(cib.id(owner))).unwrap_or_default();
+        let pair = |pair| Some((cib.attr(pair, "name")?, i64::from(cib.attr(pair, "value")?.parse::<i32>().ok()?)));
+        for (name, amount) in cib.children_named(set, "nvpair").filter_map(pair) {
+            found.entry(name).or_default().insert(owner, amount);
+        }
+    }
+    found
+}
+
+/// How many resources ran on each node, how much of its capacity they took, and the load of its processors.
+fn loads(look: &Look, cib: &Document, lanes: &[Lane<'_>]) -> Markup {
+    let moments: Vec<i64> = (1..=POINTS).map(|point| look.from + (look.to - look.from) * point / POINTS).collect();
+    let (needs, capacities) = (utilization(cib, "resources"), utilization(cib, "nodes"));
+    let kinds: BTreeSet<&str> = needs.keys().copied().collect();
+    let noted = |lane: &Lane<'_>| {
+        let at = |moment: &i64| {
+            lane.loads[..lane.loads.partition_point(|(time, _)| time <= moment)].last().map_or(0, |it| it.1)
+        };
+        let is_up = |moment: i64| lane.up.iter().any(|bar| (bar.from..=bar.to).contains(&moment));
+        moments.iter().map(|moment| if is_up(*moment) { i64::from(at(moment)) } else { 0 }).collect()
+    };
+    html! {
+        (curves(t!("load-resources"), lanes, &|lane| (lane.sums(&moments, |_| 1), None)))
+        @for kind in kinds {
+            @let capacity = |lane: &Lane<'_>| capacities.get(kind)?.get(lane.node.as_str()).copied();
+            (curves(t!("load-utilization", name = kind), lanes, &|lane| {
+                (lane.sums(&moments, |id| needs[kind].get(id).copied().unwrap_or(0)), capacity(lane))
+            }))
+        }
+        @if lanes.iter().any(|lane| !lane.loads.is_empty()) { (curves(t!("load-processors"), lanes, &|lane| (noted(lane), Some(100)))) }
+    }
+}
+
+/// The values of a node at all moments, and its limit.
+type Curve = (Vec<i64>, Option<i64>);
+
+/// A curve for each node, all to one scale.
+fn curves(title: Markup, lanes: &[Lane<'_>], measure: &dyn Fn(&Lane<'_>) -> Curve) -> Markup {
+    let curves: Vec<Curve> = lanes.iter().map(measure).collect();
+    let top = curves.iter().flat_map(|(values, limit)| values.iter().chain(limit)).copied().max().unwrap_or(0).max(1);
+    let y = |value: i64| 100 - value.max(0) * 100 / top;
+    let outline = |values: &[i64]| -> String {
+        values.chunk_by(|a, b| a == b).map(|run| format!("V{}h{}", y(run[0]), run.len())).collect()
+    };
+    html! {
+        h3 { (title) }
+        @for (lane, (values, limit)) in lanes.iter().zip(&curves) {
+            @let most = values.iter().copied().max().unwrap_or(0);
+            div.lane.curve {
+                span { (lane.node) " " small { @match limit { Some(limit) => (t!("at-most-of", most = most, limit = limit)), None => (t!("at-most", most = most)) } } }
+                svg width="100%" height="24" viewBox={ "0 0 " (POINTS) " 100" } preserveAspectRatio="none" aria-hidden="true" {
+                    path.area d={ "M0 100" (outline(values)) "V100z" } {}
+                    @if let Some(limit) = limit { path.limit d={ "M0 " (y(*limit)) "h" (POINTS) } {} }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! The banner of the first page: how the cluster is, why, and what to do about it.
+
+use super::parts::{self, Mark};
+use super::{Visit, constraints};
+use crate::change::quoted;
+use crate::snapshot::{Failure, Form, Resource, Snapshot, State};
+use crate::texts::{self, t};
+use harness_node::journal::sentence::Sentence;
+use maud::{Markup, html};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// So many troubled resources are explained in the banner, each with so many reasons.
+const EXPLAINED: usize = 5;
+const REASONS: usize = 3;
+
+/// The banner. It stays the same element, so that screen readers announce what changes in it.
+pub(super) fn banner(visit: &Visit<'_>, snapshot: &Snapshot) -> Markup {
+    let (state, young) = (&*snapshot.state, visit.view.is_young());
+    let all: Vec<&Resource> = state.resources.iter().flat_map(Resource::all).collect();
+    let mut known = BTreeSet::new();
+    let is_new_trouble =
+        |one: &&Resource| one.form == Form::Primitive && one.is_trouble() && known.insert(one.id.clone());
+    let troubled: Vec<&Resource> = all.iter().copied().filter(is_new_trouble).collect();
+    let named = |is: fn(&crate::snapshot::Node) -> bool| -> Vec<&str> {
+        state.nodes.iter().filter(|node| is(node)).map(|node| node.name.as_str()).collect()
+    };
+    let (lost, full, away) = (named(|it| it.unclean), named(|it| it.disk_failure().is_some()), named(|it| !it.online));
+    let running =
+        t!("running", count = all.iter().filter(|one| one.form == Form::Primitive && one.is_active()).count());
+    let of = |key: &str, nodes: &[&str]| t!(key, count = nodes.len(), nodes = nodes.join(", "));
+    let (mark, sentence, advice) = match () {
+        () if !young => (Mark::Off, t!("not-known"), None),
+        () if !state.quorate => (Mark::Bad, t!("without-quorum"), Some("advice-quorum")),
+        () if !lost.is_empty() => (Mark::Bad, of("to-be-fenced", &lost), Some("advice-lost")),
+        () if !full.is_empty() => (Mark::Bad, of("cannot-store", &full), None),
+        () if snapshot.view.as_ref().is_some_and(|view| !view.idle) => (Mark::Busy, t!("at-work"), None),
+        () if troubled.len() == 1 => (Mark::Bad, t!("needs-attention", resource = troubled[0].id), None),
+        () if !troubled.is_empty() => (Mark::Bad, t!("need-attention", count = troubled.len()), None),
+        () if cib_core::rules::is_true(state.options.get("maintenance-mode").map(String::as_str)) => {
+            (Mark::Care, t!("maintenance-mode"), None)
+        }
+        () if !away.is_empty() => {
+            (Mark::Care, html! { (of("are-offline", &away)) " " (running) "." }, Some("advice-offline"))
+        }
+        () if !all.iter().any(|one| one.is_active()) => (Mark::Off, t!("nothing-runs"), None),
+        () => (Mark::Good, t!("all-is-well", running = running), None),
+    };
+    html! {
+        div.verdict.(mark.class()) #verdict role="status" {
+            h1 { (mark.with(sentence)) }
+            @if let Some(advice) = advice { p { (t!(advice)) } }
+            @for node in &state.nodes {
+                @if let Some(why) = node.disk_failure() { p { (parts::node(&node.name)) ": " span lang="en" { (why) } } }
+            }
+            // Without quorum everything is stopped, for one reason.
+            @if state.quorate {
+                @for resource in troubled.iter().take(EXPLAINED) { (trouble(visit, state, resource)) }
+                @if troubled.len() > EXPLAINED { p { a href="/?state=trouble" { (t!("all-troubled", count = troubled.len())) } } }
+            }
+        }
+    }
+}
+
+/// A failed operation, as a sentence.
+pub(super) fn failure(failure: &Failure) -> Sentence {
+    Sentence::failure(
+        &failure.resource,
+        &failure.task,
+        &failure.node,
+        failure.time.unwrap_or_default(),
+        &failure.result,
+    )
+}
+
+/// What is wrong with a resource, and what to do.
+fn trouble(visit: &Visit<'_>, state: &State, resource: &Resource) -> Markup {
+    let id = resource.configured_id();
+    let last =
+        state.failures.iter().filter(|failure| failure.resource == resource.id).max_by_key(|failure| failure.time);
+    let clean_up = parts::command(t!("clean-up"), &format!("resource cleanup {}", quoted(id)));
+    let reason = resource.reason.as_deref().unwrap_or_default();
+    let (what, advice, button) = match last {
+        Some(last) => {
+            let advice = if resource.blocked { "advice-blocked" } else { "advice-failed" };
+            (html! { (texts::told(&failure(last))) "." }, advice, Some(clean_up))
+        }
+        None if resource.orphaned => (t!("orphan", resource = id), "advice-orphan", None),
+        None => {
+            let moved = state
+                .constraints
+                .iter()
+                .find(|one| one.is_leftover() && reason.contains(&format!("constraint {}", one.id)));
+            let clear = |id: &String| parts::command(t!("remove"), &format!("resource clear {}", quoted(id)));
+            let advice = match () {
+                () if moved.is_some() => "advice-moved",
+                () if reason.contains("no fence device") => "advice-device",
+                () if ["belongs to", ", with ", "has to wait"].iter().any(|part| reason.contains(part)) => {
+                    "advice-needs"
+                }
+                () if reason.contains("constraint") => "advice-constraint",
+                () => "advice-nodes",
+            };
+            (hindrances(state, id, reason), advice, moved.and_then(|moved| moved.about.first()).map(clear))
+        }
+    };
+    html! {
+        div.trouble {
+            p { (what) }
+            p.advice { (t!(advice)) " " @if let Some(button) = button.filter(|_| visit.has_buttons()) { (button) } }
+        }
+    }
+}
+
+/// Why a resource is stopped: the scheduler's first sentence, and its reasons with the nodes for which each holds.
+fn hindrances(state: &State, id: &str, reason: &str) -> Markup {
+    let mut reasons: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    let mut general = Vec::new();
+    for line in reason.lines().map(str::trim) {
+        match line.strip_prefix("not on ").and_then(|rest| rest.split_once(": ")) {
+            Some((node, why)) => reasons.entry(why.trim_end_matches('.')).or_default().push(node),
+            None => general.push(line),
+        }
+    }
+    let written = |why: &str| {
+        let named = why.strip_prefix("constraint ").and_then(|rest| rest.split([',', ';', ' ']).next());
+        let constraint = state.constraints.iter().find(|one| Some(one.id.as_str()) == named && one.relation.is_some());
+        constraint.map_or_else(|| texts::reason(why), constraints::sentence)
+    };
+    html! {
+        @if general.first().is_none_or(|first| *first == format!("{id} is stopped.")) {
+            (t!("is-stopped", resource = parts::resource(id)))
+        } @else {
+            (texts::reason(general[0]))
+        }
+        @for line in general.iter().skip(1) { " " (texts::reason(line)) }
+        @for (why, nodes) in reasons.iter().take(REASONS) {
+            @let key = if nodes.len() == state.nodes.len() { "not-anywhere" } else { "not-on" };
+            " " (t!(key, nodes = parts::nodes(nodes), reason = written(why)))
+        }
+    }
+}
