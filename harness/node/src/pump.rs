@@ -502,7 +502,11 @@ impl Services {
             }
             controller::Output::Alert { to, alert } => {
                 let moment = translate::moment(self.config.epoch + now, self.planning.utc_offset);
-                self.executor.alert(now, &translate::alert_target(&to), &translate::alert_event(&alert), moment);
+                let mut target = translate::alert_target(&to);
+                if let Some(sentence) = translate::alert_sentence(&alert, moment) {
+                    target.attributes.entry("METRONOME_alert_sentence".to_owned()).or_insert(Some(sentence));
+                }
+                self.executor.alert(now, &target, &translate::alert_event(&alert), moment);
                 self.tell(Event::Alert { path: to.path, recipient: to.recipient });
             }
             controller::Output::Log(event) => self.tell(Event::Controller(event)),

@@ -250,6 +250,7 @@ fn alerts_reach_those_who_asked() {
         (failed.environment["CRM_alert_rsc"].as_str(), failed.environment["CRM_alert_interval"].as_str()),
         ("d", "10000")
     );
+    assert!(failed.environment["METRONOME_alert_sentence"].starts_with("d stopped running on n1 at "));
     // There are no alerts for expected results of probes.
     assert!(
         of("resource")
