@@ -489,6 +489,7 @@ impl<'g> Driver<'g> {
         let average = text.split_whitespace().next().and_then(|t| t.parse().ok()).unwrap_or(0.0);
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         self.feed(|node, now| node.handle_load(now, Load { cib: 0.0, average, cores }));
+        self.record(|recorder, moment| recorder.load(moment, (average * 100.0) as u32 / cores as u32));
     }
 
     fn tell_calendar(&mut self) {
