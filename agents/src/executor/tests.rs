@@ -293,6 +293,21 @@ fn a_probe_of_a_unit_that_stays_between_two_states_times_out() {
 }
 
 #[test]
+fn a_later_look_without_an_answer_is_a_timeout_only_when_the_time_is_up() {
+    for (at, status) in [(999, ExecutionStatus::Error), (1000, ExecutionStatus::Timeout)] {
+        let mut e = Executor::new(Options::default());
+        e.request(ms(0), unit("monitor").timeout_ms(1000)).unwrap();
+        let call = one(&mut e);
+        e.handle_exit(ms(0), call.run, answer(193, ExecutionStatus::Pending));
+        e.handle_timeout(ms(100));
+        let call = one(&mut e);
+        assert_eq!(call.timeout_ms, 900);
+        e.handle_exit(ms(at), call.run, answer(1, ExecutionStatus::Error));
+        assert_eq!(result(&drain(&mut e).reports[0]), (1, status));
+    }
+}
+
+#[test]
 fn a_unit_that_does_not_answer_is_given_up_after_five_more_seconds() {
     let mut e = Executor::new(Options::default());
     e.request(ms(0), unit("start")).unwrap();

@@ -13,6 +13,10 @@ impl Executor {
     /// recurring monitor reports it as it is, but as a timeout once it has lasted as long as the timeout.
     pub(super) fn follow_up(&mut self, now: Duration, key: OpKey, result: &mut Outcome) -> bool {
         if result.status != ExecutionStatus::Pending {
+            // The last look has only the last milliseconds. If they are too few for an answer, the probe is out of time, and the bus is not to blame.
+            if result.status == ExecutionStatus::Error && self.has_looked_to_the_end(now, key) {
+                out_of_time(result);
+            }
             return false;
         }
         let epoch = self.epoch(now);
@@ -54,6 +58,12 @@ impl Executor {
         }
         self.pump(now, &id);
         true
+    }
+
+    /// Whether a probe has looked more than once, and its timeout is over.
+    fn has_looked_to_the_end(&self, now: Duration, key: OpKey) -> bool {
+        let again = self.ops.get(&key).filter(|op| op.remaining_ms.is_some());
+        again.is_some_and(|op| op.first_run.is_some_and(|(first, _)| elapsed_ms(first, now) >= op.request.timeout_ms))
     }
 }
 

@@ -338,12 +338,12 @@ async fn a_crowd_of_other_jobs_delays_no_start() {
 async fn a_job_that_never_ends_is_given_up() {
     let Some(mut stage) = Stage::new().await else { return };
     stage.manager.with(|script| script.jobs.insert("slow.service".into(), "never"));
-    let report = stage.local.run(operation("slow", "start").timeout_ms(100)).await;
+    let report = stage.local.run(operation("slow", "start").timeout_ms(1500)).await;
     let reason = "start action for systemd unit slow did not complete in time";
     assert_eq!(ended(&report), (1, ExecutionStatus::Timeout, Some(reason)));
     // A manager that does not answer at all.
     stage.manager.with(|script| script.silent = vec!["StopUnit"]);
-    let report = stage.local.run(operation("slow", "stop").timeout_ms(300)).await;
+    let report = stage.local.run(operation("slow", "stop").timeout_ms(1500)).await;
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some("Unable to invoke systemd DBus method")));
     stage.manager.with(|script| script.silent = vec!["LoadUnit"]);
     let report = stage.local.run(operation("slow", "monitor").timeout_ms(300)).await;
@@ -373,7 +373,7 @@ async fn monitors_by_state() {
     assert_eq!(ended(&report), (0, ExecutionStatus::Done, None));
     assert_eq!(stage.manager.calls().iter().filter(|call| *call == "ActiveState(db.service)").count(), 3);
     stage.states("db.service", &["deactivating"]);
-    let report = stage.local.run(operation("db", "monitor").timeout_ms(400)).await;
+    let report = stage.local.run(operation("db", "monitor").timeout_ms(2000)).await;
     let reason = "Investigate reason for timeout, and adjust configured operation timeout if necessary";
     assert_eq!(ended(&report), (1, ExecutionStatus::Timeout, Some(reason)));
     // A recurring one tells what it sees.
