@@ -28,10 +28,11 @@ impl Database {
     /// A certificate with its private key, PEM.
     pub(super) fn export(&self, name: &str) -> io::Result<Vec<u8>> {
         let file = tempfile::NamedTempFile::new()?;
-        self.run(
-            self.tool("pk12util").args(["-n", name, "-W", "", "-o"]).arg(file.path()).arg("-k").arg(self.password()),
-        )?;
-        self.run(Command::new("openssl").args(["pkcs12", "-nodes", "-passin", "pass:", "-in"]).arg(file.path()))
+        // Each key that is derived from the empty password takes a second of a slow processor, and protects nothing in a file that only we can read.
+        let words = ["-n", name, "-W", "", "-C", "NONE", "-o"];
+        self.run(self.tool("pk12util").args(words).arg(file.path()).arg("-k").arg(self.password()))?;
+        let words = ["pkcs12", "-nodes", "-nomacver", "-passin", "pass:", "-in"];
+        self.run(Command::new("openssl").args(words).arg(file.path()))
     }
 
     /// The certificate for a request, both PEM. Its days are rounded to months.

@@ -173,14 +173,23 @@ fn certificates(folder: &Path) -> io::Result<(ClientConfig, Vec<Summary>)> {
 /// Why a node could not use them.
 #[doc(hidden)]
 pub fn try_arbiter(socket: TcpStream, cluster: &str, folder: &Path) -> io::Result<Vec<Summary>> {
-    const PATIENCE: Option<Duration> = Some(Duration::from_secs(10));
-    socket.set_read_timeout(PATIENCE)?;
-    socket.set_write_timeout(PATIENCE)?;
-    let mut opened = open(socket, cluster, Wish::Required, folder)?;
-    // In TLS 1.3 a client's handshake ends before its certificate is checked (RFC 8446, 4.4.2.4). Any answer shows that it was taken.
-    opened.line.write_all(&Message::numbered(Kind::EchoRequest, 3).encode())?;
-    receive(&mut opened.line)?;
-    Ok(opened.certificates)
+    // An arbiter that has just been started listens at once, but needs seconds of a processor to get its key out of an NSS database.
+    const PATIENCE: Duration = Duration::from_secs(60);
+    socket.set_read_timeout(Some(PATIENCE))?;
+    socket.set_write_timeout(Some(PATIENCE))?;
+    let tried = open(socket, cluster, Wish::Required, folder).and_then(|mut opened| {
+        // In TLS 1.3 a client's handshake ends before its certificate is checked (RFC 8446, 4.4.2.4). Any answer shows that it was taken.
+        opened.line.write_all(&Message::numbered(Kind::EchoRequest, 3).encode())?;
+        receive(&mut opened.line)?;
+        Ok(opened.certificates)
+    });
+    tried.map_err(|error| match error.kind() {
+        // What a socket says when its time is up: socket(7), SO_RCVTIMEO.
+        io::ErrorKind::WouldBlock => {
+            io::Error::new(io::ErrorKind::TimedOut, format!("it did not answer within {} s", PATIENCE.as_secs()))
+        }
+        _ => error,
+    })
 }
 
 /// Checks the issuer and the role of an arbiter's certificate, which has no host name.
