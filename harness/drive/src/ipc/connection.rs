@@ -24,7 +24,7 @@ const SIGNALS: usize = 1024;
 const STREAM: u32 = 8;
 /// Then its next ones gather in its ring, so long for each of those. One that waits for its messages to come back would have waited about as long.
 const GATHER: Duration = Duration::from_micros(16);
-/// No more of them count, which makes a millisecond. A token that [waits for them](super::monologue) has more patience.
+/// No more of them count, which makes a millisecond. A token that [waits for them](super::floor) has more patience.
 const AHEAD: u32 = 64;
 
 /// The rings of a client that has not been told of them yet.

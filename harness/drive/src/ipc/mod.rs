@@ -6,8 +6,8 @@
 mod connection;
 mod door;
 mod files;
+mod floor;
 mod hub;
-mod monologue;
 mod rings;
 #[cfg(test)]
 mod tests;
@@ -15,8 +15,8 @@ mod tests;
 use crate::priority;
 use crate::queues::{self, ENVELOPE, Ordered, Orders};
 use door::{Door, Place};
+use floor::{Floor, Traffic};
 use hub::{Hub, News, Order};
-use monologue::{Monologue, Traffic};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
@@ -45,7 +45,7 @@ pub struct Sockets {
     thread: Option<JoinHandle<()>>,
     log: Vec<LogLine>,
     has_device: bool,
-    monologue: Monologue,
+    floor: Floor,
 }
 
 impl Sockets {
@@ -84,7 +84,7 @@ impl Sockets {
             thread: Some(thread),
             log: Vec::new(),
             has_device: false,
-            monologue: Monologue::default(),
+            floor: Floor::default(),
         })
     }
 
@@ -94,12 +94,12 @@ impl Sockets {
     }
 
     /// How long the turn that begins should leave datagrams in their sockets, so that the token takes a client's next message along: 2 ms at most, and
-    /// only while no other member sends.
+    /// only where this member has lately always been the next to send.
     pub fn keeps_token(&mut self, now: Duration, member: &Member) -> Option<Duration> {
         let member::Status { ring, synchronising, outgoing, .. } = member.status();
         let changes = synchronising || ring.state != State::Operational;
         let needs_token = changes || outgoing + ring.queued > 0 || ring.high_delivered != ring.high_seq;
-        self.monologue.wait(now, Traffic { sent: ring.counters.mcast_tx, heard: ring.counters.mcast_rx, needs_token })
+        self.floor.wait(now, Traffic { sent: ring.counters.mcast_tx, heard: ring.counters.mcast_rx, needs_token })
     }
 
     /// Takes what clients have done since the last call.
