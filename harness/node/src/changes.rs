@@ -60,7 +60,7 @@ impl Services {
                 client: root("update-client"),
                 user: root("update-user"),
                 origin: root("update-origin"),
-                objects: changed.patch.as_ref().map(objects).unwrap_or_default(),
+                objects: changed.patch.as_ref().map(|patch| objects(patch, doc)).unwrap_or_default(),
             }));
         }
         if let Some(patch) = changed.patch.as_ref().filter(|_| self.is_dc()) {
@@ -124,34 +124,39 @@ fn operations(patch: &Patch, told_here: impl Fn(&str) -> bool) -> Vec<Event> {
     ends
 }
 
-fn objects(patch: &Patch) -> Vec<String> {
+/// What a patch has changed in the configuration of `cib`.
+fn objects(patch: &Patch, cib: &Document) -> Vec<String> {
     let doc = patch.document();
     let mut objects: Vec<String> = Vec::new();
     for change in patch.changes() {
         let Some(place) = change.path.strip_prefix("/cib/configuration") else { continue };
-        let ids: Vec<&str> =
+        let mut ids: Vec<&str> =
             place.split("[@id='").skip(1).filter_map(|rest| rest.split_once("']")).map(|(id, _)| id).collect();
-        let within = |name| doc.child(change.node, name).and_then(|n| doc.children(n).next());
-        let object = match change.operation {
-            Some(Operation::Create) => doc.children(change.node).next(),
-            Some(Operation::Modify) => within("change-result"),
-            _ => None,
+        let new = doc.children(change.node).next().filter(|_| change.operation == Some(Operation::Create));
+        let edited = doc.child(change.node, "change-result").and_then(|result| doc.children(result).next());
+        let is_gone = change.operation == Some(Operation::Delete);
+        // The id of an option is usually that of its set, and its name.
+        let inmost = match ids[..] {
+            [.., above, last] => last.strip_prefix(above).map_or(last, |name| name.trim_start_matches('-')),
+            _ => "",
         };
-        let is_new = change.operation == Some(Operation::Create);
-        let text = match (ids.first(), object) {
-            (None, Some(object)) if is_new => format!("{} is new", name_of(doc, object)),
-            (Some(id), None) if ids.len() == 1 && change.operation == Some(Operation::Delete) => {
-                format!("{id} is gone")
+        if let Some(id) = ids.first_mut().filter(|_| place.starts_with("/nodes/")) {
+            let nodes = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
+            let node = { nodes }.find(|&node| cib.id(node) == Some(id));
+            *id = node.and_then(|node| cib.attr(node, "uname")).unwrap_or(id);
+        }
+        let texts = match (&ids[..], new.or(edited)) {
+            ([], _) => Vec::from_iter(new.map(|new| format!("{} is new", name_of(doc, new)))),
+            ([id], _) if is_gone && place.starts_with("/nodes/") => vec![format!("node {id} is gone")],
+            ([id], _) if is_gone => vec![format!("{id} is gone")],
+            ([id], _) if new.is_none() => vec![(*id).to_owned()],
+            ([id, ..], Some(part)) => names_in(doc, part).iter().map(|name| format!("{id}: {name}")).collect(),
+            ([id, ..], None) => vec![format!("{id}: {inmost}")],
+        };
+        for text in texts {
+            if !objects.contains(&text) {
+                objects.push(text);
             }
-            (Some(id), Some(object)) if is_new || ids.len() > 1 => format!("{id}: {}", name_of(doc, object)),
-            (Some(id), _) => match ids.last().filter(|last| *last != id) {
-                Some(last) => format!("{id}: {last}"),
-                None => (*id).to_owned(),
-            },
-            _ => continue,
-        };
-        if !objects.contains(&text) {
-            objects.push(text);
         }
     }
     if objects.len() > MOST {
@@ -159,6 +164,12 @@ fn objects(patch: &Patch) -> Vec<String> {
         objects.push(format!("and {more} more"));
     }
     objects
+}
+
+/// The names of the options in a set, else the name of the element.
+fn names_in(doc: &Document, node: XmlNode) -> Vec<String> {
+    let names: Vec<String> = doc.children_named(node, "nvpair").map(|pair| name_of(doc, pair)).collect();
+    if names.is_empty() { vec![name_of(doc, node)] } else { names }
 }
 
 /// The name of an option, else its id.
@@ -175,6 +186,10 @@ mod tests {
     use super::*;
     use cib_core::patch::{Ordered, diff_without_version};
 
+    fn changed(before: &Document, after: &Document) -> Vec<String> {
+        objects(&diff_without_version(before, after, Ordered::No).unwrap(), after)
+    }
+
     #[test]
     fn changes_are_named_without_their_values() {
         let cib = |resources: &str| {
@@ -188,11 +203,25 @@ mod tests {
                 r#"<primitive id="web"><meta_attributes id="m"><nvpair id="m-p" name="password" value="{value}"/></meta_attributes></primitive>"#
             )
         };
-        let said =
-            |before: &str, after: &str| objects(&diff_without_version(&cib(before), &cib(after), Ordered::No).unwrap());
+        let said = |before: &str, after: &str| changed(&cib(before), &cib(after));
         assert_eq!(said("", &web("a")), ["web is new"]);
         assert_eq!(said(&web("a"), ""), ["web is gone"]);
         assert_eq!(said(&web("a"), &web("b")), ["web: password"]);
+        assert_eq!(said(r#"<primitive id="web"/>"#, &web("a")), ["web: password"]);
+    }
+
+    #[test]
+    fn nodes_and_their_attributes_are_called_by_their_names() {
+        let cib = |node: &str| {
+            let text = format!(
+                "<cib><configuration><nodes><node id='1' uname='n1'>{node}</node></nodes></configuration></cib>"
+            );
+            Document::parse(&text).unwrap()
+        };
+        let set = |pairs: &str| cib(&format!("<instance_attributes id='nodes-1'>{pairs}</instance_attributes>"));
+        let standby = set("<nvpair id='nodes-1-standby' name='standby' value='on'/>");
+        assert_eq!(changed(&cib(""), &standby), ["n1: standby"]);
+        assert_eq!(changed(&standby, &set("")), ["n1: standby"]);
     }
 
     #[test]

@@ -503,13 +503,17 @@ impl Services {
             controller::Output::Alert { to, alert } => {
                 let moment = translate::moment(self.config.epoch + now, self.planning.utc_offset);
                 let mut target = translate::alert_target(&to);
-                if let Some(sentence) = translate::alert_sentence(&alert, moment) {
+                if let Some(sentence) = self.alert_sentences.of(&alert) {
                     target.attributes.entry("METRONOME_alert_sentence".to_owned()).or_insert(Some(sentence));
                 }
                 self.executor.alert(now, &target, &translate::alert_event(&alert), moment);
                 self.tell(Event::Alert { path: to.path, recipient: to.recipient });
             }
-            controller::Output::Log(event) => self.tell(Event::Controller(event)),
+            controller::Output::Log(event) => {
+                let time = i64::try_from((self.config.epoch + now).as_millis()).unwrap_or(i64::MAX);
+                self.alert_sentences.take(&event, time);
+                self.tell(Event::Controller(event));
+            }
             controller::Output::Exit { code: 0 } if self.config.totem.quorum.allow_downscale => {
                 self.wishes.push_back(Wish::WithdrawVotes);
                 self.ends_at = Some(now + LAST_WORDS);

@@ -98,6 +98,7 @@ pub struct Services {
     pub(super) saved: VecDeque<SavedInput>,
     /// News about changes of the CIB, if the driver asks for them.
     pub(super) changes: Option<VecDeque<CibNews>>,
+    pub(super) alert_sentences: crate::journal::AlertSentences,
     pub(super) stays: fence::Stays,
     pub(super) watchdogs: watchdog::Reported,
     /// The releases of the members, and the message formats they understand.
@@ -174,6 +175,7 @@ impl Services {
             inputs: None,
             saved: VecDeque::new(),
             changes: None,
+            alert_sentences: Default::default(),
             stays: fence::Stays::of(now),
             watchdogs: watchdog::Reported::default(),
             releases,

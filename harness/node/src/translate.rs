@@ -1,6 +1,5 @@
 //! Translates between the types of the controller and those of executor and fencer.
 
-use crate::journal::sentence::{Sentence, utc};
 use agents::executor;
 use agents::fencer;
 use agents::standard::alert::{AlertEvent, AlertTarget, Moment};
@@ -117,26 +116,6 @@ pub(super) fn alert_target(to: &controller::AlertTarget) -> AlertTarget {
     }
     target.attributes = to.attributes.iter().map(|(n, v)| (n.clone(), Some(v.clone()))).collect();
     target
-}
-
-/// A fault in the words of the console and the tools; `None` for other events.
-pub(super) fn alert_sentence(alert: &Alert, moment: Moment) -> Option<String> {
-    let sentence = match alert {
-        Alert::Node { node, member: false, .. } => Sentence::new("node-lost").on(node),
-        Alert::Fencing(outcome) if outcome.action != "on" => {
-            Sentence::new(if outcome.ok { "node-fenced" } else { "node-not-fenced" }).on(&outcome.target)
-        }
-        Alert::Resource { node, resource, task, interval_ms, rc, target_rc, op_status, .. } => {
-            let result =
-                crate::journal::Outcome { code: *rc, expected: *target_rc, status: *op_status, ..Default::default() };
-            let finds_it_running = task == "monitor" && *interval_ms == 0 && matches!(rc, 0 | 8);
-            let time = i64::try_from(moment.epoch_s).ok()?.checked_mul(1000)?;
-            (result.is_failure() && !finds_it_running)
-                .then(|| Sentence::failure(resource, task, node, time, &result))?
-        }
-        _ => return None,
-    };
-    Some(sentence.english(&utc))
 }
 
 /// An event, for alert agents.

@@ -251,6 +251,9 @@ fn alerts_reach_those_who_asked() {
         ("d", "10000")
     );
     assert!(failed.environment["METRONOME_alert_sentence"].starts_with("d stopped running on n1 at "));
+    let sentences: Vec<_> =
+        of("resource").iter().filter_map(|a| a.environment.get("METRONOME_alert_sentence").cloned()).collect();
+    assert!(sentences.iter().any(|said| said.contains("; started again there after ")), "{sentences:?}");
     // There are no alerts for expected results of probes.
     assert!(
         of("resource")

@@ -85,6 +85,9 @@ fn written(sentence: &Sentence, links: bool) -> Markup {
         Word::Resource(text) | Word::Node(text) | Word::Text(text) => html! { (text) },
         Word::Span(milliseconds) => span(*milliseconds),
         Word::Part(part) => written(part, links),
+        Word::List(gap, parts) => {
+            html! { @for (at, part) in parts.iter().enumerate() { @if at > 0 { (gap) } (written(part, links)) } }
+        }
         _ => Markup::default(),
     };
     let words: Vec<_> = sentence.words.iter().map(|(name, given)| (*name, word(given))).collect();

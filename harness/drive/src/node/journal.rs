@@ -1,7 +1,8 @@
 //! Adds time and state of the cluster to the entries that a running node writes to its journal.
 
-use super::Driver;
+use super::{About, Driver};
 use harness_node::journal::{Entry, Limits, Moment, Recorder, Writer};
+use harness_node::timeline::Kind;
 use std::io;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -26,7 +27,7 @@ impl Journal {
 }
 
 impl Driver<'_> {
-    /// Writes the entry that `make` returns, if it does.
+    /// Writes the entry that `make` returns, if it does. The end of a recovery goes to the log, too.
     pub(super) fn record(&mut self, make: impl FnOnce(&mut Recorder, Moment) -> Option<Entry>) {
         let Some(journal) = &mut self.beside.journal else { return };
         let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -39,6 +40,9 @@ impl Driver<'_> {
         moment.quorate = status.quorate;
         if let Some(entry) = make(&mut journal.recorder, moment) {
             journal.writer.write(entry);
+        }
+        if let Some(sentence) = journal.recorder.take_recovery() {
+            self.tell(Kind::Resource, sentence, About::default());
         }
     }
 }

@@ -85,7 +85,7 @@ fn events(folder: &Path, question: &RecordQuestion) -> io::Result<RecordPart> {
         // The disk has been full since the node started.
         return packed(&[], next);
     }
-    Reader::open(folder).behind(question.after)?.each(|entry| {
+    Reader::open(folder).behind(question.after)?.within(&filter).each(|entry| {
         if entry.number <= question.after || !filter.admits(&entry) {
             return true;
         }

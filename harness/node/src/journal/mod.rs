@@ -35,6 +35,7 @@
 //! This is format 1. New fields may be added, but none is removed or changes its meaning. All fields except `time`, `node` and `text` may be missing.
 //! Readers ignore fields and lines that they do not know, and replace an unknown kind or severity by a general one.
 
+mod alerts;
 mod entry;
 mod filter;
 mod reader;
@@ -48,6 +49,7 @@ pub mod story;
 pub mod texts;
 mod writer;
 
+pub(crate) use alerts::AlertSentences;
 pub use entry::{Change, Entry, Kind, Outcome, Severity, Step, Transition};
 pub use filter::Filter;
 pub use reader::Reader;

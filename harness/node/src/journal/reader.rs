@@ -3,6 +3,7 @@
 use super::{Entry, Filter};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Seek, SeekFrom};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 /// The longest line that can be an entry, in bytes.
@@ -16,6 +17,8 @@ pub struct Reader {
     place: Option<(u64, u64)>,
     /// Entries with this number or a lower one need not be read.
     behind: Option<u64>,
+    /// Nor those of other times than these.
+    times: Range<i64>,
 }
 
 /// The files of a journal with the numbers in their names, the oldest first.
@@ -36,7 +39,7 @@ pub(super) fn files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
 impl Reader {
     /// Begins to read the journal in this folder.
     pub fn open(folder: &Path) -> Reader {
-        Reader { folder: folder.to_owned(), place: None, behind: None }
+        Reader { folder: folder.to_owned(), place: None, behind: None, times: i64::MIN..i64::MAX }
     }
 
     /// All entries since the last call that the filter selects. Lines that are no entries or not yet complete are no error.
@@ -68,6 +71,19 @@ impl Reader {
         Ok(self)
     }
 
+    /// Skips the entries outside of a filter's period, without the work of reading them.
+    #[must_use]
+    pub fn within(self, filter: &Filter) -> Reader {
+        Reader { times: filter.from.unwrap_or(i64::MIN)..filter.to.unwrap_or(i64::MAX), ..self }
+    }
+
+    /// Whether the beginning of a line shows that it need not be read.
+    fn skips(&self, line: &[u8]) -> bool {
+        let Some((number, rest)) = field::<u64>(line, b"{\"number\":") else { return false };
+        self.behind.is_some_and(|behind| number <= behind)
+            || field(rest, b"\"time\":").is_some_and(|(time, _)| !self.times.contains(&time))
+    }
+
     /// Gives the entries one by one to `take`, until it returns false. The last one counts as read.
     ///
     /// # Errors
@@ -84,7 +100,7 @@ impl Reader {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 file => file?,
             };
-            let (end, goes_on) = read_lines(file, begin, self.behind, &mut take)?;
+            let (end, goes_on) = read_lines(file, begin, |line| self.skips(line), &mut take)?;
             self.place = Some((number, end));
             if !goes_on {
                 break;
@@ -94,17 +110,17 @@ impl Reader {
     }
 }
 
-/// The number with which a line begins.
-fn number_of(line: &[u8]) -> Option<u64> {
-    let digits = line.strip_prefix(b"{\"number\":")?.split(|&byte| byte == b',').next()?;
-    std::str::from_utf8(digits).ok()?.parse().ok()
+/// The number behind this name at the beginning of a text, and what follows its comma.
+fn field<'t, N: std::str::FromStr>(text: &'t [u8], name: &[u8]) -> Option<(N, &'t [u8])> {
+    let mut parts = text.strip_prefix(name)?.splitn(2, |&byte| byte == b',');
+    Some((std::str::from_utf8(parts.next()?).ok()?.parse().ok()?, parts.next()?))
 }
 
 /// Reads the entries from an offset on. Returns the offset after the last line, and whether `take` wants more.
 fn read_lines(
     mut file: File,
     mut offset: u64,
-    behind: Option<u64>,
+    skips: impl Fn(&[u8]) -> bool,
     take: &mut impl FnMut(Entry) -> bool,
 ) -> io::Result<(u64, bool)> {
     file.seek(SeekFrom::Start(offset))?;
@@ -118,7 +134,7 @@ fn read_lines(
             return Ok((offset, true));
         }
         offset += length as u64;
-        if behind.is_some_and(|behind| number_of(&line).is_some_and(|number| number <= behind)) {
+        if skips(&line) {
             continue;
         }
         if let Some(entry) = std::str::from_utf8(&line).ok().and_then(Entry::read)
@@ -126,5 +142,22 @@ fn read_lines(
         {
             return Ok((offset, false));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::journal::Kind;
+
+    #[test]
+    fn a_period_is_found_though_the_clock_was_set_back() {
+        let folder = tempfile::tempdir().unwrap();
+        let line = |(number, time)| Entry { number, time, ..Entry::new("n1", Kind::Engine, "") }.line();
+        fs::write(folder.path().join("events-1.jsonl"), (1..).zip([5, 20, 30, 9, 10]).map(line).collect::<String>())
+            .unwrap();
+        let mut reader = Reader::open(folder.path()).within(&Filter::default().since(10).until(30));
+        let numbers: Vec<u64> = reader.read(&Filter::default()).unwrap().iter().map(|entry| entry.number).collect();
+        assert_eq!(numbers, [2, 5]);
     }
 }

@@ -1,11 +1,11 @@
 //! Turns the events of a node into journal entries.
 
-use super::sentence::{Sentence, utc};
+use super::sentence::utc;
+use super::story::Teller;
 use super::{Change, Entry, Kind, Outcome, Severity, Step, Transition};
 use crate::timeline::{self, ATTENTION};
 use crate::{CibNews, ConfigurationChange, Event, InputPlace};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
-use std::collections::BTreeSet;
 use totem_core::quorum::{Level, LogLine};
 
 /// The most reasons that are kept for a decision.
@@ -57,8 +57,9 @@ pub struct Recorder {
     ended: (u64, usize),
     /// Faults that no decision has dealt with yet: when each was seen, and its text.
     faults: Vec<(u64, String)>,
-    /// Nodes that have asked to leave.
-    leaving: BTreeSet<String>,
+    /// The sentence of the last entry, if that ends a recovery.
+    recovery: Option<String>,
+    teller: Teller,
     /// When the present minute began, and the number of the ring's lines since then.
     ring: (u64, u32),
     /// When the load was noted last, and what it was.
@@ -68,6 +69,49 @@ pub struct Recorder {
 /// An entry without time and node.
 fn entry(kind: Kind, severity: Severity, text: String) -> Entry {
     Entry { kind, severity, text, ..Entry::default() }
+}
+
+/// The entry for what has happened to a node or a resource, without its text; `None` for other events.
+pub(super) fn happening(event: &ControllerEvent) -> Option<Entry> {
+    Some(match event {
+        ControllerEvent::NodeState { node, member } => Entry {
+            target: Some(node.clone()),
+            operation: Some(if *member { "joined" } else { "lost" }.to_owned()),
+            ..entry(Kind::Node, if *member { Severity::Notice } else { Severity::Warning }, String::new())
+        },
+        ControllerEvent::ShutdownAsked { node } => Entry {
+            target: Some(node.clone()),
+            operation: Some("leaves".to_owned()),
+            ..entry(Kind::Node, Severity::Notice, String::new())
+        },
+        ControllerEvent::Result { task, interval_ms, resource, node, target_rc, report, .. } => {
+            let result = Outcome {
+                code: report.rc,
+                expected: *target_rc,
+                status: report.op_status,
+                interval_ms: *interval_ms,
+                took_ms: report.exec_ms,
+                waited_ms: report.queue_ms,
+                said: report.exit_reason.clone(),
+            };
+            // A probe that finds a running resource is worth an entry, but is no failure. A successful monitor is not worth one.
+            let looks = task == "monitor";
+            let severity = match (result.is_failure(), looks) {
+                (true, true) if *interval_ms == 0 => Severity::Notice,
+                (true, _) => Severity::Error,
+                (false, true) => Severity::Detail,
+                (false, false) => Severity::Notice,
+            };
+            Entry {
+                resource: Some(resource.clone()),
+                operation: Some(task.clone()),
+                target: Some(node.clone()),
+                result: Some(result),
+                ..entry(Kind::Resource, severity, String::new())
+            }
+        }
+        _ => return None,
+    })
 }
 
 /// Adds a cause if it is new and there are not too many.
@@ -112,28 +156,29 @@ impl Recorder {
         if entry.transition.as_ref().is_some_and(|transition| transition.step == Step::End) {
             self.ended = (moment.up, self.causes.len());
         }
-        self.note_fault(&moment, &entry);
-        Some(self.at(moment, entry))
+        Some(self.told(moment, entry))
     }
 
-    fn note_fault(&mut self, moment: &Moment, entry: &Entry) {
-        let fault = match (entry.kind, entry.operation.as_deref(), &entry.target) {
-            (Kind::Node, Some("leaves"), Some(node)) => {
-                self.leaving.insert(node.clone());
-                return;
+    /// Completes an entry, and keeps what the log has to say of it.
+    fn told(&mut self, moment: Moment, entry: Entry) -> Entry {
+        let entry = self.at(moment, entry);
+        let Some(told) = self.teller.take(&entry) else { return entry };
+        // The coordinator hears of the operations of all nodes.
+        let coordinates = entry.dc.as_ref() == Some(&self.node);
+        if told.sentence.key == "node-lost" || (coordinates && entry.is_fault()) {
+            if self.faults.len() == CAUSES {
+                self.faults.remove(0);
             }
-            (Kind::Node, Some("lost"), Some(node)) if self.leaving.remove(node) => return,
-            (Kind::Node, Some("lost"), Some(node)) => Sentence::new("node-lost").on(node),
-            (_, Some(task), Some(node)) if entry.is_fault() && moment.dc.as_ref() == Some(&self.node) => {
-                let (Some(resource), Some(result)) = (&entry.resource, &entry.result) else { return };
-                Sentence::failure(resource, task, node, moment.time, result)
-            }
-            _ => return,
-        };
-        if self.faults.len() == CAUSES {
-            self.faults.remove(0);
+            self.faults.push((entry.up, told.sentence.english(&utc)));
+        } else if coordinates && told.is_recovery(&entry) {
+            self.recovery = Some(told.sentence.english(&utc));
         }
-        self.faults.push((moment.up, fault.english(&utc)));
+        entry
+    }
+
+    /// For the log of the coordinator: a fault and what came of it in one sentence, if the last entry says that a resource runs again.
+    pub fn take_recovery(&mut self) -> Option<String> {
+        self.recovery.take()
     }
 
     /// The recent failures and lost nodes that a decision at this moment deals with, for the log. Each is given once.
@@ -153,44 +198,11 @@ impl Recorder {
                 entry(Kind::Coordinator, Severity::Warning, text)
             }
             ControllerEvent::Started => entry(Kind::Engine, Severity::Notice, text),
-            ControllerEvent::NodeState { node, member } => Entry {
-                target: Some(node.clone()),
-                operation: Some(if *member { "joined" } else { "lost" }.to_owned()),
-                ..entry(Kind::Node, if *member { Severity::Notice } else { Severity::Warning }, text)
-            },
-            ControllerEvent::ShutdownAsked { node } => Entry {
-                target: Some(node.clone()),
-                operation: Some("leaves".to_owned()),
-                ..entry(Kind::Node, Severity::Notice, text)
-            },
+            ControllerEvent::NodeState { .. }
+            | ControllerEvent::ShutdownAsked { .. }
+            | ControllerEvent::Result { .. } => Entry { text, ..happening(event)? },
             ControllerEvent::Refused { node, .. } => {
                 Entry { target: Some(node.clone()), ..entry(Kind::Node, Severity::Warning, text) }
-            }
-            ControllerEvent::Result { task, interval_ms, resource, node, target_rc, report, .. } => {
-                let result = Outcome {
-                    code: report.rc,
-                    expected: *target_rc,
-                    status: report.op_status,
-                    interval_ms: *interval_ms,
-                    took_ms: report.exec_ms,
-                    waited_ms: report.queue_ms,
-                    said: report.exit_reason.clone(),
-                };
-                // A probe that finds a running resource is worth an entry, but is no failure. A successful monitor is not worth one.
-                let looks = task == "monitor";
-                let severity = match (result.is_failure(), looks) {
-                    (true, true) if *interval_ms == 0 => Severity::Notice,
-                    (true, _) => Severity::Error,
-                    (false, true) => Severity::Detail,
-                    (false, false) => Severity::Notice,
-                };
-                Entry {
-                    resource: Some(resource.clone()),
-                    operation: Some(task.clone()),
-                    target: Some(node.clone()),
-                    result: Some(result),
-                    ..entry(Kind::Resource, severity, text)
-                }
             }
             ControllerEvent::Executing { task, resource, node } => Entry {
                 resource: Some(resource.clone()),
@@ -280,7 +292,7 @@ impl Recorder {
             origin: change.origin.clone(),
             objects: change.objects.clone(),
         };
-        self.at(moment, Entry { change: Some(change), ..entry(Kind::Configuration, Severity::Notice, text) })
+        self.told(moment, Entry { change: Some(change), ..entry(Kind::Configuration, Severity::Notice, text) })
     }
 
     /// A remark of the program about itself.
@@ -349,6 +361,7 @@ fn resource_of(operation_key: &str, task: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use policy_core::coordinator::controller::Report;
 
     #[test]
     fn a_decision_knows_its_causes() {
@@ -408,5 +421,24 @@ mod tests {
         }
         assert_eq!(recorder.take_faults(&now), ["n3 is down, or the network to it is cut"]);
         assert!(recorder.take_faults(&now).is_empty());
+    }
+
+    #[test]
+    fn the_log_of_the_coordinator_gets_a_failure_with_its_end() {
+        let mut recorder = Recorder::new("n1", 3);
+        let mut after = |time, task: &str, node: &str, rc| {
+            let report = Report { rc, ..Report::default() };
+            let (task, resource, node) = (task.to_owned(), "web".to_owned(), node.to_owned());
+            let event =
+                ControllerEvent::Result { task, interval_ms: 9, resource, node, timeout_ms: 9, target_rc: 0, report };
+            recorder.event(Moment { dc: Some("n1".to_owned()), ..Moment::new(time, 10) }, &Event::Controller(event));
+            recorder.take_recovery()
+        };
+        assert_eq!(
+            [after(0, "start", "n2", 0), after(1000, "monitor", "n2", 7), after(1100, "stop", "n2", 0)],
+            [None, None, None]
+        );
+        let whole = "web stopped running on n2 at 00:00:01 UTC; started on n3 after 0.3 s";
+        assert_eq!(after(1300, "start", "n3", 0).as_deref(), Some(whole));
     }
 }

@@ -1,7 +1,7 @@
 //! A sentence about a cluster, before it is put into a language: the same for the console, the tools and the log.
 
-use super::Outcome;
 use super::texts::{Piece, Texts, pieces};
+use super::{Change, Outcome};
 use policy_core::display::report::{execution_status_text, result_text};
 use std::sync::LazyLock;
 
@@ -40,6 +40,8 @@ pub enum Word {
     Text(String),
     /// Another sentence.
     Part(Sentence),
+    /// Other sentences, with this between them.
+    List(&'static str, Vec<Sentence>),
 }
 
 impl Sentence {
@@ -82,6 +84,38 @@ impl Sentence {
         sentence.of(resource).on(node).with("time", Word::Time(time)).with("reason", reason(result))
     }
 
+    /// Tells a change of the configuration that the journal of `node` has.
+    pub fn change(change: &Change, node: &str) -> Sentence {
+        let text = |key, text: &str| Sentence::new(key).with("text", Word::Text(text.to_owned()));
+        let [mut added, mut removed, mut edited, mut more] = [const { Vec::new() }; 4];
+        for object in &change.objects {
+            match (object.split_once(": "), object.split_once(" is ")) {
+                (Some(("cib-bootstrap-options", name)), _) => edited.push(text("object-option", name)),
+                (Some((id, part)), _) => edited.push(text("object-part", part).with("id", Word::Text(id.to_owned()))),
+                (_, Some((id, "new"))) => added.push(text("object", id)),
+                (_, Some((id, "gone"))) => removed.push(text("object", id)),
+                _ => match object.strip_prefix("and ").and_then(|rest| rest.strip_suffix(" more")) {
+                    Some(count) => more.push(text("objects-more", count)),
+                    None => edited.push(text("object", object)),
+                },
+            }
+        }
+        let kinds = [("objects-added", added), ("objects-removed", removed), ("objects-edited", edited)];
+        let kinds = kinds.into_iter().filter(|(_, objects)| !objects.is_empty());
+        let parts = kinds.map(|(key, objects)| Sentence::new(key).with("objects", Word::List(", ", objects)));
+        let user = change.user.as_deref().or(change.client.as_deref()).unwrap_or("?");
+        Sentence::new("changed")
+            .on(change.origin.as_deref().unwrap_or(node))
+            .with("user", Word::Text(user.to_owned()))
+            .with("objects", Word::List("; ", parts.chain(more).collect()))
+    }
+
+    /// A complaint of the scheduler about the configuration, if it is one of those that need plainer words.
+    pub fn complaint(text: &str) -> Option<Sentence> {
+        let known = [("Resource start-up disabled", "no-fence-device"), ("Blind faith", "unfenced")];
+        known.into_iter().find(|(begin, _)| text.starts_with(begin)).map(|(_, key)| Sentence::new(key))
+    }
+
     /// The word with this name.
     pub fn word(&self, name: &str) -> Option<&Word> {
         self.words.iter().find(|(known, _)| *known == name).map(|(_, word)| word)
@@ -106,6 +140,7 @@ impl Sentence {
                 Some(Word::Time(time)) => clock(*time),
                 Some(Word::Span(milliseconds)) => span(*milliseconds),
                 Some(Word::Part(part)) => part.english(clock),
+                Some(Word::List(gap, parts)) => Vec::from_iter(parts.iter().map(|part| part.english(clock))).join(gap),
                 None => String::new(),
             },
         };

@@ -2,13 +2,15 @@
 
 use super::sentence::{Sentence, Word};
 use super::{Entry, Kind, Outcome, Severity};
+use crate::timeline::ATTENTION;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Two nodes that report the same failure within this many milliseconds mean one.
 const TOGETHER: i64 = 10_000;
 /// A stop or start that comes within this many milliseconds after an event is told as its consequence.
 const SOON: i64 = 120_000;
-
+/// A start that comes so many milliseconds after a failure is no longer told as its end.
+const FORGOTTEN: i64 = 30 * 24 * 3_600_000;
 /// So many milliseconds after its start a node has met the members that were there before it.
 const SETTLED: u64 = 10_000;
 
@@ -26,9 +28,15 @@ pub struct Story<'e> {
 
 /// The stories in these entries, which are in the order of time and may be of several nodes.
 pub fn stories<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> Vec<Story<'e>> {
-    let mut teller = Teller::default();
-    entries.into_iter().filter(|entry| !is_catching_up(entry)).for_each(|entry| teller.take(entry));
-    teller.told
+    let (mut teller, mut stories) = (Teller::default(), Vec::<Story<'e>>::new());
+    for entry in entries {
+        let Some(Told { number, severity, sentence }) = teller.take(entry) else { continue };
+        match stories.get_mut(number) {
+            Some(story) => (story.severity, story.sentence) = (severity, sentence),
+            None => stories.push(Story { entry, severity, sentence }),
+        }
+    }
+    stories
 }
 
 /// Whether an entry only says that a node which has just come learns what the others know: who is there, and the configuration.
@@ -44,26 +52,46 @@ pub fn is_catching_up(entry: &Entry) -> bool {
     }
 }
 
-/// Why a resource does not run, as long as its story may go on.
-#[derive(Clone, Copy)]
-enum Down<'e> {
-    /// It failed; the number of that story, and whether it has been stopped since.
-    Failed(usize, bool),
+/// What an entry adds.
+#[derive(Clone, Debug)]
+pub(super) struct Told {
+    /// The number of its story, counted from 0. With the number of an earlier one, this is the longer form of that.
+    number: usize,
+    pub(super) severity: Severity,
+    pub(super) sentence: Sentence,
+}
+
+/// When and where a resource ceased to run, as long as its story may go on.
+#[derive(Clone, Debug)]
+struct Down {
+    time: i64,
+    node: String,
+    why: Why,
+}
+
+#[derive(Clone, Debug)]
+enum Why {
+    /// It failed in this task, as the journal of `witness` tells.
+    Failed { told: Told, task: String, witness: String, is_stopped: bool },
     /// It was stopped; the number of that story.
     Stopped(usize),
     /// Its node was lost.
-    Lost(&'e Entry),
+    Lost,
 }
 
-#[derive(Default)]
-struct Teller<'e> {
-    told: Vec<Story<'e>>,
-    down: BTreeMap<&'e str, Down<'e>>,
+/// Tells entries one by one, as they come.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Teller {
+    /// How many stories have begun.
+    count: usize,
+    /// The resource that was started last, until something else is told.
+    started: Option<String>,
+    down: BTreeMap<String, Down>,
     /// The resources that are known to run on each node.
-    places: BTreeMap<&'e str, BTreeSet<&'e str>>,
-    leaving: BTreeSet<&'e str>,
+    places: BTreeMap<String, BTreeSet<String>>,
+    leaving: BTreeSet<String>,
     /// Nodes that have said that they have no quorum.
-    inquorate: BTreeSet<&'e str>,
+    inquorate: BTreeSet<String>,
     /// The last event that makes resources stop and start: when it was, and a sentence that lacks the word `what`.
     cause: Option<(i64, Sentence)>,
 }
@@ -73,19 +101,18 @@ fn target(entry: &Entry) -> &str {
     entry.target.as_deref().unwrap_or(&entry.node)
 }
 
-fn between(first: &Entry, second: &Entry) -> Word {
-    Word::Span(second.time.abs_diff(first.time))
+impl Down {
+    fn since(entry: &Entry, why: Why) -> Down {
+        Down { time: entry.time, node: target(entry).to_owned(), why }
+    }
 }
 
-impl<'e> Teller<'e> {
-    fn tell(&mut self, entry: &'e Entry, severity: Severity, sentence: Sentence) -> usize {
-        self.told.push(Story { entry, severity, sentence });
-        self.told.len() - 1
-    }
-
-    fn take(&mut self, entry: &'e Entry) {
+impl Teller {
+    /// Takes the next entry. `None` if it is nothing that a person would tell.
+    pub(super) fn take(&mut self, entry: &Entry) -> Option<Told> {
         let node = target(entry);
         let key = match (entry.kind, &entry.resource, &entry.operation, &entry.result) {
+            _ if is_catching_up(entry) => return None,
             (Kind::Resource, Some(resource), Some(task), Some(result)) => {
                 return match entry.is_fault() {
                     true => self.failure(entry, resource, task, result),
@@ -94,156 +121,170 @@ impl<'e> Teller<'e> {
             }
             (Kind::Node, _, Some(what), _) => return self.membership(entry, what),
             (Kind::Configuration, ..) => return self.change(entry),
-            (Kind::Fencing, _, Some(action), _) if action == "on" && entry.severity != Severity::Error => return,
+            (Kind::Fencing, _, Some(action), _) if action == "on" && entry.severity != Severity::Error => return None,
             (Kind::Fencing, _, Some(action), _) if action != "on" && entry.severity == Severity::Error => {
                 "node-not-fenced"
             }
             // The request and its end differ in their texts alone.
             (Kind::Fencing, _, Some(_), _) if entry.text.starts_with("Peer ") => "node-fenced",
             (Kind::Coordinator, ..) if entry.severity == Severity::Notice => "coordinator",
-            (Kind::Quorum, ..) if entry.severity == Severity::Warning && self.inquorate.insert(node) => "no-quorum",
+            (Kind::Quorum, ..) if entry.severity == Severity::Warning && self.inquorate.insert(node.to_owned()) => {
+                "no-quorum"
+            }
             (Kind::Quorum, ..) if entry.severity == Severity::Notice && self.inquorate.remove(node) => "quorum",
             _ if entry.severity == Severity::Error => {
-                let remark = Sentence::new("remark")
-                    .on(&entry.node)
-                    .with("text", Word::Text(entry.text.trim_end_matches('.').to_owned()));
-                self.tell(entry, entry.severity, remark);
-                return;
+                let text = entry.text.trim_start_matches(ATTENTION).trim_end_matches('.');
+                let remark = || Sentence::new("remark").on(&entry.node).with("text", Word::Text(text.to_owned()));
+                return Some(self.tell(entry.severity, Sentence::complaint(text).unwrap_or_else(remark)));
             }
-            _ => return,
+            _ => return None,
         };
-        self.tell(entry, entry.severity, Sentence::new(key).on(node));
+        Some(self.tell(entry.severity, Sentence::new(key).on(node)))
+    }
+
+    /// Begins a story.
+    fn tell(&mut self, severity: Severity, sentence: Sentence) -> Told {
+        (self.count, self.started) = (self.count + 1, None);
+        Told { number: self.count - 1, severity, sentence }
     }
 
     /// Something has happened after which a start is no longer the end of an earlier stop.
     fn begin(&mut self, entry: &Entry, cause: Sentence) {
-        self.down.retain(|_, down| !matches!(down, Down::Stopped(_)));
+        self.down.retain(|_, down| !matches!(down.why, Why::Stopped(_)) && entry.time - down.time < FORGOTTEN);
         self.cause = Some((entry.time, cause));
     }
 
-    fn membership(&mut self, entry: &'e Entry, what: &str) {
+    fn membership(&mut self, entry: &Entry, what: &str) -> Option<Told> {
         let node = target(entry);
-        match what {
-            "leaves" if self.leaving.insert(node) => self.begin(entry, Sentence::new("after-leaving").on(node)),
-            "lost" if self.leaving.remove(node) => {
-                self.tell(entry, Severity::Notice, Sentence::new("node-left").on(node));
+        let (severity, key) = match what {
+            "leaves" if self.leaving.insert(node.to_owned()) => {
+                self.begin(entry, Sentence::new("after-leaving").on(node));
+                return None;
             }
+            "lost" if self.leaving.remove(node) => (Severity::Notice, "node-left"),
             "lost" => {
                 self.begin(entry, Sentence::new("after-loss").on(node));
                 // A node that is cut off loses the others, on which everything goes on.
                 let gone = entry.quorate.then(|| self.places.remove(node)).flatten().unwrap_or_default();
-                self.down.extend(gone.into_iter().map(|resource| (resource, Down::Lost(entry))));
-                self.tell(entry, Severity::Warning, Sentence::new("node-lost").on(node));
+                self.down.extend(gone.into_iter().map(|resource| (resource, Down::since(entry, Why::Lost))));
+                (Severity::Warning, "node-lost")
             }
             "joined" => {
                 self.begin(entry, Sentence::new("after-joining").on(node));
-                self.down.retain(|_, down| !matches!(down, Down::Lost(loss) if target(loss) == node));
-                self.tell(entry, Severity::Notice, Sentence::new("node-joined").on(node));
+                self.down.retain(|_, down| !matches!(down.why, Why::Lost) || down.node != node);
+                (Severity::Notice, "node-joined")
             }
-            _ => {}
-        }
-    }
-
-    fn change(&mut self, entry: &'e Entry) {
-        // The coordinator keeps notes in the configuration.
-        let Some(change) = entry.change.as_ref().filter(|change| change.client.as_deref() != Some("crmd")) else {
-            return;
+            _ => return None,
         };
+        Some(self.tell(severity, Sentence::new(key).on(node)))
+    }
+
+    fn change(&mut self, entry: &Entry) -> Option<Told> {
+        // The coordinator keeps notes in the configuration.
+        let change = entry.change.as_ref().filter(|change| change.client.as_deref() != Some("crmd"))?;
         self.begin(entry, Sentence::new("after-change"));
-        let user = change.user.as_ref().or(change.client.as_ref()).cloned().unwrap_or_else(|| "?".to_owned());
-        let objects = change.objects.join(", ");
-        let sentence = Sentence::new("changed").on(change.origin.as_ref().unwrap_or(&entry.node));
-        self.tell(
-            entry,
-            Severity::Notice,
-            sentence.with("user", Word::Text(user)).with("objects", Word::Text(objects)),
-        );
+        Some(self.tell(Severity::Notice, Sentence::change(change, &entry.node)))
     }
 
-    fn failure(&mut self, entry: &'e Entry, resource: &'e str, task: &str, result: &Outcome) {
-        if let Some(&Down::Failed(at, _)) = self.down.get(resource) {
-            let first = self.told[at].entry;
-            let is_same = (&first.target, &first.operation) == (&entry.target, &entry.operation);
-            if is_same && first.node != entry.node && entry.time - first.time < TOGETHER {
-                return;
-            }
+    fn failure(&mut self, entry: &Entry, resource: &str, task: &str, result: &Outcome) -> Option<Told> {
+        if let Some(Down { time, node, why: Why::Failed { task: known, witness, .. } }) = self.down.get(resource)
+            && (&**node, &**known) == (target(entry), task)
+            && *witness != entry.node
+            && entry.time - time < TOGETHER
+        {
+            return None;
         }
-        let at =
-            self.tell(entry, Severity::Error, Sentence::failure(resource, task, target(entry), entry.time, result));
-        self.down.insert(resource, Down::Failed(at, false));
+        let told = self.tell(Severity::Error, Sentence::failure(resource, task, target(entry), entry.time, result));
+        let (task, witness) = (task.to_owned(), entry.node.clone());
+        let why = Why::Failed { told: told.clone(), task, witness, is_stopped: false };
+        self.down.insert(resource.to_owned(), Down::since(entry, why));
         self.cause = Some((entry.time, Sentence::new("after-failure").of(resource)));
+        Some(told)
     }
 
-    fn success(&mut self, entry: &'e Entry, resource: &'e str, task: &str, result: &Outcome) {
-        let node = target(entry);
+    fn success(&mut self, entry: &Entry, resource: &str, task: &str, result: &Outcome) -> Option<Told> {
+        let here = self.places.entry(target(entry).to_owned()).or_default();
         match task {
             // Cancelled, or not ended yet.
-            _ if result.status != 0 => {}
+            _ if result.status != 0 => None,
             "start" | "migrate_from" => {
-                self.places.entry(node).or_default().insert(resource);
-                self.start(entry, resource);
+                here.insert(resource.to_owned());
+                let told = self.start(entry, resource);
+                self.started = Some(resource.to_owned());
+                Some(told)
             }
             "stop" | "migrate_to" => {
-                let ran = self.places.entry(node).or_default().remove(resource);
-                self.stop(entry, resource, ran);
+                let ran = here.remove(resource);
+                self.stop(entry, resource, ran)
             }
-            "promote" | "demote" => {
-                let key = if task == "promote" { "promoted" } else { "demoted" };
-                self.tell(entry, Severity::Notice, self.with_cause(entry, Sentence::new(key).of(resource).on(node)));
+            "promote" => Some(self.notice(entry, "promoted", resource)),
+            "demote" => Some(self.notice(entry, "demoted", resource)),
+            "monitor" if matches!(result.code, 0 | 8) => {
+                here.insert(resource.to_owned());
+                None
             }
-            "monitor" if matches!(result.code, 0 | 8) => drop(self.places.entry(node).or_default().insert(resource)),
-            _ => {}
+            _ => None,
         }
     }
 
-    fn stop(&mut self, entry: &'e Entry, resource: &'e str, ran: bool) {
-        // A live migration ends with a stop on the node that the resource has left.
-        let elsewhere = !ran && self.places.values().any(|there| there.contains(resource));
+    fn stop(&mut self, entry: &Entry, resource: &str, ran: bool) -> Option<Told> {
         match self.down.get_mut(resource) {
-            Some(Down::Failed(at, stopped @ false)) if entry.time - self.told[*at].entry.time < SOON => *stopped = true,
-            None if elsewhere && self.told.last().is_some_and(|last| last.sentence.names(resource)) => {}
+            Some(Down { time, why: Why::Failed { is_stopped: is_stopped @ false, .. }, .. })
+                if entry.time - *time < SOON =>
+            {
+                *is_stopped = true;
+                None
+            }
+            // A live migration ends with a stop on the node that the resource has left.
+            None if !ran && self.started.as_deref() == Some(resource) => None,
             _ => {
-                let sentence = self.with_cause(entry, Sentence::new("stopped").of(resource).on(target(entry)));
-                let at = self.tell(entry, Severity::Notice, sentence);
-                self.down.insert(resource, Down::Stopped(at));
+                let told = self.notice(entry, "stopped", resource);
+                self.down.insert(resource.to_owned(), Down::since(entry, Why::Stopped(told.number)));
+                Some(told)
             }
         }
     }
 
-    fn start(&mut self, entry: &'e Entry, resource: &'e str) {
-        let node = target(entry);
-        let plain = |key| Sentence::new(key).of(resource).on(node);
-        let from = |first: &Entry| Word::Node(target(first).to_owned());
-        match self.down.remove(resource) {
-            Some(Down::Failed(at, _)) => {
-                let story = &mut self.told[at];
-                let key = if target(story.entry) == node { "again-there" } else { "again-elsewhere" };
-                let sentence = Sentence::new(key).with("failure", Word::Part(story.sentence.clone())).on(node);
-                story.sentence = sentence.with("span", between(story.entry, entry));
-                story.severity = Severity::Warning;
+    fn start(&mut self, entry: &Entry, resource: &str) -> Told {
+        let Some(Down { time, node: from, why }) = self.down.remove(resource) else {
+            return self.notice(entry, "started", resource);
+        };
+        let (node, span) = (target(entry), Word::Span(entry.time.abs_diff(time)));
+        let stays = from == node;
+        let back = |key| Sentence::new(key).of(resource).on(node).with("from", Word::Node(from)).with("span", span);
+        match why {
+            Why::Failed { told, .. } => {
+                let again = back(if stays { "again-there" } else { "again-elsewhere" });
+                Told { severity: Severity::Warning, sentence: again.with("failure", Word::Part(told.sentence)), ..told }
             }
-            Some(Down::Stopped(at)) if entry.time - self.told[at].entry.time < SOON => {
-                let stop = self.told[at].entry;
-                let sentence =
-                    if target(stop) == node { plain("restarted") } else { plain("moved").with("from", from(stop)) };
-                self.told[at].sentence = self.with_cause(stop, sentence.with("span", between(stop, entry)));
+            Why::Stopped(number) if entry.time - time < SOON => {
+                let sentence = self.with_cause(time, back(if stays { "restarted" } else { "moved" }));
+                Told { number, severity: Severity::Notice, sentence }
             }
-            Some(Down::Lost(loss)) => {
-                let sentence = plain("taken-over").with("from", from(loss)).with("span", between(loss, entry));
-                self.tell(entry, Severity::Warning, sentence);
-            }
-            _ => drop(self.tell(entry, Severity::Notice, self.with_cause(entry, plain("started")))),
+            Why::Stopped(_) => self.notice(entry, "started", resource),
+            Why::Lost => self.tell(Severity::Warning, back("taken-over")),
         }
     }
 
-    /// Adds what has happened just before an entry.
-    fn with_cause(&self, entry: &Entry, what: Sentence) -> Sentence {
+    /// Tells what was done with a resource.
+    fn notice(&mut self, entry: &Entry, key: &'static str, resource: &str) -> Told {
+        self.tell(Severity::Notice, self.with_cause(entry.time, Sentence::new(key).of(resource).on(target(entry))))
+    }
+
+    /// Adds what has happened just before a moment.
+    fn with_cause(&self, moment: i64, what: Sentence) -> Sentence {
         match &self.cause {
-            Some((time, cause)) if (0..SOON).contains(&(entry.time - time)) => {
-                cause.clone().with("what", Word::Part(what))
-            }
+            Some((time, cause)) if (0..SOON).contains(&(moment - time)) => cause.clone().with("what", Word::Part(what)),
             _ => what,
         }
+    }
+}
+
+impl Told {
+    /// Whether it says that a resource runs again after its failure, or after the loss of a node.
+    pub(super) fn is_recovery(&self, entry: &Entry) -> bool {
+        entry.operation.as_deref() == Some("start")
+            && (self.severity == Severity::Warning || self.sentence.key == "after-loss")
     }
 }
 
@@ -332,11 +373,33 @@ mod tests {
     }
 
     #[test]
+    fn a_change_says_what_was_added_removed_and_changed() {
+        let objects =
+            ["a is new", "x is gone", "n1: standby", "cib-bootstrap-options: dc-deadtime", "b is new", "and 3 more"];
+        let mut entry = change(1);
+        entry.change.as_mut().unwrap().objects = objects.map(str::to_owned).into();
+        let said = "added a, b; removed x; edited standby of n1, the option dc-deadtime; and 3 more";
+        assert_eq!(told(&[entry]), [format!("anna changed the configuration on n1: {said}")]);
+    }
+
+    #[test]
+    fn a_live_migration_is_one_move() {
+        let steps = [("migrate_to", "n1"), ("migrate_from", "n2"), ("stop", "n1")];
+        assert_eq!(
+            told(&steps.map(|(task, node)| result(1, "vm", task, node, 0))),
+            ["vm moved from n1 to n2 in 0.0 s"]
+        );
+    }
+
+    #[test]
     fn two_changes_are_no_restart() {
         let entries = [change(1), result(2, "web", "stop", "n1", 0), change(3), result(4, "web", "start", "n1", 0)];
         assert_eq!(
             told(&entries)[2..],
-            ["anna changed the configuration on n1: web", "web was started on n1, after a change of the configuration"]
+            [
+                "anna changed the configuration on n1: edited web",
+                "web was started on n1, after a change of the configuration"
+            ]
         );
     }
 }
