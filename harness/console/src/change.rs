@@ -1,7 +1,6 @@
-//! Changes, as commands of the shell: carried out on a copy first, with what the scheduler would make of it, then on the cluster by the same
-//! functions as `crm` has.
+//! Changes, as commands of the shell: carried out on a copy, by the same functions as `crm` has.
 
-use super::snapshot::{Form, HIDDEN, Resource, State, option_in, set_options};
+use super::snapshot::{HIDDEN, option_in, set_options};
 use super::tasks::option_complaint;
 use super::texts::t;
 use agents::process::Places;
@@ -17,9 +16,7 @@ use harness_drive::cluster::Request;
 use harness_shell::cib_tools::local_now;
 use harness_shell::history::{is_secret, without_secrets};
 use harness_shell::resource_agents::SystemAgents;
-use harness_shell::scheduler::{arguments, run};
 use maud::{Markup, html};
-use policy_core::display::report::Report;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Lines of the shell.
@@ -364,77 +361,6 @@ pub(super) fn without_status(cib: &Document) -> Document {
     let mut copy = cib.clone();
     copy.child(copy.root(), "status").into_iter().for_each(|status| copy.clear(status));
     copy
-}
-
-/// Where a resource runs: its nodes, each with whether it is promoted there. `None` if it is not in the configuration.
-pub(super) type Nodes = Option<Vec<(String, bool)>>;
-
-/// A resource that is elsewhere than before: its id, where it was, and where it is.
-pub(super) type Shift = (String, Nodes, Nodes);
-
-/// What the scheduler would do.
-#[derive(Debug, Default)]
-pub(super) struct Foreseen {
-    /// Its actions, each in a line.
-    pub(super) actions: Vec<String>,
-    /// Resources that end up elsewhere.
-    pub(super) places: Vec<Shift>,
-}
-
-/// Lets the scheduler work on a copy until nothing is left to do.
-///
-/// # Errors
-/// The document cannot be scheduled; why.
-pub(super) fn foresee(before: &State, cib: &Document) -> Result<Foreseen, String> {
-    let arguments = arguments::parse(&["-x", "-", "-S", "--output-as=xml", "--save-output=-"].map(str::to_owned))?;
-    let mut report = Report::of_elements("crm_simulate");
-    let ready = run::ready(cib.clone(), &mut report).map_err(|_| report.merged().trim().to_owned())?;
-    let now = local_now();
-    let outcome = run::run_on(&arguments, ready, report, now.epoch_seconds(), now.offset());
-    let actions = outcome.report.elements().map(actions).unwrap_or_default();
-    let result = outcome.result.ok_or("the scheduler came to no result")?;
-    let result = Document::parse_with(&result, &cib_core::xml::Limits::file()).map_err(|error| error.to_string())?;
-    Ok(Foreseen { actions, places: moved(before, &State::displayed(result)?) })
-}
-
-fn actions(doc: &Document) -> Vec<String> {
-    let Some(section) = doc.child(doc.root(), "actions") else { return Vec::new() };
-    let lines = doc.children(section).map(|action| {
-        let attr = |name: &str| doc.attr(action, name).filter(|value| !value.is_empty());
-        let reason = attr("reason").map(|reason| format!(", due to {reason}")).unwrap_or_default();
-        if let Some(task) = attr("task") {
-            return format!("{task} {}{reason}", attr("node").unwrap_or_default());
-        }
-        let known = ["action", "resource", "reason", "blocked"];
-        let details = doc.attrs(action).filter(|(name, _)| !known.contains(name)).map(|(_, value)| value);
-        let details = details.collect::<Vec<_>>().join(" → ");
-        let blocked = if attr("blocked").is_some() { ", but it is blocked" } else { "" };
-        format!(
-            "{} {}: {details}{reason}{blocked}",
-            attr("action").unwrap_or_default(),
-            attr("resource").unwrap_or_default()
-        )
-    });
-    lines.collect()
-}
-
-/// Where each resource is.
-fn places(state: &State) -> BTreeMap<&str, Vec<(String, bool)>> {
-    let mut places: BTreeMap<&str, Vec<(String, bool)>> = BTreeMap::new();
-    let all = state.resources.iter().flat_map(Resource::all);
-    for resource in all.filter(|one| one.form == Form::Primitive && (one.is_active() || !one.orphaned)) {
-        let nodes = resource.nodes.iter().map(|node| (node.clone(), resource.role == "Promoted"));
-        places.entry(&resource.id).or_default().extend(nodes);
-    }
-    places.values_mut().for_each(|nodes| nodes.sort_unstable());
-    places
-}
-
-/// Resources that are elsewhere than before.
-pub(super) fn moved(before: &State, after: &State) -> Vec<Shift> {
-    let (old, new) = (places(before), places(after));
-    let ids: BTreeSet<&str> = old.keys().chain(new.keys()).copied().filter(|id| old.get(id) != new.get(id)).collect();
-    ids.into_iter().map(|id| (id.to_owned(), old.get(id).cloned(), new.get(id).cloned())).collect()
 }
 
 /// The version of a configuration, without that of its status.

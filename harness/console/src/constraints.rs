@@ -21,7 +21,7 @@ pub(super) enum Kind {
 /// What a constraint says of a resource and another one, or a node.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Verb {
-    /// In forms and ids. Its text has the key `verb.NAME`.
+    /// In forms and ids.
     pub(super) name: &'static str,
     pub(super) kind: Kind,
     /// Whether it draws, and does not repel.
@@ -48,13 +48,36 @@ pub(super) const VERBS: &[Verb] = &[
     verb("never-on", Kind::Location, false, true),
 ];
 
+impl Verb {
+    /// That of a constraint, or of its rule, with the weight.
+    fn read(cib: &Document, node: XmlNode, kind: Kind) -> Option<(&'static Verb, i64)> {
+        let written = cib.attr(node, "score");
+        let score = match (kind, cib.attr(node, "kind")) {
+            (Kind::Order, Some("Optional")) => 0,
+            (Kind::Order, Some("Serialize")) => return None,
+            (Kind::Order, Some(_)) => INFINITE,
+            (Kind::Order, None) => written.and_then(score).filter(|score| *score == 0).unwrap_or(INFINITE),
+            (Kind::Colocation, _) => written.map_or(Some(0), score)?,
+            (Kind::Location, _) => score(written?)?,
+        };
+        let says = |verb: &&Verb| (verb.kind, verb.draws, verb.binds) == (kind, score >= 0, score.abs() >= INFINITE);
+        Some((VERBS.iter().find(says)?, score.abs()))
+    }
+
+    /// The key of its text; `of_rule`: for nodes that meet a condition.
+    pub(super) fn key(&self, of_rule: bool) -> String {
+        format!("{}.{}", if of_rule { "rule" } else { "verb" }, self.name)
+    }
+}
+
 /// A constraint that is one sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Relation {
     pub(super) resource: String,
     pub(super) verb: &'static Verb,
-    /// A resource; for a location, a node.
+    /// A resource; for a location, a node or the condition of a rule.
     pub(super) other: String,
+    pub(super) is_rule: bool,
     /// How strong a wish is.
     pub(super) weight: i64,
     /// The role or action of each side, where one is given.
@@ -72,6 +95,9 @@ impl Relation {
         let sign = if draws { "" } else { "-" };
         match kind {
             Kind::Colocation => format!("configure colocation {id} {sign}{size}: {resource} {other}"),
+            Kind::Location if self.is_rule => {
+                format!("configure location {id} {resource} rule {sign}{size}: {}", self.other)
+            }
             Kind::Location => format!("configure location {id} {resource} {sign}{size}: {other}"),
             Kind::Order => {
                 format!("configure order {id} {}: {other} {resource}", if binds { "Mandatory" } else { "Optional" })
@@ -79,36 +105,65 @@ impl Relation {
         }
     }
 
-    fn read(cib: &Document, node: XmlNode, kind: Kind) -> Option<Relation> {
+    /// The node that it names.
+    pub(super) fn node(&self) -> Option<&str> {
+        (self.verb.kind == Kind::Location && !self.is_rule).then_some(&self.other)
+    }
+
+    /// `text`: the constraint in the shell's language.
+    fn read(cib: &Document, node: XmlNode, kind: Kind, text: &str) -> Option<Relation> {
         let attr = |name: &str| cib.attr(node, name);
         let (ends, roles) = match kind {
             Kind::Colocation => (["rsc", "with-rsc"], ["rsc-role", "with-rsc-role"]),
             Kind::Order => (["then", "first"], ["then-action", "first-action"]),
             Kind::Location => (["rsc", "node"], ["role", ""]),
         };
-        let score = match (kind, attr("kind")) {
-            (Kind::Order, Some("Optional")) => 0,
-            (Kind::Order, Some("Serialize")) => return None,
-            (Kind::Order, Some(_)) => INFINITE,
-            (Kind::Order, None) => attr("score").and_then(score).filter(|score| *score == 0).unwrap_or(INFINITE),
-            _ => score(attr("score")?)?,
+        let rule = match Vec::from_iter(cib.children(node))[..] {
+            [] => None,
+            [rule] if cib.name(rule) == "rule" => Some(rule),
+            _ => return None,
         };
-        let is_usual = |role: &str| matches!(role, "start" | "Started");
+        let (verb, weight) = Verb::read(cib, rule.unwrap_or(node), kind).filter(|_| !has_other_meaning(cib, node))?;
+        let (other, rule_role) = match rule {
+            Some(rule) => (condition(text)?, cib.attr(rule, "role")),
+            None => (attr(ends[1])?, None),
+        };
         let is_told = |(name, value): (&str, &str)| {
             ["id", "score", "kind"].contains(&name) || ends.contains(&name) || roles.contains(&name) && is_usual(value)
         };
-        let says = |verb: &&Verb| (verb.kind, verb.draws, verb.binds) == (kind, score >= 0, score.abs() >= INFINITE);
-        // What else a constraint may say, such as `node-attribute`, changes the meaning of the sentence.
-        let is_changed = attr("node-attribute").is_some() || attr("then-action") == Some("stop");
+        let roles = [attr(roles[0]).or(rule_role), attr(roles[1])];
         Some(Relation {
             resource: attr(ends[0])?.to_owned(),
-            verb: VERBS.iter().find(says).filter(|_| !is_changed)?,
-            other: attr(ends[1])?.to_owned(),
-            weight: score.abs(),
-            roles: roles.map(|role| attr(role).filter(|role| !is_usual(role)).map(str::to_owned)),
-            is_whole: cib.attrs(node).all(is_told) && cib.children(node).next().is_none(),
+            verb,
+            other: other.to_owned(),
+            is_rule: rule.is_some(),
+            weight,
+            roles: roles.map(|role| role.filter(|role| !is_usual(role)).map(str::to_owned)),
+            is_whole: cib.attrs(node).all(is_told) && rule_role.is_none(),
         })
     }
+}
+
+/// The condition in the shell's line of a constraint with one rule: what follows its `$id`, `$role` and score, each of which may be missing.
+fn condition(text: &str) -> Option<&str> {
+    let mut rest = text.split_once(" rule ")?.1;
+    while let Some((_, more)) = rest.split_once(' ').filter(|(word, _)| word.starts_with('$') || word.ends_with(':')) {
+        rest = more;
+    }
+    Some(rest)
+}
+
+/// Whether a role or an action goes without saying.
+fn is_usual(role: &str) -> bool {
+    matches!(role, "start" | "Started")
+}
+
+/// Whether a constraint says something that would make its sentence wrong.
+fn has_other_meaning(cib: &Document, node: XmlNode) -> bool {
+    let is_special = |(name, value): (&str, &str)| !(matches!(name, "id" | "sequential") || is_usual(value));
+    cib.attr(node, "node-attribute").is_some()
+        || cib.attr(node, "then-action") == Some("stop")
+        || cib.children_named(node, "resource_set").any(|set| cib.attrs(set).any(is_special))
 }
 
 fn score(text: &str) -> Option<i64> {
@@ -124,8 +179,7 @@ fn score(text: &str) -> Option<i64> {
 pub(super) struct Tie {
     pub(super) resource: String,
     pub(super) on: String,
-    pub(super) kind: Kind,
-    pub(super) draws: bool,
+    pub(super) verb: &'static Verb,
 }
 
 /// A constraint, and whom it is about.
@@ -135,15 +189,22 @@ pub(super) struct Constraint {
     /// In the shell's language.
     pub(super) text: String,
     pub(super) about: Vec<String>,
-    /// None for those with sets or rules.
+    /// None for those with sets, or several rules.
     pub(super) relation: Option<Relation>,
     pub(super) ties: Vec<Tie>,
+    /// Whether the sentences of its ties are true of it.
+    pub(super) ties_tell: bool,
 }
 
 impl Constraint {
     /// Whether a move left it, and somebody should remove it.
     pub(super) fn is_leftover(&self) -> bool {
         self.id.starts_with(LEFTOVER)
+    }
+
+    /// Whether it has a form. One with remarks takes several lines.
+    pub(super) fn is_editable(&self) -> bool {
+        !self.is_leftover() && !self.text.contains('\n')
     }
 }
 
@@ -163,27 +224,30 @@ pub(super) fn read(cib: &Document) -> Vec<Constraint> {
             "rsc_location" => Some(Kind::Location),
             _ => None,
         };
+        let text = texts.get(id).map_or("", String::as_str).trim().replace(" \\\n\t", " ");
+        let tying = kind.filter(|kind| *kind != Kind::Location).and_then(|kind| Verb::read(cib, node, kind));
         Some(Constraint {
             id: id.to_owned(),
-            text: texts.get(id).map_or("", String::as_str).trim().replace(" \\\n\t", " "),
             about: ends.chain(members.filter_map(|part| cib.id(part))).map(str::to_owned).collect(),
-            relation: kind.and_then(|kind| Relation::read(cib, node, kind)),
-            ties: kind.filter(|kind| *kind != Kind::Location).map(|kind| ties(cib, node, kind)).unwrap_or_default(),
+            relation: kind.and_then(|kind| Relation::read(cib, node, kind, &text)),
+            ties: tying.map(|(verb, _)| ties(cib, node, verb)).unwrap_or_default(),
+            ties_tell: !has_other_meaning(cib, node),
+            text,
         })
     };
     cib.children(section).filter_map(one).collect()
 }
 
 /// In a set each resource depends on the one before. Of two sets, the later depends on the earlier in an order, and the other way round in a colocation.
-fn ties(cib: &Document, node: XmlNode, kind: Kind) -> Vec<Tie> {
-    let ends = if kind == Kind::Order { ["then", "first"] } else { ["rsc", "with-rsc"] };
+fn ties(cib: &Document, node: XmlNode, verb: &'static Verb) -> Vec<Tie> {
+    let ends = if verb.kind == Kind::Order { ["then", "first"] } else { ["rsc", "with-rsc"] };
     let mut pairs: Vec<(&str, &str)> = cib.attr(node, ends[0]).zip(cib.attr(node, ends[1])).into_iter().collect();
     let set = |set| {
         let members: Vec<&str> = cib.children_named(set, "resource_ref").filter_map(|member| cib.id(member)).collect();
         (members, cib.attr(set, "sequential") != Some("false"))
     };
     let mut sets: Vec<_> = cib.children_named(node, "resource_set").map(set).collect();
-    if kind == Kind::Colocation {
+    if verb.kind == Kind::Colocation {
         sets.reverse();
     }
     let mut before: &[&str] = &[];
@@ -193,11 +257,7 @@ fn ties(cib: &Document, node: XmlNode, kind: Kind) -> Vec<Tie> {
         pairs.extend(members.windows(2).filter(|_| *is_sequence).map(|two| (two[1], two[0])));
         before = &members[members.len() - width..];
     }
-    let draws = !cib.attr(node, "score").is_some_and(|score| score.starts_with('-'));
-    pairs
-        .into_iter()
-        .map(|(resource, on)| Tie { resource: resource.to_owned(), on: on.to_owned(), kind, draws })
-        .collect()
+    pairs.into_iter().map(|(resource, on)| Tie { resource: resource.to_owned(), on: on.to_owned(), verb }).collect()
 }
 
 #[cfg(test)]
@@ -213,10 +273,12 @@ mod tests {
 
     #[test]
     fn every_sentence_is_read_as_it_was_written() {
-        for verb in VERBS {
-            let other = if verb.kind == Kind::Location { "n1" } else { "b" }.to_owned();
-            let relation =
-                Relation { resource: "a".to_owned(), verb, other, weight: 70, roles: [None, None], is_whole: true };
+        let of_rules =
+            VERBS.iter().filter(|verb| verb.kind == Kind::Location).map(|verb| (verb, "#uname eq n1 or defined x"));
+        let plain = VERBS.iter().map(|verb| (verb, if verb.kind == Kind::Location { "n1" } else { "b" }));
+        for (verb, other) in plain.chain(of_rules) {
+            let (resource, is_rule, other) = ("a".to_owned(), other.contains(' '), other.to_owned());
+            let relation = Relation { resource, verb, other, is_rule, weight: 70, roles: [None, None], is_whole: true };
             let found = made(relation.line("x").strip_prefix("configure ").unwrap()).relation.unwrap();
             assert_eq!(found.line("x"), relation.line("x"));
             assert!(found.is_whole && found.verb == verb, "{found:?}");
@@ -224,10 +286,11 @@ mod tests {
     }
 
     #[test]
-    fn a_set_is_a_chain_and_no_sentence() {
+    fn a_set_is_a_chain() {
         let found = made("order x Mandatory: a b c");
         let ties: Vec<_> = found.ties.iter().map(|tie| (&*tie.resource, &*tie.on)).collect();
         assert_eq!((ties, found.relation), (vec![("b", "a"), ("c", "b")], None));
+        assert!(found.ties_tell && !made("order x Mandatory: a:promote b:promote c").ties_tell);
         assert!(!made("order x Mandatory: a b symmetrical=false").relation.unwrap().is_whole);
     }
 }

@@ -1,11 +1,13 @@
 //! Makes changes on the cluster, and remembers them: how they went, and how to take them back.
 
-use super::change::{self, Draft, Foreseen};
+use super::change::{self, Draft};
+use super::foresight::{Foreseen, foresee};
 use super::locked;
 use super::snapshot::State;
 use cib_core::crmsh::Running;
 use cib_core::xml::Document;
 use harness_drive::cluster::Request;
+use harness_node::journal::sentence::Sentence;
 use harness_shell::cluster::Live;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -26,14 +28,23 @@ pub(super) enum NotMade {
     Refused(String),
 }
 
+/// What a change is known by.
+#[derive(Clone)]
+pub(super) enum What {
+    /// Its commands, without secrets.
+    Commands(Vec<String>),
+    /// What the journal tells of it.
+    Told(Sentence),
+}
+
 /// A change that was made here.
 pub(super) struct Deed {
-    /// Its commands, without secrets; for one that takes another back, the commands of that.
-    pub(super) lines: Vec<String>,
-    /// Whether it takes back what its commands did.
+    pub(super) what: What,
+    /// Whether it takes that back.
     pub(super) undoes: bool,
     pub(super) who: Option<String>,
-    pub(super) foreseen: Foreseen,
+    /// What the scheduler makes of it. In a large cluster that takes a while.
+    pub(super) foreseen: OnceLock<Foreseen>,
     pub(super) before: Arc<State>,
     pub(super) begun: SystemTime,
     /// The configuration before and after it; `None` if it leaves that as it is.
@@ -93,6 +104,8 @@ fn finish(live: &Live, before: &Document, after: &Document, orders: Vec<Request>
 /// # Errors
 /// Nothing was changed, and why.
 pub(super) fn make(deed: &Arc<Deed>, draft: Draft, before: Document, live: Live) -> Result<(), NotMade> {
+    let (same, after) = (deed.clone(), draft.after.clone());
+    std::thread::spawn(move || same.foreseen.set(foresee(&same.before, &after).unwrap_or_default()));
     if draft.halts.is_empty() {
         let sent = finish(&live, &before, &draft.after, draft.orders)?;
         deed.sent.get_or_init(|| Ok(sent));

@@ -1,5 +1,6 @@
 //! The journals of all nodes as one, kept in memory: each entry is fetched once, and a page never waits long for a node.
 
+use super::pages::parts::milliseconds;
 use super::snapshot::Snapshot;
 use super::source::Source;
 use harness_node::RecordQuestion;
@@ -9,14 +10,18 @@ use harness_shell::cluster::Live;
 use harness_shell::history::{Period, TOGETHER, first_tellings, read_entries};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 /// How often a node is asked for news while somebody looks.
 const RHYTHM: Duration = Duration::from_millis(700);
 /// After so long a pause a node may be another machine, which numbers its entries anew.
 const STALE: Duration = Duration::from_secs(60);
+/// After so long without an answer, news are missing.
+const LATE: Duration = Duration::from_secs(4);
+/// The entries of so many milliseconds are fetched first: what the usual pages need.
+const FIRST: i64 = 26 * 3_600_000;
 /// How long a page waits for entries that are being fetched, and how long a node may take for each part of them.
-const WAIT: Duration = Duration::from_secs(2);
+const WAIT: Duration = Duration::from_millis(150);
 const PATIENCE: Duration = Duration::from_secs(15);
 /// The most entries that are kept. The oldest go first.
 const MOST: usize = 400_000;
@@ -24,8 +29,8 @@ const MOST: usize = 400_000;
 /// What is known of the journal of one node.
 #[derive(Default)]
 struct Place {
-    /// Everything from this time on has been fetched.
-    since: Option<i64>,
+    /// Everything from this time on has been fetched, once the node has been heard.
+    since: i64,
     /// Time and number of its last entry.
     last: Option<(i64, u64)>,
     /// When the last answer with news came.
@@ -82,17 +87,36 @@ fn matters(entry: &Entry) -> bool {
     }
 }
 
+/// Those of these entries that matter, to be kept.
+fn chosen(entries: impl IntoIterator<Item = Entry>) -> Vec<Arc<Entry>> {
+    entries.into_iter().filter(matters).map(Arc::new).collect()
+}
+
+impl Place {
+    /// Whether entries from a time on are still on their way.
+    fn lacks(&self, from: i64) -> bool {
+        let lacks_news = self.newer && self.heard.is_none_or(|at| at.elapsed() > LATE);
+        self.trouble.is_none() && (lacks_news || self.since > from)
+    }
+}
+
 impl Known {
-    fn add(&mut self, new: impl IntoIterator<Item = Entry>) {
-        let new: Vec<Arc<Entry>> = new.into_iter().filter(matters).map(Arc::new).collect();
-        let Some(first) = new.iter().map(|entry| entry.time).min() else { return };
+    /// A time, or the first one after it for whose entries there is room.
+    fn in_reach(&self, time: i64) -> i64 {
+        self.cut.map_or(time, |cut| cut.max(time))
+    }
+
+    fn add(&mut self, mut new: Vec<Arc<Entry>>) {
+        let times = || new.iter().map(|entry| entry.time);
+        let Some((first, last)) = times().min().zip(times().max()) else { return };
         let entries = Arc::make_mut(&mut self.entries);
-        let mut tail = entries.split_off(entries.partition_point(|entry| entry.time < first - TOGETHER));
-        tail.extend(new);
-        tail.sort_by(|a, b| a.place().cmp(&b.place()));
-        tail.dedup_by(|a, b| a.place() == b.place() && a.text == b.text);
-        let is_news = first_tellings(tail.iter().map(Arc::as_ref));
-        entries.extend(tail.into_iter().zip(is_news).filter(|(_, is_news)| *is_news).map(|(entry, _)| entry));
+        let place = |time: i64| entries.partition_point(|entry| entry.time < time);
+        let near = place(first - TOGETHER)..place(last + TOGETHER);
+        new.splice(..0, entries[near.clone()].iter().cloned());
+        new.sort_by(|a, b| a.place().cmp(&b.place()));
+        new.dedup_by(|a, b| a.place() == b.place() && a.text == b.text);
+        let is_news = first_tellings(new.iter().map(Arc::as_ref));
+        entries.splice(near, new.into_iter().zip(is_news).filter(|(_, is_news)| *is_news).map(|(entry, _)| entry));
         if entries.len() > MOST {
             entries.drain(..entries.len() - MOST);
             self.cut = entries.first().map(|entry| entry.time);
@@ -109,11 +133,7 @@ impl Journal {
     pub(super) fn since(self: &Arc<Journal>, from: i64, source: &dyn Source, snapshot: Option<&Snapshot>) -> Excerpt {
         let asked = self.fetch(from, source, snapshot);
         let lacks = |known: &Known| {
-            let is_coming = |place: &Place| match place.since {
-                Some(since) if since > from => place.newer || place.older,
-                _ => place.newer && place.trouble.is_none() && place.heard.is_none_or(|at| at.elapsed() > 2 * WAIT),
-            };
-            asked.iter().filter_map(|node| known.places.get(node)).any(is_coming)
+            asked.iter().filter_map(|node| known.places.get(node)).any(|place| place.lacks(known.in_reach(from)))
         };
         let waited = self.news.wait_timeout_while(self.known(), WAIT, |known| lacks(known));
         let known = waited.unwrap_or_else(PoisonError::into_inner).0;
@@ -137,7 +157,7 @@ impl Journal {
             if known.places.is_empty() {
                 let history = source.history(Period::default()).unwrap_or_default();
                 known.places.entry(String::new()).or_default().trouble = history.missing.into_iter().next();
-                known.add(history.parts.into_iter().flat_map(|part| part.entries));
+                known.add(chosen(history.parts.into_iter().flat_map(|part| part.entries)));
             }
             return Vec::new();
         };
@@ -147,47 +167,60 @@ impl Journal {
         // Remote hosts keep no journal.
         online.retain(|name| snapshot.and_then(|it| it.state.node(name)).is_none_or(|node| node.kind == "member"));
         known.places.iter_mut().filter(|(node, _)| !online.contains(node)).for_each(|(_, place)| place.trouble = None);
+        let (from, now) = (known.in_reach(from), milliseconds(SystemTime::now()));
         for node in &online {
-            let place = known.places.entry(node.clone()).or_default();
-            let events = RecordQuestion::new("events");
+            let place = known.places.entry(node.clone()).or_insert(Place { since: now - FIRST, ..Place::default() });
+            let (journal, live, node) = (self.clone(), live.clone(), node.clone());
+            if !place.older && place.since > from && place.heard.is_some() && place.trouble.is_none() {
+                place.older = true;
+                let (journal, live, node, since) = (journal.clone(), live.clone(), node.clone(), place.since);
+                std::thread::spawn(move || journal.read_older(&live, &node, from, since));
+            }
             if !place.newer && place.heard.is_none_or(|at| at.elapsed() > RHYTHM) {
                 let is_fresh = place.trouble.is_none() && place.heard.is_some_and(|at| at.elapsed() < STALE);
+                let events = RecordQuestion::new("events");
                 let question = match place.last {
-                    Some((_, number)) if is_fresh => events.clone().after(number),
-                    last => events.clone().between(last.map(|(time, _)| time).or(place.since).or(Some(from)), None),
+                    Some((_, number)) if is_fresh => events.after(number),
+                    last => events.between(Some(last.map_or(place.since, |(time, _)| time)), None),
                 };
                 place.newer = true;
-                self.ask(&live, node, question, true);
-            }
-            if !place.older && place.trouble.is_none() && place.since.is_some_and(|since| since > from) {
-                place.older = true;
-                self.ask(&live, node, events.between(Some(from), place.since), false);
+                std::thread::spawn(move || journal.read_newer(&live, &node, question));
             }
         }
         online
     }
 
-    fn ask(self: &Arc<Journal>, live: &Live, node: &str, question: RecordQuestion, newer: bool) {
-        let (journal, live, node) = (self.clone(), live.clone(), node.to_owned());
-        std::thread::spawn(move || {
-            let from = question.from;
-            let answer = read_entries(&live, &node, question, PATIENCE);
-            let mut known = journal.known();
-            let place = known.places.entry(node).or_default();
-            match newer {
-                true => (place.newer, place.heard) = (false, Some(Instant::now())),
-                false => place.older = false,
-            }
-            place.trouble = answer.as_ref().err().cloned();
-            if let Ok(entries) = answer {
-                place.since = if newer { place.since.or(from) } else { from };
-                if newer {
-                    place.last = entries.last().map(|entry| (entry.time, entry.number)).or(place.last);
-                }
-                known.add(entries);
-            }
-            journal.news.notify_all();
+    fn read_newer(&self, live: &Live, node: &str, question: RecordQuestion) {
+        let answer = read_entries(live, node, question, PATIENCE);
+        let last = answer.as_ref().ok().and_then(|entries| entries.last()).map(|entry| (entry.time, entry.number));
+        self.take(node, answer, |place| {
+            (place.newer, place.heard, place.last) = (false, Some(Instant::now()), last.or(place.last));
         });
+    }
+
+    /// Reads backwards from `to`, in stretches that grow: a page shows the latest part while the rest is on its way.
+    fn read_older(&self, live: &Live, node: &str, from: i64, mut to: i64) {
+        let (mut length, mut goes_on) = (FIRST, true);
+        while goes_on {
+            let begin = (to - length).max(from);
+            let answer =
+                read_entries(live, node, RecordQuestion::new("events").between(Some(begin), Some(to)), PATIENCE);
+            let since = if answer.is_ok() { begin } else { to };
+            goes_on = answer.is_ok() && begin > self.known().in_reach(from);
+            self.take(node, answer, |place| (place.since, place.older) = (since, goes_on));
+            (to, length) = (begin, 2 * length);
+        }
+    }
+
+    /// Takes the answer of a node, and lets `note` keep what else follows from it.
+    fn take(&self, node: &str, answer: Result<Vec<Entry>, String>, note: impl FnOnce(&mut Place)) {
+        let answer = answer.map(chosen);
+        let mut known = self.known();
+        let place = known.places.entry(node.to_owned()).or_default();
+        place.trouble = answer.as_ref().err().cloned();
+        note(place);
+        known.add(answer.unwrap_or_default());
+        self.news.notify_all();
     }
 }
 
@@ -203,9 +236,9 @@ mod tests {
             entry
         };
         let mut known = Known::default();
-        known.add([entry(50_000, "n1", "lost"), entry(90_000, "n1", "joined")]);
-        known.add([entry(1000, "n2", "began"), entry(50_001, "n2", "lost")]);
-        known.add([entry(90_000, "n1", "joined")]);
+        known.add(chosen([entry(50_000, "n1", "lost"), entry(90_000, "n1", "joined")]));
+        known.add(chosen([entry(1000, "n2", "began"), entry(50_001, "n2", "lost")]));
+        known.add(chosen([entry(90_000, "n1", "joined")]));
         let texts: Vec<&str> = known.entries.iter().map(|entry| entry.text.as_str()).collect();
         assert_eq!(texts, ["began", "lost", "joined"]);
     }

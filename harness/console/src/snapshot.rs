@@ -9,9 +9,9 @@ use harness_node::journal::Outcome;
 use harness_shell::cib_tools::local_now;
 use harness_shell::cluster::{Live, fencing_history};
 use harness_shell::history::is_secret;
-use policy_core::display::report::{DISK_FAILURE, Monitor, Report, execution_status_text, monitor};
+use policy_core::display::report::{DISK_FAILURE, Monitor, Report, execution_status_text, monitor, why};
 use policy_core::scheduler::model::{Level, Model, Wants};
-use policy_core::{Options, prepare, schedule};
+use policy_core::{Options, prepare};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -19,12 +19,14 @@ use std::time::SystemTime;
 
 /// For so many resources the scheduler is asked why they are as they are: each answer takes time in a large cluster.
 const EXPLAINED: usize = 200;
+/// A cluster with more resources times nodes keeps the scheduler busy for longer than a page may take.
+const LARGE: usize = 10_000;
 
 /// What stands where a secret is.
 pub(super) const HIDDEN: &str = "****";
 
 /// One moment of a cluster.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(super) struct Snapshot {
     /// What the asked node says of itself; none in a report.
     pub(super) view: Option<NodeReport>,
@@ -32,6 +34,8 @@ pub(super) struct Snapshot {
     pub(super) taken: Option<SystemTime>,
     pub(super) cib: Arc<Document>,
     pub(super) state: Arc<State>,
+    /// What the scheduler has decided, with its reasons.
+    decided: Arc<Model>,
     /// Answers about this CIB that took long, by their questions.
     answers: Arc<Mutex<BTreeMap<String, String>>>,
 }
@@ -172,8 +176,22 @@ impl Snapshot {
     /// # Errors
     /// It is none that can be shown.
     pub(super) fn of(cib: Document, view: Option<NodeReport>, live: Option<&Live>) -> Result<Snapshot, String> {
-        let state = State::read(&cib, live)?;
-        Ok(Snapshot { view, taken: None, cib: Arc::new(cib), state: Arc::new(state), answers: Arc::default() })
+        let doc = prepare(cib.clone()).map_err(|error| error.to_string())?;
+        let mut decided = Model::read(&doc, &options(true)).map_err(|error| error.to_string())?;
+        decided.decide_compact();
+        let state = State::displayed(&doc, live)?.completed(&cib, &decided);
+        let (cib, state, decided) = (Arc::new(cib), Arc::new(state), Arc::new(decided));
+        Ok(Snapshot { view, taken: None, cib, state, decided, answers: Arc::default() })
+    }
+
+    /// Why a resource runs where it does and not elsewhere, in the scheduler's words.
+    pub(super) fn why(&self, id: &str) -> String {
+        reasons(&self.decided, id).unwrap_or_default()
+    }
+
+    /// Whether pages should not wait for the scheduler.
+    pub(super) fn is_large(&self) -> bool {
+        self.state.tops.len() * self.state.nodes.len() > LARGE
     }
 
     /// The answer to a question about this CIB, which is worked out only once.
@@ -188,33 +206,36 @@ impl Snapshot {
 }
 
 impl State {
-    /// Only what the status display tells of a CIB: no reasons, constraints or options, which take longer.
-    pub(super) fn displayed(cib: Document) -> Result<State, String> {
-        display(&prepare(cib).map_err(|error| error.to_string())?, None, &options(false))
+    /// What the status display tells of a prepared CIB: no reasons, constraints or options, which take longer.
+    pub(super) fn displayed(doc: &Document, live: Option<&Live>) -> Result<State, String> {
+        let options = options(false);
+        let mut model = Model::read(doc, &options).map_err(|error| error.to_string())?;
+        let mut what = Monitor::whole();
+        what.fencing.history = live.map(|live| fencing_history(live, None).map_err(|error| error.to_string()));
+        let mut report = Report::of_elements("console");
+        monitor(&mut model, doc, &what, options.clock, &mut report);
+        Ok(report.elements().map(read).unwrap_or_default())
     }
 
-    pub(super) fn read(cib: &Document, live: Option<&Live>) -> Result<State, String> {
-        let doc = prepare(cib.clone()).map_err(|error| error.to_string())?;
-        let mut state = display(&doc, live, &options(false))?;
-        let schedule = schedule(&doc, &options(true)).map_err(|error| error.to_string())?;
+    /// Adds what the status display does not tell.
+    fn completed(mut self, cib: &Document, decided: &Model) -> State {
         let asked = Cell::new(0);
         let why = |id: &str| match asked.replace(asked.get() + 1) {
-            ..EXPLAINED => schedule.why(id, None),
+            ..EXPLAINED => reasons(decided, id),
             _ => Some(String::new()),
         };
-        for (top, resource) in state.resources.iter_mut().enumerate() {
+        for (top, resource) in self.resources.iter_mut().enumerate() {
             explain(resource, false, &why);
             for part in resource.all().into_iter().filter(|part| part.form != Form::Replica) {
-                state.tops.extend([&*part.id, part.configured_id()].map(|id| (id.to_owned(), top)));
+                self.tops.extend([&*part.id, part.configured_id()].map(|id| (id.to_owned(), top)));
             }
         }
-        state.constraints = constraints::read(cib);
-        state.options = set_options(cib);
-        state.cluster = state.options.get("cluster-name").cloned().unwrap_or_default();
-        let grave =
-            schedule.model.messages.iter().filter(|message| matches!(message.level, Level::Error | Level::Warning));
-        state.complaints = grave.map(|message| message.text.clone()).collect();
-        Ok(state)
+        self.constraints = constraints::read(cib);
+        self.options = set_options(cib);
+        self.cluster = self.options.get("cluster-name").cloned().unwrap_or_default();
+        let grave = decided.messages.iter().filter(|message| matches!(message.level, Level::Error | Level::Warning));
+        self.complaints = grave.map(|message| message.text.clone()).collect();
+        self
     }
 
     /// The outermost resource that one is part of, by its place in the list.
@@ -274,7 +295,7 @@ pub(super) fn option_in<'o>(options: &'o BTreeMap<String, String>, option: &Clus
 }
 
 /// `trace`: whether the scheduler notes its reasons.
-fn options(trace: bool) -> Options {
+pub(super) fn options(trace: bool) -> Options {
     let now = local_now();
     Options {
         now: None,
@@ -284,14 +305,10 @@ fn options(trace: bool) -> Options {
     }
 }
 
-/// Lets the status display work on a prepared CIB.
-fn display(doc: &Document, live: Option<&Live>, options: &Options) -> Result<State, String> {
-    let mut model = Model::read(doc, options).map_err(|error| error.to_string())?;
-    let mut what = Monitor::whole();
-    what.fencing.history = live.map(|live| fencing_history(live, None).map_err(|error| error.to_string()));
-    let mut report = Report::of_elements("console");
-    monitor(&mut model, doc, &what, options.clock, &mut report);
-    Ok(report.elements().map(read).unwrap_or_default())
+/// The scheduler's reasons for a resource, or for its first instance.
+fn reasons(decided: &Model, id: &str) -> Option<String> {
+    let resource = decided.resource(id).or_else(|| decided.resource(format!("{id}:0").as_str()))?;
+    Some(why(decided, resource, None))
 }
 
 /// Reads what the status display tells programs.

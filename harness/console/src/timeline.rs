@@ -94,7 +94,9 @@ pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[St
     let mut told: BTreeSet<(&str, &str)> = BTreeSet::new();
     for entry in entries {
         if let Some(sign) = sign(entry) {
-            let place = entry.target.as_ref().filter(|target| lanes.contains_key(*target)).unwrap_or(&entry.node);
+            let origin = entry.change.as_ref().and_then(|change| change.origin.as_ref());
+            let place =
+                entry.target.as_ref().or(origin).filter(|target| lanes.contains_key(*target)).unwrap_or(&entry.node);
             if let Some(lane) = lanes.get_mut(place) {
                 lane.marks.push(Mark { sign, entry });
             }

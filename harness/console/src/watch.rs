@@ -11,6 +11,8 @@ const RHYTHM: Duration = Duration::from_millis(400);
 const SLOWEST: Duration = Duration::from_millis(1500);
 /// So long after the last page nobody looks any more.
 const INTEREST: Duration = Duration::from_secs(10);
+/// How often the source is asked then, so that the next visitor finds most of the work done.
+const UNWATCHED: Duration = Duration::from_secs(30);
 /// Data that are older are old, and pages say so.
 const YOUNG: Duration = Duration::from_secs(5);
 
@@ -55,7 +57,7 @@ struct Shared {
 
 impl Shared {
     fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::locked(&self.seen)
     }
 }
 
@@ -66,7 +68,8 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    pub(super) fn begin(source: Arc<dyn Source>) -> Watch {
+    /// `after_look` gets each snapshot, whether it is new or not.
+    pub(super) fn begin(source: Arc<dyn Source>, after_look: impl Fn(&Snapshot) + Send + 'static) -> Watch {
         let seen = Seen {
             snapshot: None,
             confirmed: None,
@@ -78,7 +81,7 @@ impl Watch {
         };
         let shared = Arc::new(Shared { seen: Mutex::new(seen), turn: Condvar::new() });
         let watch = Watch { shared: shared.clone(), source: source.clone() };
-        std::thread::spawn(move || run(&shared, &*source));
+        std::thread::spawn(move || run(&shared, &*source, after_look));
         watch
     }
 
@@ -113,12 +116,13 @@ impl Drop for Watch {
     }
 }
 
-fn run(shared: &Shared, source: &dyn Source) {
+fn run(shared: &Shared, source: &dyn Source, after_look: impl Fn(&Snapshot)) {
     loop {
         let known = {
             let seen = shared.seen();
             let idle = |seen: &mut Seen| !seen.over && seen.asked.elapsed() > INTEREST;
-            let mut seen = shared.turn.wait_while(seen, idle).unwrap_or_else(PoisonError::into_inner);
+            let mut seen =
+                shared.turn.wait_timeout_while(seen, UNWATCHED, idle).unwrap_or_else(PoisonError::into_inner).0;
             if seen.over {
                 return;
             }
@@ -126,7 +130,7 @@ fn run(shared: &Shared, source: &dyn Source) {
             seen.snapshot.clone()
         };
         let asked = (SystemTime::now(), Instant::now());
-        let looked = source.look(known.as_deref());
+        let looked = source.look(known.as_deref()).inspect(&after_look);
         {
             let mut seen = shared.seen();
             match looked {

@@ -1,14 +1,18 @@
 //! A change before it is made: its commands and what it would do.
 
-use super::parts::{self, Mark, section};
+use super::parts::{self, MONTH, Mark, section};
 use super::{Page, Visit, task};
-use crate::change::{self, Draft, Foreseen, Nodes, Plan, Shift, quoted};
-use crate::deeds::{self, Deed, NotMade};
+use crate::change::{self, Draft, Plan, quoted};
+use crate::deeds::{self, Deed, NotMade, What};
 use crate::exchange::Reply;
+use crate::foresight::{Foreseen, Nodes, Shift, foresee};
+use crate::kept;
 use crate::snapshot::Snapshot;
 use crate::tasks::Form;
-use crate::texts::t;
+use crate::texts::{self, t};
 use cib_core::xml::Document;
+use harness_node::journal::Change;
+use harness_node::journal::sentence::Sentence;
 use harness_shell::history::day_and_time;
 use maud::{Markup, html};
 use policy_core::display::report::printable;
@@ -22,17 +26,56 @@ const ROWS: usize = 200;
 /// What somebody wants.
 enum Wish {
     Commands(Plan),
-    /// To take back the change with this number.
-    Undo(String, Arc<Deed>),
+    /// To take back a change.
+    Undo(Box<Earlier>),
+}
+
+/// A change that can be taken back.
+struct Earlier {
+    what: What,
+    /// Whether it has itself taken that back.
+    undoes: bool,
+    /// The configuration before and after it.
+    configurations: (Document, Document),
+    /// Resources that it has moved, as far as that is known.
+    places: Vec<Shift>,
+}
+
+impl Earlier {
+    /// One that was made here.
+    fn made(deed: &Deed) -> Option<Earlier> {
+        let places = deed.foreseen.get().map(|foreseen| foreseen.places.clone()).unwrap_or_default();
+        Some(Earlier {
+            what: deed.what.clone(),
+            undoes: deed.undoes,
+            configurations: deed.configurations.clone()?,
+            places,
+        })
+    }
+
+    /// The one that has led to a version of the CIB, from what the cluster keeps.
+    fn kept(visit: &Visit<'_>, version: &str) -> Option<Earlier> {
+        let journal = visit.journal(visit.now() - MONTH);
+        let (entries, is_it) = (journal.between(0, i64::MAX), |change: &Change| change.version == version);
+        let at = entries.iter().rposition(|entry| entry.change.as_ref().is_some_and(is_it))?;
+        let what = What::Told(Sentence::change(entries[at].change.as_ref()?, &entries[at].node));
+        let configurations = kept::around(entries, at, visit.site.watch.source.live()?)?;
+        Some(Earlier { what, undoes: false, configurations, places: Vec::new() })
+    }
 }
 
 impl Wish {
+    /// The word `undo` is the number of a change that was made here, or the version that any change has led to.
+    ///
     /// # Errors
     /// What is wrong with the commands, or that the change is forgotten.
     fn of(visit: &Visit<'_>) -> Result<Wish, Markup> {
-        let Some(number) = visit.asked.value("undo") else { return Plan::read(visit.word("do")).map(Wish::Commands) };
-        let deed = visit.site.deeds.find(number).filter(|deed| deed.configurations.is_some());
-        deed.map(|deed| Wish::Undo(number.to_owned(), deed)).ok_or_else(|| t!("undo-forgotten"))
+        let Some(name) = visit.asked.value("undo") else { return Plan::read(visit.word("do")).map(Wish::Commands) };
+        let earlier = match visit.site.deeds.find(name) {
+            Some(deed) => Earlier::made(&deed),
+            None => Earlier::kept(visit, name),
+        };
+        earlier.map(|earlier| Wish::Undo(Box::new(earlier))).ok_or_else(|| t!("undo-forgotten"))
     }
 
     /// What it makes of a copy of a CIB.
@@ -41,10 +84,7 @@ impl Wish {
         let places = &visit.site.places;
         let mut draft = match self {
             Wish::Commands(plan) => change::draft(plan, cib, here, places),
-            Wish::Undo(_, deed) => {
-                let (old, new) = deed.configurations.as_ref().expect("only such a deed can be wished back");
-                change::undo(old, new, cib, places)
-            }
+            Wish::Undo(earlier) => change::undo(&earlier.configurations.0, &earlier.configurations.1, cib, places),
         };
         // These would be sent with the rights of the console, not with those of the visitor.
         if !draft.orders.is_empty() && visit.rules().is_some() {
@@ -53,11 +93,33 @@ impl Wish {
         draft
     }
 
-    /// Its commands without secrets, and whether it takes back what they did.
-    fn lines(&self) -> (Vec<String>, bool) {
+    /// What it is known by, and whether it takes that back.
+    fn what(&self) -> (What, bool) {
         match self {
-            Wish::Commands(plan) => (plan.without_secrets(), false),
-            Wish::Undo(_, deed) => (deed.lines.clone(), !deed.undoes),
+            Wish::Commands(plan) => (What::Commands(plan.without_secrets()), false),
+            Wish::Undo(earlier) => (earlier.what.clone(), !earlier.undoes),
+        }
+    }
+
+    /// The hidden fields of a form that asks for it again, and waits for all of its preview.
+    fn fields(&self, visit: &Visit<'_>) -> Markup {
+        html! {
+            (visit.key())
+            input type="hidden" name="whole" value="yes";
+            @match self {
+                Wish::Commands(plan) => { input type="hidden" name="do" value=(plan.lines.join("\n")); }
+                Wish::Undo(_) => { input type="hidden" name="undo" value=(visit.word("undo")); }
+            }
+        }
+    }
+}
+
+/// What a change is known by.
+pub(super) fn subject(what: &What) -> Markup {
+    html! {
+        @match what {
+            What::Commands(lines) => pre.command { @for line in lines { "crm " (line) "\n" } },
+            What::Told(sentence) => p.command { (texts::told(sentence)) "." },
         }
     }
 }
@@ -96,28 +158,26 @@ fn typed(visit: &Visit<'_>, snapshot: &Snapshot, notice: Option<Markup>) -> Page
 fn preview(visit: &Visit<'_>, snapshot: &Snapshot, wish: &Wish, notice: Option<Markup>) -> Result<Page, Markup> {
     let mut draft = wish.draft(visit, &snapshot.cib);
     draft.refused.take().map_or(Ok(()), Err)?;
-    let foreseen = change::foresee(&snapshot.state, &draft.after);
-    let meanwhile = (!draft.halts.is_empty()).then(|| change::foresee(&snapshot.state, &draft.halted(&snapshot.cib)));
-    let (lines, undoes) = wish.lines();
-    let stops = |(_, was, is): &&Shift| is.as_ref().map(Vec::len) < was.as_ref().map(Vec::len);
-    let result = html! {
-        @if let Some(Ok(meanwhile)) = &meanwhile {
-            p { (t!("stops-first", resources = parts::list(meanwhile.places.iter().filter(stops).take(ROWS).map(|(id, ..)| parts::resource(id))))) }
-        }
-        @match &foreseen {
-            Err(error) => p { (Mark::Bad.with(error)) },
-            Ok(foreseen) if meanwhile.is_some() && foreseen.places.is_empty() => p { (t!("starts-again")) },
-            Ok(foreseen) => (foresight(foreseen)),
-        }
-        @if let (Wish::Undo(_, deed), Ok(foreseen)) = (wish, &foreseen) { (stays(deed, foreseen, snapshot)) }
-    };
+    let (what, undoes) = wish.what();
     Ok(titled(html! {
         h1 { (t!(if undoes { "undo-title" } else { "change" })) }
         @if let Some(notice) = notice { p.old role="alert" { (notice) } }
-        (parts::commands(&lines))
-        (section("would-do", result))
-        (configuration(&snapshot.cib, &draft.after))
-        (confirmation(visit, snapshot, wish, &draft))
+        (subject(&what))
+        div #result aria-live="polite" {
+            @if snapshot.is_large() && visit.asked.value("whole").is_none() {
+                // The script sends this form at once, and puts the answer in its place.
+                (section("would-do", html! {
+                    form #slow method="post" action="/preview" {
+                        (wish.fields(visit))
+                        p.choices { (Mark::Busy.with(t!("takes-a-while"))) button { (t!("preview")) } }
+                    }
+                }))
+            } @else {
+                (section("would-do", result(snapshot, wish, &draft)))
+                (configuration(&snapshot.cib, &draft.after))
+                (confirmation(visit, snapshot, wish, &draft))
+            }
+        }
         @if let Wish::Commands(plan) = wish {
             details {
                 summary { (t!("edit-commands")) }
@@ -128,12 +188,31 @@ fn preview(visit: &Visit<'_>, snapshot: &Snapshot, wish: &Wish, notice: Option<M
     }))
 }
 
+/// What the scheduler would do.
+fn result(snapshot: &Snapshot, wish: &Wish, draft: &Draft) -> Markup {
+    let foreseen = foresee(&snapshot.state, &draft.after);
+    let meanwhile = (!draft.halts.is_empty()).then(|| foresee(&snapshot.state, &draft.halted(&snapshot.cib)));
+    let stops = |(_, was, is): &&Shift| is.as_ref().map(Vec::len) < was.as_ref().map(Vec::len);
+    html! {
+        @if let Some(Ok(meanwhile)) = &meanwhile {
+            @let stopped = meanwhile.places.iter().filter(stops).take(ROWS).map(|(id, ..)| parts::resource(id));
+            p { (t!("stops-first", resources = parts::list(stopped))) }
+        }
+        @match &foreseen {
+            Err(error) => p { (Mark::Bad.with(error)) },
+            Ok(foreseen) if meanwhile.is_some() && foreseen.places.is_empty() => p { (t!("starts-again")) },
+            Ok(foreseen) => (foresight(foreseen)),
+        }
+        @if let (Wish::Undo(earlier), Ok(foreseen)) = (wish, &foreseen) { (stays(&earlier.places, foreseen, snapshot)) }
+    }
+}
+
 /// Resources that a change has moved need not return when it is taken back: they like to stay where they run.
-fn stays(deed: &Deed, foreseen: &Foreseen, snapshot: &Snapshot) -> Markup {
+fn stays(moved: &[Shift], foreseen: &Foreseen, snapshot: &Snapshot) -> Markup {
     let state = &snapshot.state;
     let is_left = |id: &str| foreseen.places.iter().all(|(moves, ..)| moves != id);
     let mut away: Vec<(&str, &str)> = Vec::new();
-    for (id, was, _) in deed.foreseen.places.iter().filter(|(id, ..)| is_left(id)) {
+    for (id, was, _) in moved.iter().filter(|(id, ..)| is_left(id)) {
         if let (Some([(home, _)]), [now], Some(&whole)) =
             (was.as_deref(), &state.places(id)[..], state.family(id).first())
             && now != home
@@ -157,11 +236,7 @@ fn confirmation(visit: &Visit<'_>, snapshot: &Snapshot, wish: &Wish, draft: &Dra
     let is_possible = visit.view.is_young() && visit.site.watch.source.live().is_some();
     html! {
         form method="post" action="/change" {
-            (visit.key())
-            @match wish {
-                Wish::Commands(plan) => { input type="hidden" name="do" value=(plan.lines.join("\n")); }
-                Wish::Undo(number, _) => { input type="hidden" name="undo" value=(number); }
-            }
+            (wish.fields(visit))
             input type="hidden" name="version" value=(change::version(&snapshot.cib));
             @if !draft.doubts.is_empty() {
                 div.doubts {
@@ -199,7 +274,7 @@ pub(super) fn foresight(foreseen: &Foreseen) -> Markup {
     }
 }
 
-/// Where resources were, and where they are under the heading `after`.
+/// Where resources were, and where they are under the heading `after`. Those that end up nowhere come first: they must not be left off.
 pub(super) fn table(shifts: &[Shift], after: Markup) -> Markup {
     let node = |(name, promoted): &(String, bool)| html! { (name) @if *promoted { " (" (t!("role.promoted")) ")" } };
     let place = |nodes: &Nodes| match nodes.as_deref() {
@@ -207,6 +282,8 @@ pub(super) fn table(shifts: &[Shift], after: Markup) -> Markup {
         Some([]) => t!("role.stopped"),
         Some(nodes) => parts::list(nodes.iter().map(node)),
     };
+    let mut shifts = Vec::from_iter(shifts);
+    shifts.sort_by_key(|(_, _, is)| is.as_ref().is_some_and(|nodes| !nodes.is_empty()));
     html! {
         table {
             thead { tr { th scope="col" { (t!("field-resource")) } th scope="col" { (t!("before")) } th scope="col" { (after) } } }
@@ -271,12 +348,12 @@ fn carry_out(visit: &Visit<'_>, snapshot: &Snapshot) -> Result<usize, Markup> {
         return Err(t!("fence-other-name"));
     }
     let (old, new) = (change::configuration(&before), change::configuration(&draft.after));
-    let (lines, undoes) = wish.lines();
+    let (what, undoes) = wish.what();
     let deed = Arc::new(Deed {
-        lines,
+        what,
         undoes,
         who: visit.who.map(str::to_owned),
-        foreseen: change::foresee(&snapshot.state, &draft.after).unwrap_or_default(),
+        foreseen: OnceLock::new(),
         before: snapshot.state.clone(),
         begun: SystemTime::now(),
         configurations: (!cib_core::diff(&old, &new).is_empty()).then_some((old, new)),
@@ -286,10 +363,14 @@ fn carry_out(visit: &Visit<'_>, snapshot: &Snapshot) -> Result<usize, Markup> {
     });
     deeds::make(&deed, draft, before, live.with_rights_of(visit.account())).map_err(|error| not_made(&error))?;
     if let Some(who) = visit.who {
-        let (time, lines) = (day_and_time(parts::milliseconds(deed.begun)), deed.lines.join("; "));
+        let time = day_and_time(parts::milliseconds(deed.begun));
+        let what = match &deed.what {
+            What::Commands(lines) => format!("crm {}", lines.join("; ")),
+            What::Told(sentence) => sentence.english(&day_and_time),
+        };
         let undo = if deed.undoes { "takes back " } else { "" };
         // The terminal may be gone.
-        let _ = writeln!(std::io::stdout(), "{time} {}: {undo}crm {}", printable(who), printable(&lines));
+        let _ = writeln!(std::io::stdout(), "{time} {}: {undo}{}", printable(who), printable(&what));
     }
     Ok(visit.site.deeds.add(deed))
 }

@@ -125,6 +125,19 @@ function checkFields(form) {
   });
 }
 
+// Asks for the part of a preview that takes long, and puts it in the place of its form. If that fails, the form's button is back.
+async function complete(form) {
+  const button = form.querySelector("button");
+  button.hidden = true;
+  try {
+    const answer = await fetch(form.action, { method: "POST", body: new URLSearchParams(new FormData(form)) });
+    const now = new DOMParser().parseFromString(await answer.text(), "text/html");
+    morph(document.querySelector("main"), now.querySelector("main"));
+  } catch {
+    button.hidden = false;
+  }
+}
+
 function offerCopy() {
   const button = document.getElementById("copy");
   if (!button || !navigator.clipboard) return;
@@ -135,5 +148,6 @@ function offerCopy() {
 localise(document);
 offerCopy();
 document.querySelectorAll("form#task").forEach(checkFields);
+document.querySelectorAll("form#slow").forEach(complete);
 if (document.body.hasAttribute("data-live")) setTimeout(follow, RHYTHM);
 document.addEventListener("visibilitychange", () => { if (!document.hidden) confirmed = Date.now() });

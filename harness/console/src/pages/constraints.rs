@@ -3,24 +3,29 @@
 use super::search::Search;
 use super::{Page, Visit, parts};
 use crate::change::quoted;
-use crate::constraints::{Constraint, Kind};
+use crate::constraints::{Constraint, Relation, Tie};
 use crate::snapshot::State;
 use crate::texts::t;
 use maud::{Markup, html};
 
+/// So many ties of a constraint with sets are told.
+const TOLD: usize = 8;
+
 pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
     let search = Search::of(visit);
-    let found: Vec<&Constraint> = state.constraints.iter().filter(|one| search.finds(&[&one.text])).collect();
+    let of = visit.word("of");
+    let is_wanted = |one: &&Constraint| (of.is_empty() || concerns(state, one, of)) && search.finds(&[&one.text]);
+    let found: Vec<&Constraint> = state.constraints.iter().filter(is_wanted).collect();
     let (shown, way) = search.page(&found);
     let content = html! {
-        h1 { (t!("constraints")) }
+        h1 { (t!(if of.is_empty() { "constraints" } else { "constraints-of" }, name = of)) }
         div.buttons {
             @if visit.has_buttons() { (parts::task(t!("constraint-new"), "constraint", "")) }
             a.button href="/picture" { (t!("as-picture")) }
         }
         section {
             (search.form(None))
-            @if state.constraints.is_empty() { p { (t!("no-constraints")) } }
+            @if found.is_empty() && !search.narrows() { p { (t!("no-constraints")) } }
             (rows(visit, shown))
             (way)
         }
@@ -28,27 +33,74 @@ pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
     Page { title: t!("constraints"), menu: "/constraints", live: true, content }
 }
 
-/// What a constraint says, without a full stop.
+/// Whether a constraint names a node, or anything of an outermost resource.
+fn concerns(state: &State, constraint: &Constraint, name: &str) -> bool {
+    let names_it = |top| constraint.about.iter().any(|id| state.top(id) == Some(top));
+    state.top(name).is_some_and(names_it) || constraint.relation.as_ref().and_then(Relation::node) == Some(name)
+}
+
+/// Where to go for these constraints of a resource or a node: to the form of a single one, else to the list.
+pub(super) fn address(visit: &Visit<'_>, constraints: &[&Constraint], of: &str) -> String {
+    match constraints {
+        [one] if one.is_editable() && visit.has_buttons() => parts::task_address("constraint", &one.id),
+        _ => parts::address("/constraints", &[("of", of)]),
+    }
+}
+
+/// What a constraint says, without a full stop. Names lead to their pages.
 pub(super) fn sentence(constraint: &Constraint) -> Markup {
-    let Some(relation) = &constraint.relation else {
-        return t!("rule-about", resources = parts::list(constraint.about.iter().map(|id| parts::resource(id))));
-    };
-    let side = |name: Markup, role: &Option<String>| html! { (name) @if let Some(role) = role { " (" (role) ")" } };
-    let other = if relation.verb.kind == Kind::Location { parts::node } else { parts::resource };
-    let resource = side(parts::resource(&relation.resource), &relation.roles[0]);
-    t!(
-        &format!("verb.{}", relation.verb.name),
-        resource = resource,
-        other = side(other(&relation.other), &relation.roles[1])
-    )
+    written(constraint, parts::resource, parts::node)
+}
+
+/// The same as mere text.
+pub(super) fn plain_sentence(constraint: &Constraint) -> Markup {
+    written(constraint, plain, plain)
+}
+
+/// What a tie says, as mere text.
+pub(super) fn plain_tie(tie: &Tie) -> Markup {
+    tied(tie, plain)
+}
+
+/// Writes a name.
+type Name = fn(&str) -> Markup;
+
+fn plain(name: &str) -> Markup {
+    html! { (name) }
+}
+
+fn tied(tie: &Tie, resource: Name) -> Markup {
+    t!(&tie.verb.key(false), resource = resource(&tie.resource), other = resource(&tie.on))
+}
+
+fn written(constraint: &Constraint, resource: Name, node: Name) -> Markup {
+    match (&constraint.relation, &constraint.ties) {
+        (Some(relation), _) => {
+            let side =
+                |name: Markup, at: usize| html! { (name) @if let Some(role) = &relation.roles[at] { " (" (role) ")" } };
+            let other = match relation.node() {
+                Some(name) => node(name),
+                None if relation.is_rule => html! { "“" (relation.other) "”" },
+                None => resource(&relation.other),
+            };
+            t!(
+                &relation.verb.key(relation.is_rule),
+                resource = side(resource(&relation.resource), 0),
+                other = side(other, 1)
+            )
+        }
+        (None, ties) if constraint.ties_tell && (1..=TOLD).contains(&ties.len()) => {
+            html! { @for (at, tie) in ties.iter().enumerate() { @if at > 0 { "; " } (tied(tie, resource)) } }
+        }
+        _ => t!("rule-about", resources = parts::list(constraint.about.iter().map(|id| resource(id)))),
+    }
 }
 
 /// Constraints, each with buttons that change and remove it.
 pub(super) fn rows(visit: &Visit<'_>, constraints: &[&Constraint]) -> Markup {
     let buttons = |constraint: &Constraint| {
-        let is_editable = !constraint.is_leftover() && constraint.relation.as_ref().is_some_and(|it| it.is_whole);
         html! {
-            @if is_editable { (parts::task(t!("edit"), "constraint", &constraint.id)) }
+            @if constraint.is_editable() { (parts::task(t!("edit"), "constraint", &constraint.id)) }
             (parts::command(t!("remove"), &format!("configure delete {}", quoted(&constraint.id))))
         }
     };

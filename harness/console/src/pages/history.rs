@@ -1,6 +1,6 @@
 //! What happened: a picture in time, events, and decisions.
 
-use super::parts::{self, DAY, HOUR, MINUTE, Mark, SECOND, address, section};
+use super::parts::{self, DAY, HOUR, MINUTE, MONTH, Mark, SECOND, address, section};
 use super::{Page, Visit, lanes};
 use crate::exchange::Asked;
 use crate::journal::Excerpt;
@@ -14,7 +14,6 @@ use std::sync::Arc;
 
 /// What people look at most.
 const USUAL: i64 = HOUR;
-const MONTH: i64 = 30 * DAY;
 /// No time is later than the year 10000.
 pub(super) const LATEST: i64 = 253_402_300_800_000;
 /// So many events and decisions stand on a page, the last ones.
@@ -87,8 +86,6 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Page {
     };
     // What is still running at the beginning has begun before it.
     let journal = visit.journal(look.from - DAY);
-    // Whoever looks at the history often goes further back next.
-    visit.site.journal.fetch(visit.now() - MONTH - DAY, source, Some(snapshot));
     let entries = journal.between(look.from, look.to);
     // The picture of a young cluster begins with it.
     if let Some(first) = entries.first().filter(|_| !look.chosen && journal.between(0, look.from).is_empty()) {

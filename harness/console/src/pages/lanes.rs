@@ -219,22 +219,22 @@ fn loads(look: &Look, cib: &Document, lanes: &[Lane<'_>]) -> Markup {
         moments.iter().map(|moment| if is_up(*moment) { i64::from(at(moment)) } else { 0 }).collect()
     };
     html! {
-        (curves(t!("load-resources"), lanes, &|lane| (lane.sums(&moments, |_| 1), None)))
+        (curves(t!("load-resources"), "at-most", lanes, &|lane| (lane.sums(&moments, |_| 1), None)))
         @for kind in kinds {
             @let capacity = |lane: &Lane<'_>| capacities.get(kind)?.get(lane.node.as_str()).copied();
-            (curves(t!("load-utilization", name = kind), lanes, &|lane| {
+            (curves(t!("load-utilization", name = kind), "at-most-of", lanes, &|lane| {
                 (lane.sums(&moments, |id| needs[kind].get(id).copied().unwrap_or(0)), capacity(lane))
             }))
         }
-        @if lanes.iter().any(|lane| !lane.loads.is_empty()) { (curves(t!("load-processors"), lanes, &|lane| (noted(lane), Some(100)))) }
+        @if lanes.iter().any(|lane| !lane.loads.is_empty()) { (curves(t!("load-processors"), "at-most-percent", lanes, &|lane| (noted(lane), Some(100)))) }
     }
 }
 
 /// The values of a node at all moments, and its limit.
 type Curve = (Vec<i64>, Option<i64>);
 
-/// A curve for each node, all to one scale.
-fn curves(title: Markup, lanes: &[Lane<'_>], measure: &dyn Fn(&Lane<'_>) -> Curve) -> Markup {
+/// A curve for each node, all to one scale. `peak`: the key of the text for the highest value of one with a limit.
+fn curves(title: Markup, peak: &str, lanes: &[Lane<'_>], measure: &dyn Fn(&Lane<'_>) -> Curve) -> Markup {
     let curves: Vec<Curve> = lanes.iter().map(measure).collect();
     let top = curves.iter().flat_map(|(values, limit)| values.iter().chain(limit)).copied().max().unwrap_or(0).max(1);
     let y = |value: i64| 100 - value.max(0) * 100 / top;
@@ -246,7 +246,8 @@ fn curves(title: Markup, lanes: &[Lane<'_>], measure: &dyn Fn(&Lane<'_>) -> Curv
         @for (lane, (values, limit)) in lanes.iter().zip(&curves) {
             @let most = values.iter().copied().max().unwrap_or(0);
             div.lane.curve {
-                span { (lane.node) " " small { @match limit { Some(limit) => (t!("at-most-of", most = most, limit = limit)), None => (t!("at-most", most = most)) } } }
+                @let key = if limit.is_some() { peak } else { "at-most" };
+                span { (lane.node) " " small { (t!(key, most = most, limit = limit.unwrap_or_default())) } }
                 svg width="100%" height="24" viewBox={ "0 0 " (POINTS) " 100" } preserveAspectRatio="none" aria-hidden="true" {
                     path.area d={ "M0 100" (outline(values)) "V100z" } {}
                     @if let Some(limit) = limit { path.limit d={ "M0 " (y(*limit)) "h" (POINTS) } {} }

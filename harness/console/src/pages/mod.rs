@@ -90,10 +90,16 @@ const MENU: [(&str, &str); 7] = [
 
 impl Site {
     pub(super) fn new(guard: Guard, source: Arc<dyn Source>, buttons: Vec<Button>, controls: Option<Controls>) -> Site {
+        let journal = Arc::<Journal>::default();
+        // The longest history that has a button is there before anybody asks for it.
+        let (ahead, asked) = (journal.clone(), source.clone());
+        let fetch_ahead = move |snapshot: &Snapshot| {
+            ahead.fetch(parts::milliseconds(SystemTime::now()) - parts::MONTH - parts::DAY, &*asked, Some(snapshot));
+        };
         Site {
             guard,
-            watch: Watch::begin(source),
-            journal: Arc::default(),
+            watch: Watch::begin(source, fetch_ahead),
+            journal,
             places: controls.as_ref().and_then(Controls::agents).unwrap_or_default(),
             deeds: Deeds::default(),
             buttons,

@@ -20,6 +20,7 @@ pub(super) const SECOND: i64 = 1000;
 pub(super) const MINUTE: i64 = 60 * SECOND;
 pub(super) const HOUR: i64 = 60 * MINUTE;
 pub(super) const DAY: i64 = 24 * HOUR;
+pub(super) const MONTH: i64 = 30 * DAY;
 
 /// How a thing is, as a shape, a colour and a word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,7 +61,7 @@ impl Mark {
 }
 
 /// Milliseconds since 1970.
-pub(super) fn milliseconds(time: SystemTime) -> i64 {
+pub(crate) fn milliseconds(time: SystemTime) -> i64 {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
@@ -114,12 +115,12 @@ pub(super) fn command(label: Markup, line: &str) -> Markup {
 
 /// A button that leads to the form of a task.
 pub(super) fn task(label: Markup, task: &str, of: &str) -> Markup {
-    html! { a.button href=(address("/task", &[("task", task), ("of", of)])) { (label) } }
+    html! { a.button href=(task_address(task, of)) { (label) } }
 }
 
-/// Lines of the shell.
-pub(super) fn commands(lines: &[String]) -> Markup {
-    html! { pre.command { @for line in lines { "crm " (line) "\n" } } }
+/// The address of the form of a task.
+pub(super) fn task_address(task: &str, of: &str) -> String {
+    address("/task", &[("task", task), ("of", of)])
 }
 
 /// The address of a resource's page.
@@ -134,7 +135,12 @@ pub(crate) fn resource(id: &str) -> Markup {
 
 /// A node's name, leading to its page.
 pub(crate) fn node(name: &str) -> Markup {
-    html! { a href=(address("/node", &[("name", name)])) { (name) } }
+    html! { a href=(node_address(name)) { (name) } }
+}
+
+/// The address of a node's page.
+pub(super) fn node_address(name: &str) -> String {
+    address("/node", &[("name", name)])
 }
 
 /// Things with commas between them.

@@ -1,9 +1,9 @@
-//! A picture of the cluster: what depends on what, and where it runs.
+//! A picture of the cluster: what depends on what, and where it runs. Constraints are reached from it, and drawn in it with two clicks.
 
 use super::parts::{self, Mark, address, node_state, section};
 use super::search::Search;
-use super::{Page, Visit, status};
-use crate::constraints::{Kind, Tie};
+use super::{Page, Visit, constraints, status};
+use crate::constraints::{Constraint, Kind, Relation, Tie};
 use crate::layout::{self, Graph};
 use crate::snapshot::{Resource, State};
 use crate::texts::t;
@@ -13,38 +13,42 @@ use std::collections::BTreeMap;
 /// So many resources stand in one graph, and so many in the box of a node.
 const IN_GRAPH: usize = 40;
 const IN_NODE: usize = 24;
+/// So many constraints stand in the box of a node.
+const WISHES: usize = 3;
 /// The size of a resource's box, and the distances between columns and between rows: pixels.
 const BOX: (usize, usize) = (164, 44);
-const GRID: (usize, usize) = (212, 54);
+const GRID: (usize, usize) = (236, 54);
+/// The width of the circle in which the lines to a box end.
+const HANDLE: usize = 26;
 /// So many characters fit into a line of a box.
 const CHARACTERS: usize = 18;
 
-/// The ties between two outermost resources, by their places in the list.
-type Ties<'s> = BTreeMap<(usize, usize), Vec<&'s Tie>>;
+/// A picture, as somebody has asked for it.
+struct Picture<'a> {
+    visit: &'a Visit<'a>,
+    state: &'a State,
+    search: Search<'a>,
+    /// The outermost resources that are looked for, by their places in the list.
+    wanted: Vec<usize>,
+    /// The ties of each of those places to others, with their constraints.
+    ties: BTreeMap<(usize, usize), Vec<(&'a Constraint, &'a Tie)>>,
+    /// While a constraint is being drawn, its resource; empty until that is chosen.
+    drawn: Option<&'a str>,
+}
 
 pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
-    let search = Search::of(visit);
-    let mut wanted: Vec<usize> = (0..state.resources.len()).filter(|&at| search.admits(&state.resources[at])).collect();
-    // Trouble comes first, and a resource that is asked for by its whole name before that.
-    let named = state.top(visit.word("q").trim());
-    wanted.sort_by_cached_key(|&at| (Some(at) != named, status::mark(&state.resources[at]) != Mark::Bad));
-    let mut ties = Ties::new();
-    for tie in state.constraints.iter().flat_map(|constraint| &constraint.ties) {
-        if let Some(ends) = state.top(&tie.resource).zip(state.top(&tie.on)).filter(|(one, other)| one != other) {
-            ties.entry(ends).or_default().push(tie);
-        }
-    }
-    let graphs = layout::graphs(&ties.keys().copied().collect::<Vec<_>>(), &wanted, IN_GRAPH);
-    let (shown, way) = search.page(&graphs);
-    let is_found = |at: usize| search.narrows() && wanted.contains(&at);
+    let picture = Picture::of(visit, state);
+    let graphs = layout::graphs(&Vec::from_iter(picture.ties.keys().copied()), &picture.wanted, IN_GRAPH);
+    let (shown, way) = picture.search.page(&graphs);
     let content = html! {
         h1 { (t!("picture-title")) }
-        (search.form(Some(state)))
-        (section("runs-where", places(state, &wanted, &search)))
+        (picture.search.form(Some(state)))
+        (picture.guide())
+        (section("runs-where", picture.places()))
         (section("depends", html! {
             @if graphs.is_empty() { p { (t!("no-ties")) } } @else {
                 p.note { (t!("depends-about")) }
-                div.graphs { @for (at, graph) in shown.iter().enumerate() { (drawing(state, graph, &ties, at, &is_found)) } }
+                div.graphs { @for (at, graph) in shown.iter().enumerate() { (picture.graph(graph, at + 1)) } }
                 (way)
             }
         }))
@@ -52,35 +56,194 @@ pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
     Page { title: t!("picture"), menu: "/picture", live: true, content }
 }
 
-/// A box for each node with the resources on it, and one for those that run nowhere.
-fn places(state: &State, wanted: &[usize], search: &Search<'_>) -> Markup {
-    let mut on: BTreeMap<&str, Vec<&Resource>> = BTreeMap::new();
-    for resource in wanted.iter().map(|&at| &state.resources[at]) {
-        let places = resource.places();
-        let nowhere = places.is_empty().then_some("");
-        places.into_iter().chain(nowhere).for_each(|node| on.entry(node).or_default().push(resource));
+impl<'a> Picture<'a> {
+    fn of(visit: &'a Visit<'a>, state: &'a State) -> Picture<'a> {
+        let search = Search::of(visit);
+        let mut wanted = Vec::from_iter((0..state.resources.len()).filter(|&at| search.admits(&state.resources[at])));
+        // Trouble comes first, and a resource that is asked for by its whole name before that.
+        let named = state.top(visit.word("q").trim());
+        wanted.sort_by_cached_key(|&at| (Some(at) != named, status::mark(&state.resources[at]) != Mark::Bad));
+        let mut ties = BTreeMap::<_, Vec<_>>::new();
+        for (constraint, tie) in state.constraints.iter().flat_map(|one| one.ties.iter().map(move |tie| (one, tie))) {
+            if let Some(ends) = state.top(&tie.resource).zip(state.top(&tie.on)).filter(|(one, other)| one != other) {
+                ties.entry(ends).or_default().push((constraint, tie));
+            }
+        }
+        let drawn = visit.asked.value("draw").filter(|_| visit.has_buttons());
+        Picture { visit, state, search, wanted, ties, drawn }
     }
-    let chips = |node: &str, all: String| {
-        let resources = on.get(node).map_or(&[][..], Vec::as_slice);
+
+    /// The button that begins a constraint, or what to choose next.
+    fn guide(&self) -> Markup {
+        html! {
+            @match self.drawn {
+                None => div.buttons {
+                    @if self.visit.has_buttons() { a.button href="/picture?draw=" { (t!("draw")) } }
+                    a href="#depends" { (t!("depends")) }
+                },
+                // The key Tab goes on from here.
+                Some(first) => div.guide.choice #guide tabindex="-1" autofocus {
+                    strong { (t!(if first.is_empty() { "draw-first" } else { "draw-second" }, resource = first)) }
+                    a.button href="/picture" { (t!("leave-it")) }
+                },
+            }
+        }
+    }
+
+    /// Where a click on a resource leads.
+    fn resource_address(&self, id: &str) -> String {
+        match self.drawn {
+            None => parts::resource_address(id),
+            Some("") => address("/picture", &[("draw", id)]),
+            Some(first) => address("/task", &[("task", "constraint"), ("of", first), ("other", id)]),
+        }
+    }
+
+    /// Where a click on a node leads.
+    fn node_address(&self, name: &str) -> String {
+        match self.drawn {
+            None | Some("") => parts::node_address(name),
+            Some(first) => {
+                address("/task", &[("task", "constraint"), ("of", first), ("verb", "rather-on"), ("other", name)])
+            }
+        }
+    }
+
+    /// A box for each node with the resources on it, and one for those that run nowhere.
+    fn places(&self) -> Markup {
+        let mut on: BTreeMap<&str, Vec<&Resource>> = BTreeMap::new();
+        for resource in self.wanted.iter().map(|&at| &self.state.resources[at]) {
+            let places = resource.places();
+            let nowhere = places.is_empty().then_some("");
+            places.into_iter().chain(nowhere).for_each(|node| on.entry(node).or_default().push(resource));
+        }
+        let search = &self.search;
+        let is_shown =
+            |name: &str| !search.narrows() || name == search.node || (search.node.is_empty() && on.contains_key(name));
+        html! {
+            @if self.wanted.is_empty() && search.narrows() { p { (t!("nothing-found")) } }
+            div.places {
+                @for node in self.state.nodes.iter().filter(|node| is_shown(&node.name)) {
+                    div {
+                        h3 { a href=(self.node_address(&node.name)) { (node.name) } " " (node_state(node)) }
+                        @if let Some(here) = on.get(&*node.name) { (self.chips(here, &address("/", &[("node", &node.name)]))) }
+                        @if self.drawn.is_none() { (self.wishes(&node.name)) }
+                    }
+                }
+                @if let Some(stopped) = on.get("") { div { h3 { (t!("nowhere")) } (self.chips(stopped, "/?state=stopped")) } }
+            }
+        }
+    }
+
+    /// `all`: the address of the whole list.
+    fn chips(&self, resources: &[&Resource], all: &str) -> Markup {
         html! {
             ul.chips {
                 @for resource in resources.iter().take(IN_NODE) {
                     @let mark = status::mark(resource);
-                    li.(mark.class()) { @if mark != Mark::Good { (mark.with("")) } (parts::resource(&resource.id)) }
+                    li.(mark.class()).chosen[self.drawn == Some(&resource.id)] {
+                        @if mark != Mark::Good { (mark.with("")) }
+                        a href=(self.resource_address(&resource.id)) { (resource.id) }
+                    }
                 }
                 @if resources.len() > IN_NODE { li { a href=(all) { (t!("and-more", count = resources.len() - IN_NODE)) } } }
             }
         }
-    };
-    let is_shown =
-        |name: &str| !search.narrows() || name == search.node || (search.node.is_empty() && on.contains_key(name));
-    html! {
-        @if wanted.is_empty() && search.narrows() { p { (t!("nothing-found")) } }
-        div.places {
-            @for node in state.nodes.iter().filter(|node| is_shown(&node.name)) {
-                div { h3 { (parts::node(&node.name)) " " (node_state(node)) } (chips(&node.name, address("/", &[("node", &node.name)]))) }
+    }
+
+    /// The constraints that name a node.
+    fn wishes(&self, node: &str) -> Markup {
+        let names_it = |one: &&Constraint| one.relation.as_ref().and_then(Relation::node) == Some(node);
+        let found = Vec::from_iter(self.state.constraints.iter().filter(names_it));
+        html! {
+            @if !found.is_empty() {
+                ul.wishes {
+                    @for &one in found.iter().take(WISHES) {
+                        li { a href=(constraints::address(self.visit, &[one], node)) { (constraints::plain_sentence(one)) } }
+                    }
+                    @if found.len() > WISHES {
+                        li { a href=(constraints::address(self.visit, &found, node)) { (t!("and-more", count = found.len() - WISHES)) } }
+                    }
+                }
             }
-            @if on.contains_key("") { div { h3 { (t!("nowhere")) } (chips("", "/?state=stopped".to_owned())) } }
+        }
+    }
+
+    /// What the resource at a place depends on: the places of the others, each with the ties.
+    fn needs(&self, at: usize) -> impl Iterator<Item = (usize, &[(&'a Constraint, &'a Tie)])> {
+        self.ties.range((at, 0)..=(at, usize::MAX)).map(|((_, on), ties)| (*on, ties.as_slice()))
+    }
+
+    fn graph(&self, graph: &Graph, number: usize) -> Markup {
+        // Only in a circle of resources does one in the first column depend on another.
+        let is_circle = graph.places.iter().any(|(at, (column, _))| *column == 0 && self.needs(*at).next().is_some());
+        let left = if is_circle { HANDLE + 12 } else { 2 };
+        let corner = |(column, row): &(usize, usize)| (left + column * GRID.0, 2 + row * GRID.1);
+        let corners: BTreeMap<usize, _> = graph.places.iter().map(|(at, place)| (*at, corner(place))).collect();
+        let (width, height) = corners.values().fold((0, 0), |(width, height), &(x, y)| (x.max(width), y.max(height)));
+        html! {
+            div.graph {
+                svg width=(width + BOX.0 + 4) height=(height + BOX.1 + 4) role="group" aria-label=(t!("graph", number = number)) {
+                    @for (&at, &to) in &corners {
+                        @for (on, ties) in self.needs(at) { @if let Some(&from) = corners.get(&on) { (line(from, to, ties)) } }
+                    }
+                    @for (&at, &corner) in &corners { (self.handle(at, corner)) (self.resource(at, corner)) }
+                }
+                @if graph.more > 0 { p.note { (t!("more-tied", count = graph.more)) } }
+            }
+        }
+    }
+
+    /// The circle before a box, which leads to the constraints by which that resource depends on others.
+    fn handle(&self, at: usize, (x, y): (usize, usize)) -> Markup {
+        let mut found = Vec::from_iter(self.needs(at).flat_map(|(_, ties)| ties).map(|(constraint, _)| *constraint));
+        found.sort_by_key(|one| &one.id);
+        found.dedup_by_key(|one| &one.id);
+        html! {
+            @if !found.is_empty() {
+                @let (x, y) = (x - HANDLE / 2, y + BOX.1 / 2);
+                a.handle href=(constraints::address(self.visit, &found, &self.state.resources[at].id)) {
+                    title { (parts::list(found.iter().map(|one| constraints::plain_sentence(one)))) }
+                    circle cx=(x) cy=(y) r="12" {}
+                    // A pencil.
+                    path d=(format!("M{x} {y}m-5 5l1 -4l7 -7l3 3l-7 7z")) {}
+                }
+            }
+        }
+    }
+
+    fn resource(&self, at: usize, (x, y): (usize, usize)) -> Markup {
+        let resource = &self.state.resources[at];
+        let (nodes, mark) = (Vec::from_iter(resource.places()), status::mark(resource));
+        let is_found = self.drawn == Some(&resource.id) || (self.search.narrows() && self.wanted.contains(&at));
+        html! {
+            a.box.(mark.class()).found[is_found] href=(self.resource_address(&resource.id)) {
+                title { (resource.id) ": " @if nodes.is_empty() { (t!("role.stopped")) } (nodes.join(", ")) }
+                rect x=(x) y=(y) width=(BOX.0) height=(BOX.1) rx="6" {}
+                text.name x=(x + 10) y=(y + 18) { (shortened(&resource.id)) }
+                text x=(x + 10) y=(y + 35) {
+                    tspan.shape { (mark.symbol()) } " "
+                    @match nodes.len() {
+                        0 => (t!("role.stopped")),
+                        1..=3 => (shortened(&nodes.join(", "))),
+                        count => (t!("on-nodes", count = count)),
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The line from the box with one corner to the handle of that with another.
+fn line(from: (usize, usize), to: (usize, usize), ties: &[(&Constraint, &Tie)]) -> Markup {
+    let ((from_x, from_y), (x, y)) = ((from.0 + BOX.0, from.1 + BOX.1 / 2), (to.0 - HANDLE + 1, to.1 + BOX.1 / 2));
+    let bend = (GRID.0 - BOX.0 - HANDLE) / 2;
+    let has = |kind| ties.iter().any(|(_, tie)| tie.verb.kind == kind);
+    html! {
+        g.tie.apart[ties.iter().any(|(_, tie)| !tie.verb.draws)].loose[!has(Kind::Colocation)] role="img" {
+            title { (parts::list(ties.iter().map(|(_, tie)| constraints::plain_tie(tie)))) }
+            path d=(format!("M{from_x} {from_y}C{} {from_y} {} {y} {} {y}h9", from_x + bend, x.saturating_sub(bend), x - 9)) {}
+            @if has(Kind::Order) { path.head d=(format!("M{x} {y}l-9 -5v10z")) {} }
         }
     }
 }
@@ -88,52 +251,4 @@ fn places(state: &State, wanted: &[usize], search: &Search<'_>) -> Markup {
 fn shortened(text: &str) -> String {
     let is_long = text.chars().count() > CHARACTERS;
     if is_long { text.chars().take(CHARACTERS - 1).chain(['…']).collect() } else { text.to_owned() }
-}
-
-/// What a tie says, as mere text.
-fn said(tie: &Tie) -> Markup {
-    let key = match tie {
-        Tie { kind: Kind::Order, .. } => "verb.after",
-        Tie { draws: true, .. } => "verb.with",
-        Tie { .. } => "verb.apart",
-    };
-    t!(key, resource = tie.resource, other = tie.on)
-}
-
-fn drawing(state: &State, graph: &Graph, ties: &Ties<'_>, number: usize, is_found: &dyn Fn(usize) -> bool) -> Markup {
-    let corner = |at: &usize| graph.places.get(at).map(|(column, row)| (column * GRID.0 + 2, row * GRID.1 + 2));
-    let size =
-        graph.places.keys().filter_map(corner).fold((0, 0), |(width, height), (x, y)| (x.max(width), y.max(height)));
-    let own = graph.places.keys().flat_map(|&at| ties.range((at, 0)..=(at, usize::MAX)));
-    let lines = own.filter_map(|((resource, on), ties)| Some((corner(resource)?, corner(on)?, ties)));
-    html! {
-        div.graph {
-            svg width=(size.0 + BOX.0 + 4) height=(size.1 + BOX.1 + 4) role="group" aria-label=(t!("graph", number = number + 1)) {
-                @for ((x, y), (from_x, from_y), ties) in lines {
-                    @let (from_x, from_y, y, bend) = (from_x + BOX.0, from_y + BOX.1 / 2, y + BOX.1 / 2, (GRID.0 - BOX.0) / 2);
-                    @let has = |kind| ties.iter().any(|tie| tie.kind == kind);
-                    g.tie.apart[ties.iter().any(|tie| !tie.draws)].loose[!has(Kind::Colocation)] role="img" {
-                        title { (parts::list(ties.iter().map(|tie| said(tie)))) }
-                        path d=(format!("M{from_x} {from_y}C{} {from_y} {} {y} {x} {y}", from_x + bend, x as i64 - bend as i64)) {}
-                        @if has(Kind::Order) { path.head d=(format!("M{x} {y}l-9 -5v10z")) {} }
-                    }
-                }
-                @for (at, (x, y)) in graph.places.keys().filter_map(|at| Some((*at, corner(at)?))) {
-                    @let resource = &state.resources[at];
-                    @let nodes = Vec::from_iter(resource.places());
-                    @let mark = status::mark(resource);
-                    a.box.(mark.class()).found[is_found(at)] href=(parts::resource_address(&resource.id)) {
-                        title { (resource.id) ": " @if nodes.is_empty() { (t!("role.stopped")) } (nodes.join(", ")) }
-                        rect x=(x) y=(y) width=(BOX.0) height=(BOX.1) rx="6" {}
-                        text.name x=(x + 10) y=(y + 18) { (shortened(&resource.id)) }
-                        text x=(x + 10) y=(y + 35) {
-                            tspan.shape { (mark.symbol()) } " "
-                            @match nodes.len() { 0 => (t!("role.stopped")), 1..=3 => (shortened(&nodes.join(", "))), count => (t!("on-nodes", count = count)) }
-                        }
-                    }
-                }
-            }
-            @if graph.more > 0 { p.note { (t!("more-tied", count = graph.more)) } }
-        }
-    }
 }

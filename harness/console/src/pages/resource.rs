@@ -6,8 +6,6 @@ use super::{Page, Visit, constraints};
 use crate::change::quoted;
 use crate::snapshot::{Form, Resource, Snapshot, State};
 use crate::texts::t;
-use harness_shell::cib_tools::local_now;
-use harness_shell::scheduler::sentences;
 use maud::{Markup, html};
 
 /// In a cluster of up to so many nodes, each has a button that moves a resource there.
@@ -19,17 +17,17 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
     let family = state.family(id);
     let above: Vec<&str> = family.iter().copied().filter(|part| *part != resource.configured_id()).collect();
     let inside: Vec<&str> = resource.all().into_iter().map(Resource::configured_id).collect();
-    let why = || sentences((*snapshot.cib).clone(), id, None, local_now()).unwrap_or_else(|(_, text)| text);
+    let places = state.places(id);
     let concerns = |name: &String| family.contains(&name.as_str()) || inside.contains(&name.as_str());
     let applying: Vec<_> = state.constraints.iter().filter(|one| one.about.iter().any(concerns)).collect();
     let content = html! {
-        h1 { (id) }
-        p { (resource_state(resource)) " " (parts::nodes(state.places(id))) " " small { (status::form(resource)) } }
+        h1 { (id) " " small { (status::form(resource)) } }
+        p { (resource_state(resource)) @if !places.is_empty() { " " (t!("on-node", nodes = parts::nodes(&places))) } }
         @if !above.is_empty() { p { (t!("part-of", resources = parts::list(above.iter().map(|id| parts::resource(id))))) } }
         (fail_counts(resource))
         @if visit.has_buttons() { (actions(state, resource, &family)) }
         @if !resource.children.is_empty() { (section("its-members", html! { ul.tree { (status::row(resource)) } })) }
-        (section("why", parts::reasons(&snapshot.answer(format!("why {id}"), why))))
+        (section("why", parts::reasons(&snapshot.why(id))))
         (parts::recent(visit, &inside))
         (section("constraints", html! {
             @if applying.is_empty() { p { (t!("no-constraints")) } }

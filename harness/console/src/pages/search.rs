@@ -10,6 +10,8 @@ use maud::{Markup, html};
 const ROWS: usize = 100;
 /// The states that can be searched for. Their texts have the keys `only.NAME`.
 const STATES: [&str; 4] = ["trouble", "running", "stopped", "unmanaged"];
+/// Words of an address that a search, and the way to another page of rows, leave as they are.
+const KEPT: [&str; 2] = ["of", "draw"];
 
 /// What somebody looks for.
 pub(super) struct Search<'v> {
@@ -51,10 +53,15 @@ impl<'v> Search<'v> {
             || resource.children.iter().any(|part| self.admits(part))
     }
 
+    fn kept(&self) -> impl Iterator<Item = (&str, &str)> {
+        KEPT.into_iter().filter_map(|name| Some((name, self.visit.asked.value(name)?)))
+    }
+
     /// The form. With `state`, it has filters for resources, too.
     pub(super) fn form(&self, state: Option<&State>) -> Markup {
         html! {
             form.filter #search role="search" method="get" action=(self.visit.asked.path) {
+                @for (name, value) in self.kept() { input type="hidden" name=(name) value=(value); }
                 input #q type="search" name="q" value=(self.visit.word("q")) aria-label=(t!("search-for")) placeholder=(t!("search-for"));
                 @if let Some(state) = state {
                     select name="state" aria-label=(t!("field-state")) {
@@ -79,7 +86,7 @@ impl<'v> Search<'v> {
         let to = |page: usize| {
             let words =
                 [("q", self.visit.word("q")), ("state", self.state), ("node", self.node), ("page", &page.to_string())];
-            address(&self.visit.asked.path, &words)
+            address(&self.visit.asked.path, &Vec::from_iter(self.kept().chain(words)))
         };
         let way = html! {
             @if rows.is_empty() && self.narrows() { p role="status" { (t!("nothing-found")) } }

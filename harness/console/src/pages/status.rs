@@ -33,20 +33,17 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Page {
         (playground::panel(visit))
         (buttons(visit))
         div.columns #columns {
-            div { (section("resources", resources)) (parts::recent(visit, &[])) }
-            div {
+            (section("resources", resources))
+            div.beside {
                 (nodes(state))
                 (failures(visit, state))
                 @if !left.is_empty() {
                     (section("leftovers", html! { p.note { (t!("leftovers-about")) } (constraints::rows(visit, &left)) }))
                 }
                 (fencings(state))
-                @if !state.complaints.is_empty() {
-                    (section("complaints", html! {
-                        ul.tree lang="en" { @for text in state.complaints.iter().take(BESIDE) { li { (Mark::Care.with(text)) } } }
-                    }))
-                }
+                (complaints(state))
             }
+            (parts::recent(visit, &[]))
         }
     };
     Page { title: t!("status"), menu: "/", live: true, content }
@@ -186,6 +183,24 @@ fn nodes(state: &State) -> Markup {
         }
     };
     section("nodes", content)
+}
+
+/// What the scheduler has against the configuration.
+fn complaints(state: &State) -> Markup {
+    let content = html! {
+        ul.tree {
+            @for text in state.complaints.iter().take(BESIDE) {
+                li {
+                    (Mark::Care.with(""))
+                    @match Sentence::complaint(text) {
+                        Some(sentence) => { (texts::told(&sentence)) "." }
+                        None => span lang="en" { (text) },
+                    }
+                }
+            }
+        }
+    };
+    html! { @if !state.complaints.is_empty() { (section("complaints", content)) } }
 }
 
 /// Who was fenced.

@@ -81,6 +81,7 @@ fn names_are_text_on_every_page() {
         "/options",
         "/picture",
         "/constraints",
+        "/change?undo=0.7.0",
         "/moment?at=99999999999999",
         "/task?task=move&of=web",
         "/task?option=cluster-name",
@@ -97,6 +98,8 @@ fn names_are_text_on_every_page() {
         format!("/history?from={evil}"),
         format!("/resource?id={evil}"),
         format!("/picture?q={evil}&node={evil}"),
+        format!("/picture?draw={evil}"),
+        format!("/constraints?of={evil}"),
         format!("/change?setup=web&ip={evil}"),
         format!("/task?task=create&agent={evil}"),
     ]) {

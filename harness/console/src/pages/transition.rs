@@ -5,7 +5,7 @@ use super::history::{LATEST, decision};
 use super::parts::{self, MINUTE, Mark, section};
 use super::status::row;
 use super::{Page, Visit};
-use crate::change;
+use crate::foresight::foresee;
 use crate::snapshot::Snapshot;
 use crate::texts::t;
 use cib_core::xml::{Document, Limits};
@@ -69,7 +69,7 @@ fn content(history: &History, period: Period, all: &[Transition], at: usize) -> 
         (section("decided", html! {
             @match &snapshot {
                 Err(error) => p.note { (error) },
-                Ok(snapshot) => @match change::foresee(&snapshot.state, &snapshot.cib) {
+                Ok(snapshot) => @match foresee(&snapshot.state, &snapshot.cib) {
                     Ok(foreseen) => (foresight(&foreseen)),
                     Err(error) => p.note lang="en" { (error) },
                 }

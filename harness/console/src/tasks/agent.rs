@@ -75,7 +75,7 @@ fn field(agent: &Metadata, parameter: &Parameter, set: Option<&String>) -> Field
     let (short, long) = (parameter.shortdesc.trim(), parameter.longdesc.trim());
     let help = html! {
         span lang="en" { (if long.is_empty() { short } else { long }) }
-        @if let Some(default) = default { " " (t!("default-is", value = default)) }
+        @if let Some(default) = default { br; (t!("default-is", value = default)) }
         @if is_hidden && set.is_some() { " " (t!("secret-kept")) }
     };
     let required = parameter.required && default.is_none() && !(is_hidden && set.is_some());
