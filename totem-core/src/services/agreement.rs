@@ -106,7 +106,7 @@ impl Agreement {
             members: self.members.clone(),
             ready: self.ready.clone(),
             unbroken: self.unbroken,
-            founding: self.founding.clone(),
+            founding: self.founding.clone().map(Box::new),
         })
     }
 }

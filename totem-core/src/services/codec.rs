@@ -158,6 +158,16 @@ impl<T: Wire> Wire for Option<T> {
     }
 }
 
+/// What is large and rare is kept in a box, so that it does not make every message large.
+impl<T: Wire> Wire for Box<T> {
+    fn put(&self, out: &mut Vec<u8>) {
+        T::put(self, out);
+    }
+    fn take(from: &mut Bytes) -> Result<Self, Malformed> {
+        T::take(from).map(Box::new)
+    }
+}
+
 impl<A: Wire, B: Wire> Wire for (A, B) {
     fn put(&self, out: &mut Vec<u8>) {
         self.0.put(out);

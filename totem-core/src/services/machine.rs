@@ -378,12 +378,12 @@ impl Services {
             found: self.found,
             failures: self.failures,
         };
-        self.send(&Message::Hello { hello }, Guarantee::Safe);
+        self.send(&Message::Hello { hello: Box::new(hello) }, Guarantee::Safe);
     }
 
-    fn on_payload(&mut self, from: NodeId, payload: &[u8]) -> Result<(), Malformed> {
+    fn on_payload(&mut self, from: NodeId, payload: &Bytes) -> Result<(), Malformed> {
         if let Some(signal) = Signal::read(payload).filter(|_| self.config.short_way) {
-            return self.on_signal(from, signal, &payload[Signal::LEN..]);
+            return self.on_signal(from, signal, &payload.slice(Signal::LEN..));
         }
         let read = self.on_messages(from, payload);
         // Any message of the ring ends a term, not only one that asks for it.
@@ -393,8 +393,9 @@ impl Services {
         read
     }
 
-    pub(super) fn on_messages(&mut self, from: NodeId, messages: &[u8]) -> Result<(), Malformed> {
-        for read in Messages::read(messages)? {
+    pub(super) fn on_messages(&mut self, from: NodeId, messages: &Bytes) -> Result<(), Malformed> {
+        // A copy that is on its way keeps the changes for later.
+        for read in Messages::read(messages, !self.in_step)? {
             let (message, layout) = read?;
             self.on_message(from, message, layout);
         }
@@ -403,7 +404,7 @@ impl Services {
 
     fn on_message(&mut self, from: NodeId, message: Message, mut layout: Bytes) {
         match message {
-            Message::Hello { hello } => self.on_hello(from, hello),
+            Message::Hello { hello } => self.on_hello(from, *hello),
             Message::Propose { change } => {
                 // behind the number of its kind
                 layout.advance(1);

@@ -5,8 +5,9 @@
 //! to a format: a member that needs more sends the next one, once all members say that they read it.
 
 use super::codec::{Malformed, Wire, wire};
-use super::ledger::Change;
+use super::ledger::{Change, Command, LARGE};
 use super::replica::{History, Record};
+use super::request::Operation;
 use super::{Limits, Position, Timing};
 use crate::member::Signal;
 use crate::ring::Guarantee;
@@ -20,7 +21,7 @@ const FORMAT: u8 = 1;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Message {
     /// What a member brings into a view.
-    Hello { hello: Hello },
+    Hello { hello: Box<Hello> },
     /// A change that takes effect when it is delivered.
     Propose { change: Change },
     /// A part of the state for those who lack it; the last one carries the digest of all.
@@ -42,10 +43,19 @@ wire!(enum Message, "message" {
     5 = Stored { era, at },
 });
 
+impl Message {
+    /// Whether it is a command for a user's state.
+    fn is_command(&self) -> bool {
+        matches!(self, Self::Propose { change: Change::Command(Command { operation: Operation::Apply { .. }, .. }) })
+    }
+}
+
 /// Messages that travel as one, as long as they are no more bytes than this: what the ring does for a message costs more than what it carries.
 const TOGETHER: usize = 16 * 1024;
 /// Room that a parcel begins with.
 const BEGINNING: usize = 1024;
+/// So few bytes are copied without a look whether they need it.
+const FEW: usize = 512;
 /// Bytes of the length before each message.
 const LENGTH: usize = 4;
 
@@ -115,16 +125,37 @@ impl Parcel {
 }
 
 /// The messages that came together, in order, each with its layout. Nothing follows one that cannot be read. They have memory of their own, so that what
-/// is remembered keeps no datagram.
-pub(super) struct Messages(Bytes);
+/// is remembered keeps no datagram. Only small commands need none: their states get a copy.
+pub(super) struct Messages {
+    rest: Bytes,
+    copied: bool,
+}
 
 impl Messages {
-    pub(super) fn read(bytes: &[u8]) -> Result<Self, Malformed> {
+    /// `kept`: the messages may be kept as they are.
+    pub(super) fn read(bytes: &Bytes, kept: bool) -> Result<Self, Malformed> {
         match bytes.first() {
             None => Err(Malformed::Short { what: "a message" }),
-            Some(&FORMAT) => Ok(Self(Bytes::copy_from_slice(&bytes[1..]))),
+            Some(&FORMAT) if kept || bytes.len() <= FEW => {
+                Ok(Self { rest: Bytes::copy_from_slice(&bytes[1..]), copied: true })
+            }
+            Some(&FORMAT) => Ok(Self { rest: bytes.slice(1..), copied: false }),
             Some(&found) => Err(Malformed::Format { found, known: FORMAT }),
         }
+    }
+
+    fn take(&mut self) -> Result<(Message, Bytes), Malformed> {
+        let mut layout = <Bytes as Wire>::take(&mut self.rest)?;
+        if self.copied || layout.len() < LARGE {
+            let message = Message::decoded(layout.clone())?;
+            if self.copied || message.is_command() {
+                return Ok((message, layout));
+            }
+        }
+        let mut copy = Bytes::from([&layout[..], &self.rest[..]].concat());
+        layout = copy.split_to(layout.len());
+        *self = Self { rest: copy, copied: true };
+        Ok((Message::decoded(layout.clone())?, layout))
     }
 }
 
@@ -132,13 +163,12 @@ impl Iterator for Messages {
     type Item = Result<(Message, Bytes), Malformed>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.0.is_empty() {
+        if self.rest.is_empty() {
             return None;
         }
-        let read =
-            <Bytes as Wire>::take(&mut self.0).and_then(|layout| Ok((Message::decoded(layout.clone())?, layout)));
+        let read = self.take();
         if read.is_err() {
-            self.0.clear();
+            self.rest.clear();
         }
         Some(read)
     }
@@ -197,7 +227,7 @@ mod tests {
         let due = Due::Timer { name: "t".to_owned(), version: Position::default() };
         let records = vec![Record::Part { part: Bytes::from("abc") }, Record::End];
         vec![
-            Message::Hello { hello },
+            Message::Hello { hello: Box::new(hello) },
             Message::Propose { change: Change::Due { due } },
             Message::Piece { serial: 1, number: 2, records, digest: Some(5) },
             Message::Ready { serial: 7 },
@@ -207,7 +237,7 @@ mod tests {
     }
 
     fn read(bytes: Bytes) -> Result<Vec<Message>, Malformed> {
-        Messages::read(&bytes)?.map(|read| Ok(read?.0)).collect()
+        Messages::read(&bytes, false)?.map(|read| Ok(read?.0)).collect()
     }
 
     #[test]
@@ -231,10 +261,33 @@ mod tests {
         assert!(!parcel.add(&large, SAFE));
         assert!(!Parcel::new(&large, SAFE).add(&Message::Again, SAFE));
         let (bytes, _) = parcel.close();
-        let layouts: Vec<_> = Messages::read(&bytes).unwrap().map(|read| read.unwrap().1).collect();
+        let layouts: Vec<_> = Messages::read(&bytes, false).unwrap().map(|read| read.unwrap().1).collect();
         let sent = std::iter::once(&Message::Again).chain(&all).map(Wire::encoded);
         assert!(sent.eq(layouts.iter().map(|layout| layout.to_vec())));
         assert_eq!(read(bytes), Ok([vec![Message::Again], all].concat()));
+    }
+
+    #[test]
+    fn only_small_commands_are_read_from_the_datagram_itself() {
+        let command = |len| {
+            let operation = Operation::Apply { state: "a".to_owned(), command: vec![7; len].into() };
+            let session = crate::services::Session { node: NodeId(1), opened: Position::default() };
+            let command = Command { session, number: 1, settled: 1, guard: None, operation };
+            Message::Propose { change: Change::Command(command) }
+        };
+        for (second, kept, shared) in [
+            (command(9), false, [true; 3]),
+            (command(9), true, [false; 3]),
+            (command(LARGE), false, [true, false, false]),
+            (Message::Again, false, [true, false, false]),
+        ] {
+            let mut parcel = Parcel::new(&command(FEW), SAFE);
+            assert!(parcel.add(&second, SAFE) && parcel.add(&command(1), SAFE));
+            let (bytes, _) = parcel.close();
+            let (read, layouts): (Vec<_>, Vec<_>) = Messages::read(&bytes, kept).unwrap().map(Result::unwrap).unzip();
+            assert_eq!(read, [command(FEW), second, command(1)]);
+            assert!(layouts.iter().map(|layout| bytes.as_ptr_range().contains(&layout.as_ptr())).eq(shared));
+        }
     }
 
     /// Whatever a bit or an end does to messages: they are read as some messages, or refused.

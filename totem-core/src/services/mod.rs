@@ -99,6 +99,7 @@ mod message;
 mod mirror;
 mod names;
 mod output;
+mod recent;
 mod replica;
 mod request;
 mod requests;

@@ -3,6 +3,7 @@
 use super::codec::{Malformed, Wire, wire};
 use super::copies::{Copies, Dormant, Kept};
 use super::ledger::{Change, Effect, Laid, Ledger, Map};
+use super::recent::Recent;
 use super::{Entry, Position, Snapshot};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
@@ -53,13 +54,6 @@ pub(super) struct Replica {
     pub(super) ledger: Ledger,
     pub(super) copies: Copies,
     recent: Recent,
-}
-
-/// The last changes, each with the history before it: whoever was away for a short time gets these instead of everything.
-#[derive(Default)]
-struct Recent {
-    changes: VecDeque<(History, Bytes)>,
-    bytes: usize,
 }
 
 /// A part of a copy, as it travels and as it is stored.
@@ -139,40 +133,24 @@ impl Replica {
         let (Laid { change, bytes }, before) = (next, self.history);
         self.history = before.after(change, bytes);
         self.ledger.apply(self.history.at, change, &mut self.copies, effects);
-        let Recent { changes, bytes: held } = &mut self.recent;
-        *held += bytes.len();
-        changes.push_back((before, bytes.clone()));
-        while *held > recall
-            && let Some((_, oldest)) = changes.pop_front()
-        {
-            *held -= oldest.len();
-        }
+        self.recent.push(before, bytes, recall);
     }
 
     /// The changes since these places, if all of them lie on the way of this copy and are remembered.
     pub(super) fn since(&self, places: impl Iterator<Item = Option<History>>) -> Option<Vec<Record>> {
-        let changes = &self.recent.changes;
-        let first = changes.front()?.0.at.number;
-        let mut begin = changes.len();
+        let mut begin = self.recent.len();
         for place in places {
-            let place = place?;
-            let index = usize::try_from(place.at.number.checked_sub(first)?).ok()?;
-            if changes.get(index)?.0 != place {
-                return None;
-            }
-            begin = begin.min(index);
+            begin = begin.min(self.recent.find(place?)?);
         }
-        let follow = Record::Follow { from: changes.get(begin)?.0 };
-        let rest = changes.range(begin..).map(|(_, bytes)| Record::Change { bytes: bytes.clone() });
+        let follow = Record::Follow { from: self.recent.before(begin)? };
+        let rest = (begin..self.recent.len()).map(|index| Record::Change { bytes: self.recent.change(index) });
         Some(std::iter::once(follow).chain(rest).chain([Record::End]).collect())
     }
 
     /// The change that came after this place, and where it led, if it is remembered.
     pub(super) fn change_after(&self, place: History) -> Option<(Bytes, History)> {
-        let changes = &self.recent.changes;
-        let index = usize::try_from(place.at.number.checked_sub(changes.front()?.0.at.number)?).ok()?;
-        let (_, bytes) = changes.get(index).filter(|(before, _)| *before == place)?;
-        Some((bytes.clone(), changes.get(index + 1).map_or(self.history, |(after, _)| *after)))
+        let index = self.recent.find(place)?;
+        Some((self.recent.change(index), self.recent.before(index + 1).unwrap_or(self.history)))
     }
 
     /// As it was before anything was known. States that do not take their own beginning back stay as they are, and out of the way: what

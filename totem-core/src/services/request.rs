@@ -14,7 +14,7 @@ use thiserror::Error;
 pub struct Request {
     pub(super) what: What,
     /// Only while this lock is held under this token.
-    pub(super) guard: Option<(String, Token)>,
+    pub(super) guard: Option<Box<(String, Token)>>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -123,7 +123,7 @@ impl Request {
         payload: impl Into<Bytes>,
     ) -> Self {
         let timer = Alarm { after, again: false, queue: queue.into(), payload: payload.into() };
-        Operation::Timer { name: name.into(), timer: Some(timer) }.into()
+        Operation::Timer { name: name.into(), timer: Some(Box::new(timer)) }.into()
     }
 
     /// Lets a timer begin anew each time it has ended.
@@ -159,7 +159,7 @@ impl Request {
     /// refused, however late it comes. [SV-12.12]
     #[must_use]
     pub fn under(mut self, lock: impl Into<String>, token: Token) -> Self {
-        self.guard = Some((lock.into(), token));
+        self.guard = Some(Box::new((lock.into(), token)));
         self
     }
 
@@ -256,7 +256,7 @@ pub(super) enum Operation {
     },
     Timer {
         name: String,
-        timer: Option<Alarm>,
+        timer: Option<Box<Alarm>>,
     },
     /// `after`: the last change of voters that the sender knows to be done.
     Voter {

@@ -5,6 +5,7 @@ use super::codec::Malformed;
 use super::message::Parcel;
 use crate::member::Signal;
 use crate::wire::NodeId;
+use bytes::Bytes;
 
 impl Services {
     /// Asks for a term as soon as all members have the state. They all do so at the same place of the order. [SV-18.1] rule 2
@@ -18,7 +19,7 @@ impl Services {
     }
 
     /// What the member says, and the bytes behind it.
-    pub(super) fn on_signal(&mut self, from: NodeId, signal: Signal, rest: &[u8]) -> Result<(), Malformed> {
+    pub(super) fn on_signal(&mut self, from: NodeId, signal: Signal, rest: &Bytes) -> Result<(), Malformed> {
         match signal {
             Signal::Led(term) if self.term == Some(term) => {
                 self.on_messages(from, rest)?;

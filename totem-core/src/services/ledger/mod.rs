@@ -48,7 +48,7 @@ pub(super) enum Change {
         ready: BTreeSet<NodeId>,
         /// Members that have run since they last took part in a primary view are a majority by themselves. [SV-12.6] rule 3
         unbroken: bool,
-        founding: Option<Founding>,
+        founding: Option<Box<Founding>>,
     },
     Command(Command),
     /// A member's clock says that the holder cannot act any more; `None`: nobody who was forgotten can.
@@ -73,7 +73,7 @@ pub(super) struct Command {
     pub(super) number: u64,
     /// Answers below this number have been read.
     pub(super) settled: u64,
-    pub(super) guard: Option<(String, Token)>,
+    pub(super) guard: Option<Box<(String, Token)>>,
     pub(super) operation: Operation,
 }
 
@@ -262,7 +262,7 @@ impl Ledger {
     }
 
     fn guarded(&self, command: &Command) -> Result<(), Refusal> {
-        let Some((name, token)) = &command.guard else { return Ok(()) };
+        let Some((name, token)) = command.guard.as_deref() else { return Ok(()) };
         let held = self.past.is_none() && self.locks.holders(name).any(|(_, hold)| hold.token == Some(*token));
         if held { Ok(()) } else { Err(Refusal::Superseded { name: name.clone() }) }
     }
@@ -310,7 +310,7 @@ impl Ledger {
                     self.queues.settle(queue, &self.sessions, effects);
                 })
             }
-            Operation::Timer { name, timer } => self.timers.set(at, name, timer.as_ref(), &limits, effects),
+            Operation::Timer { name, timer } => self.timers.set(at, name, timer.as_deref(), &limits, effects),
             Operation::Voter { node, votes, after } => self.vote(at, *node, *votes, *after),
             Operation::Limits { limits } => {
                 self.limits = *limits;
@@ -380,7 +380,7 @@ impl Ledger {
 }
 
 /// Bytes from which on content is most of what came with it.
-const LARGE: usize = 4096;
+pub(super) const LARGE: usize = 4096;
 
 /// Content that is kept, in memory of its own: a small part of a message must not keep the whole of it.
 fn own(content: &Bytes) -> Bytes {

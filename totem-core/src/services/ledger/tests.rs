@@ -33,7 +33,7 @@ impl Table {
         let arrival = |node: &u32| Arrival { node: NodeId(*node), run: 1, timing };
         let ready = members.iter().copied().map(NodeId).collect();
         let (ring, members) = (RingId { rep: NodeId(1), seq: ring }, members.iter().map(arrival).collect());
-        self.apply(&Change::Activate { ring, members, ready, unbroken: true, founding });
+        self.apply(&Change::Activate { ring, members, ready, unbroken: true, founding: founding.map(Box::new) });
     }
 
     fn over(&mut self, session: Option<Session>) {
