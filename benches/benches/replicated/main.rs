@@ -111,13 +111,13 @@ fn main() {
     tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime").block_on(async {
         let states = if only == Some("openraft") { Vec::new() } else { three().await };
         let rafts = if only == Some("fleet") { Vec::new() } else { raft::three().await };
-        println!("bytes  clients |  fleet: commands/s  median     99 % |  openraft: commands/s  median     99 % | commands  latency");
-        for size in SIZES {
+        println!("bytes  clients  at |  fleet: commands/s  median     99 % |  openraft: commands/s  median     99 % | commands  latency");
+        // A fleet's clients are at all three members, and then at one, as those of openraft always are.
+        for (members, size) in [3, 1].into_iter().flat_map(|members| SIZES.map(|size| (members, size))) {
             let payload = Bytes::from(vec![7; size]);
-            for clients in CLIENTS {
+            for clients in CLIENTS.into_iter().filter(|clients| members == 3 || *clients > 1) {
                 let ours = measure(clients, time, |client| {
-                    // Every member takes commands.
-                    let (state, payload) = (states[client % 3].clone(), payload.clone());
+                    let (state, payload) = (states[client % members].clone(), payload.clone());
                     move || {
                         let (state, payload) = (state.clone(), payload.clone());
                         async move { assert!(matches!(state.command(payload).await, Outcome::Done { .. })) }
@@ -139,13 +139,13 @@ fn main() {
                 };
                 let ratios = match (&ours, &theirs) {
                     (Some(a), Some(b)) => format!(
-                        "{:.1} times  {:.2} times",
+                        "{:.2} times  {:.2} times",
                         a.per_second / b.per_second,
                         a.median.as_secs_f64() / b.median.as_secs_f64()
                     ),
                     _ => String::new(),
                 };
-                println!("{size:>5}  {clients:>7} | {} | {} | {ratios}", show(&ours), show(&theirs));
+                println!("{size:>5}  {clients:>7}  {members:>2} | {} | {} | {ratios}", show(&ours), show(&theirs));
             }
         }
     });

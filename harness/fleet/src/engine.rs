@@ -1,31 +1,28 @@
-//! The loop of the services, in a thread of its own: users' states, and what handles ask. [The ring's loop](super::ring) is another, so that a command
-//! that takes long keeps no token waiting.
+//! The loop of the services, in a thread of its own: users' states, and what handles ask. Between its steps it serves [the ring](super::ring).
 
 use super::clock::Clock;
 use super::errands::{Errand, Errands};
 use super::guest::{Calendar, Guest};
 use super::lane::Work;
 use super::review::Review;
-use super::ring::{Bell, Order, Parts, Ring};
+use super::ring::{Bell, News, Order, Parts, Ring};
 use super::roster::{Changing, Roster};
 use super::store::{Job, Stored, Writer};
 use super::tell::Level;
 use super::view::Seen;
 use super::watcher::Asker;
 use super::{Config, Refusal, Trouble, door, names};
-use std::collections::BTreeMap;
+use harness_drive::queues;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::TcpListener;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc as to_runtime, oneshot, watch};
 use totem_core::link::Lapse;
 use totem_core::member::{Difference, Lists};
-use totem_core::member::{Member, Output as Heard};
-use totem_core::ring::Visit;
 use totem_core::services::{Entry, Event, Outcome, Output, Position, Primary, Request, RequestId, Services};
 use totem_core::services::{Session, Standing, Taken, Token, View};
 
@@ -37,7 +34,7 @@ const LAST_WORDS: Duration = Duration::from_millis(500);
 /// How soon to look again whether the host has paused this machine.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 /// Inputs that are taken before what they caused is carried out.
-const AT_ONCE: usize = 256;
+const AT_ONCE: usize = 1024;
 
 /// How a claim to a lock stands, but for the clock.
 #[derive(Clone, Debug, PartialEq)]
@@ -92,6 +89,8 @@ pub(super) struct Shared {
     pub(super) position: watch::Receiver<Position>,
     /// How far the fleet has come since this member started.
     pub(super) begun: watch::Receiver<Begun>,
+    /// It has come all the way. Every request asks, and this needs no lock.
+    pub(super) keeping: AtomicBool,
     /// When the first request began to wait for that.
     pub(super) first_asked: OnceLock<Duration>,
     /// Who belongs to the fleet.
@@ -141,51 +140,48 @@ impl Shared {
 /// What a handle wants done in the loop.
 type Wish = Box<dyn FnOnce(&mut Core) + Send>;
 
-/// What the ring says.
-pub(super) enum News {
-    /// Something that concerns the services.
-    Heard(Heard),
-    /// A token.
-    Visit(Visit),
-    /// What this machine went through.
-    Lapse(Lapse),
-    /// Members were started with these lists.
-    Lists(Box<Lists>),
-}
-
 /// What the loop is told.
 pub(super) enum Input {
     Wish(Wish),
-    /// In the order in which it happened.
-    News(Vec<News>),
+    /// The most frequent wish, without a box.
+    Request(Request, Asker),
     /// Something is on disk: the state up to this ticket, if there is one. Or why nothing is.
     Stored(Result<Option<u64>, String>),
-    /// What became of another secret.
-    Secret(Result<(), String>),
     /// There are no handles any more.
     Alone,
-    /// The ring's loop has ended.
-    Ended,
 }
 
 /// A way into the loop that does not keep the member in its fleet.
 #[derive(Clone)]
 pub(super) struct Post {
     inputs: mpsc::Sender<Input>,
+    /// For a loop that waits at sockets.
+    bell: Option<Bell>,
     pub(super) shared: Arc<Shared>,
 }
 
 impl Post {
     pub(super) fn new(inputs: mpsc::Sender<Input>, shared: Arc<Shared>) -> Post {
-        Post { inputs, shared }
+        Post { inputs, bell: None, shared }
+    }
+
+    fn tell(&self, input: Input) -> bool {
+        let told = self.inputs.send(input).is_ok();
+        self.bell.iter().for_each(Bell::wake);
+        told
     }
 
     /// Has something done; `false` if the loop has ended.
     pub(super) fn order(&self, wish: impl FnOnce(&mut Core) + Send + 'static) -> bool {
-        self.inputs.send(Input::Wish(Box::new(wish))).is_ok()
+        self.tell(Input::Wish(Box::new(wish)))
     }
 
-    /// The same with an answer.
+    /// The same for a request.
+    pub(super) fn request(&self, request: Request, asker: Asker) -> bool {
+        self.tell(Input::Request(request, asker))
+    }
+
+    /// Has something done, and answered.
     pub(super) async fn ask<T: Send + 'static>(&self, ask: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
         let (tell, told) = oneshot::channel();
         // Whoever asked may have gone.
@@ -222,7 +218,7 @@ impl std::ops::Deref for Line {
 
 impl Drop for Line {
     fn drop(&mut self) {
-        let told = self.inputs.send(Input::Alone).is_ok();
+        let told = self.tell(Input::Alone);
         // The loop itself drops the answers that nobody waits for.
         if told
             && thread::current().id() != self.thread
@@ -254,7 +250,8 @@ pub(super) struct Core {
     pub(super) upstream: Option<to_runtime::UnboundedSender<Asker>>,
     pub(super) troubles: watch::Sender<Vec<Trouble>>,
     position: watch::Sender<Position>,
-    answers: BTreeMap<RequestId, Asked>,
+    /// By rising ids, which is nearly the order of their answers.
+    answers: VecDeque<(RequestId, Asked)>,
     claims: BTreeMap<RequestId, watch::Sender<Claim>>,
     takers: BTreeMap<RequestId, oneshot::Sender<Taken>>,
     watches: Vec<(bytes::Bytes, to_runtime::UnboundedSender<Change>)>,
@@ -266,7 +263,7 @@ pub(super) struct Core {
     pub(super) changing: Changing,
     /// What the members were started with.
     pub(super) lists: Lists,
-    /// What the ring's loop is to be told.
+    /// What the ring is to be told.
     pub(super) orders: Vec<Order>,
     /// When it gives up waiting for what it has released; set while it leaves.
     pub(super) leaves: Option<Duration>,
@@ -295,6 +292,7 @@ impl Core {
             view: seen,
             differences: differ,
             begun,
+            keeping: AtomicBool::new(false),
             first_asked: OnceLock::new(),
             troubles: troubles.subscribe(),
             position: position.subscribe(),
@@ -304,7 +302,7 @@ impl Core {
         let core = Core {
             services,
             clock,
-            answers: BTreeMap::new(),
+            answers: VecDeque::new(),
             claims: BTreeMap::new(),
             takers: BTreeMap::new(),
             watches: Vec::new(),
@@ -342,6 +340,10 @@ impl Core {
 
     /// Sends a request, and its outcome to whoever asks.
     pub(super) fn request(&mut self, request: Request, asker: Asker) {
+        self.request_at(self.clock.now(), request, asker);
+    }
+
+    fn request_at(&mut self, now: Duration, request: Request, asker: Asker) {
         if let Some(upstream) = &self.upstream
             && request == Request::current()
         {
@@ -353,8 +355,8 @@ impl Core {
                 format!("state {name:?} at this member: it has panicked, refused a snapshot or lost its runtime");
             return drop(asker.send(Outcome::Refused(Refusal::Missing { what })));
         }
-        let asked = Asked { asker, since: self.clock.now(), lane: lane.map(|(name, _)| name.clone()) };
-        self.answers.insert(self.services.request(asked.since, request), asked);
+        let asked = Asked { asker, since: now, lane: lane.map(|(name, _)| name.clone()) };
+        self.answers.push_back((self.services.request(now, request), asked));
     }
 
     /// Asks for a lock or a turn, and tells how the claim stands; `None` for a member that leaves.
@@ -474,7 +476,11 @@ impl Core {
         if self.voted(request, &outcome) {
             return;
         }
-        if let Some(Asked { asker, since, lane }) = self.answers.remove(&request) {
+        let place = match self.answers.front() {
+            Some((first, _)) if *first == request => Some(0),
+            _ => self.answers.binary_search_by_key(&request, |(id, _)| *id).ok(),
+        };
+        if let Some((_, Asked { asker, since, lane })) = place.and_then(|place| self.answers.remove(place)) {
             self.note_outcome(&outcome, since);
             match (outcome, lane) {
                 (Outcome::Done { at, .. }, Some(lane)) => self.in_lane(&lane, Work::Answer(at, asker)),
@@ -506,6 +512,7 @@ impl Core {
                 *self.shared.seen() = Seen { voters: self.services.voters(), waits: Vec::new() };
                 self.view.send_replace(Some(view));
                 self.begun.send_modify(|before| *before = begun.max(*before));
+                self.shared.keeping.fetch_or(begun == Begun::Keeping, Ordering::Release);
                 self.review(self.clock.now());
             }
             Event::Malformed { from, error } => self.complain("malformed", |core| {
@@ -590,9 +597,8 @@ pub(super) type Log = Arc<dyn Fn(&str) + Send + Sync>;
 
 /// What the loop is made of.
 pub(super) struct Engine {
-    pub(super) member: Member,
     pub(super) core: Core,
-    pub(super) ring: (Ring, Parts),
+    pub(super) ring: Parts,
     pub(super) door: Option<TcpListener>,
 }
 
@@ -607,27 +613,27 @@ struct Loop {
 }
 
 impl Engine {
-    /// Starts both loops. `disk` starts the thread that waits for the disk, and gets where it tells what is done.
+    /// Starts the loop. `disk` starts the thread that waits for the disk, and gets where it tells what is done.
     pub(super) fn start(
         self,
         disk: impl FnOnce(Box<dyn Fn(Stored) + Send>) -> io::Result<Option<Writer>>,
     ) -> io::Result<Line> {
         let (tell, inputs) = mpsc::channel();
         let (shared, core) = (self.core.shared.clone(), self.core);
-        let post = Post::new(tell.clone(), shared.clone());
-        let (mut ring, parts) = self.ring;
-        let (bell, told): (Bell, _) = (ring.bell(), tell.clone());
+        let ((bell, rung), rings) = (queues::orders()?, queues::orders()?);
+        let post = Post { bell: Some(bell), ..Post::new(tell, shared.clone()) };
+        let (told, ring_stored) = (post.clone(), rings.0.clone());
         let disk = disk(Box::new(move |stored| {
             let done = match stored {
                 Stored::Ring(number) => {
-                    bell.stored(number);
+                    ring_stored.give(number);
                     Ok(None)
                 }
                 Stored::State(ticket) => Ok(Some(ticket)),
                 Stored::Failed(reason) => Err(reason),
             };
             // If the loop has ended, nobody asks any more.
-            let _ = told.send(Input::Stored(done));
+            told.tell(Input::Stored(done));
         }))?;
         let mut errands: Vec<Errand> = vec![Box::pin(names::follow(post.clone()))];
         if let Some((door, watchers)) = self.door.zip(core.config.watchers) {
@@ -635,37 +641,32 @@ impl Engine {
         }
         let errands = Errands::start(errands)?;
         let connection = core.services().connection();
-        ring.start(parts, self.member, connection, tell.clone(), disk.as_ref().and_then(Writer::jobs))?;
+        let ring = Ring::start(self.ring, connection, rung, disk.as_ref().and_then(Writer::jobs), rings)?;
         let (end, ended) = mpsc::channel();
         let serve = Loop { core, inputs, ring, shared, disk, errands, calendar: Calendar::read() };
-        let thread = thread::Builder::new().name("fleet-state".to_owned()).spawn(move || serve.run(end))?;
+        let thread = thread::Builder::new().name("fleet".to_owned()).spawn(move || serve.run(end))?;
         Ok(Line::new(post, ended, thread.thread().id()))
     }
 }
 
 impl Loop {
     fn run(mut self, end: mpsc::Sender<()>) {
+        // Whether no input is left.
+        let mut idle = true;
         loop {
             self.carry_out();
-            if self.core.is_gone() {
+            let core = &mut self.core;
+            let gone = core.is_gone();
+            let due = [core.services.poll_timeout(), core.leaves, core.changing.again];
+            let due = due.into_iter().flatten().fold(core.review.due, Duration::min);
+            let due = if idle && !gone { due } else { Duration::ZERO };
+            let Some(news) = self.ring.serve(&mut core.services, &mut core.orders, due).filter(|_| !gone) else {
                 break;
-            }
-            let due = [self.core.services.poll_timeout(), self.core.leaves, self.core.changing.again];
-            let due = due.into_iter().flatten().fold(self.core.review.due, Duration::min);
-            self.ring.busy(None);
-            let first = self.inputs.recv_timeout(due.saturating_sub(self.core.clock.now()));
-            let begun = self.core.clock.now();
-            let goes_on = match first {
-                Ok(input) => {
-                    self.look_at_machine(begun);
-                    self.take(input) && self.take_more()
-                }
-                Err(RecvTimeoutError::Timeout) => true,
-                Err(RecvTimeoutError::Disconnected) => false,
             };
-            if !goes_on {
-                break;
-            }
+            let begun = self.core.clock.now();
+            self.look_at_machine(begun);
+            news.into_iter().for_each(|news| self.hear(news));
+            idle = self.take_inputs();
             let now = self.core.clock.now();
             self.core.note_busy(now.saturating_sub(begun));
             if self.core.services.poll_timeout().is_some_and(|at| at <= now) {
@@ -681,40 +682,29 @@ impl Loop {
     }
 
     /// Whoever waits may join again at once: the address and the directory are free.
-    fn end(mut self) {
-        self.ring.end();
-        let Loop { core, disk, errands, .. } = self;
-        drop((disk, errands));
+    fn end(self) {
+        let Loop { core, ring, disk, errands, .. } = self;
+        drop((ring, disk, errands));
         core.end();
     }
 
-    /// What came with it is taken with it, and then carried out together.
-    fn take_more(&mut self) -> bool {
-        for _ in 1..AT_ONCE {
-            let Ok(input) = self.inputs.try_recv() else { break };
-            if !self.take(input) {
-                return false;
+    /// What has come together is taken together, and then carried out. Returns whether that was all.
+    fn take_inputs(&mut self) -> bool {
+        for _ in 0..AT_ONCE {
+            let Ok(input) = self.inputs.try_recv() else { return true };
+            let now = self.core.clock.now();
+            self.ring.busy(Some(now));
+            if matches!(input, Input::Stored(_) | Input::Alone) {
+                self.look_at_machine(now);
+            }
+            match input {
+                Input::Wish(wish) => wish(&mut self.core),
+                Input::Request(request, asker) => self.core.request_at(now, request, asker),
+                Input::Stored(done) => self.core.stored(done),
+                Input::Alone => self.core.leave(None),
             }
         }
-        true
-    }
-
-    /// One thing that it is told; `false` if there is no ring any more.
-    fn take(&mut self, input: Input) -> bool {
-        let now = self.core.clock.now();
-        self.ring.busy(Some(now));
-        if !matches!(input, Input::Wish(_)) {
-            self.look_at_machine(now);
-        }
-        match input {
-            Input::Wish(wish) => wish(&mut self.core),
-            Input::News(news) => news.into_iter().for_each(|news| self.hear(news)),
-            Input::Stored(done) => self.core.stored(done),
-            Input::Secret(changed) => self.core.secret_changed(changed),
-            Input::Alone => self.core.leave(None),
-            Input::Ended => return false,
-        }
-        true
+        false
     }
 
     /// Ends the lease if the clock has stood, and asks the others if it may have.
@@ -746,23 +736,18 @@ impl Loop {
             }
             News::Lapse(lapse) => self.core.services.handle_lapse(now, lapse),
             News::Lists(lists) => self.core.compare(*lists),
+            News::Secret(changed) => self.core.secret_changed(changed),
         }
     }
 
     fn carry_out(&mut self) {
-        let mut any = true;
-        while std::mem::take(&mut any) {
-            self.ring.send(|| self.core.services.poll_send());
-            while let Some(output) = self.core.services.poll_output() {
-                any = true;
-                if let Some(job) = self.core.told(output)
-                    && let Some(disk) = &self.disk
-                {
-                    disk.write(job);
-                }
+        while let Some(output) = self.core.services.poll_output() {
+            if let Some(job) = self.core.told(output)
+                && let Some(disk) = &self.disk
+            {
+                disk.write(job);
             }
         }
-        self.core.orders.drain(..).for_each(|order| self.ring.order(order));
         self.core.publish(self.core.clock.now());
     }
 }

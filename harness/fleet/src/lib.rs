@@ -133,12 +133,12 @@ use harness_drive::ring::RingError;
 use harness_drive::transport::Transport;
 use names::Home;
 use plan::Plan;
-use ring::Ring;
 use roster::Roster;
 use std::fmt;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use store::{Found, Store};
 use tell::spanned;
@@ -231,8 +231,21 @@ impl Fleet {
     /// Sends a request to the services below these handles, and waits for its end. Until the members have found each other for the first time it waits
     /// for that, up to ten seconds after the first request; later, a member that does not reach enough others refuses at once.
     pub async fn request(&self, request: Request) -> Outcome {
+        if !self.line.shared.keeping.load(Ordering::Acquire) {
+            // In a box, because its timer would make every request's future larger.
+            Box::pin(self.begin(if request.needs_memory() { Begun::Keeping } else { Begun::Acting })).await;
+        }
+        let (answer, answered) = oneshot::channel();
+        if !self.line.request(request, answer) {
+            return Outcome::Refused(Refusal::Withdrawn);
+        }
+        // If the loop ends in between, nobody can say.
+        spanned!(answered, DEBUG, "request", member = self.name()).await.unwrap_or(Outcome::Unknown)
+    }
+
+    /// Waits until the members have come so far for the first time.
+    async fn begin(&self, needed: Begun) {
         let shared = &self.line.shared;
-        let needed = if request.needs_memory() { Begun::Keeping } else { Begun::Acting };
         if *shared.begun.borrow() < needed {
             let now = shared.clock.now();
             let left = (*shared.first_asked.get_or_init(|| now) + BEGINNING)
@@ -241,12 +254,6 @@ impl Fleet {
             // If they do not, the services say so.
             let _ = tokio::time::timeout(left, shared.begun.clone().wait_for(|begun| *begun >= needed)).await;
         }
-        let (answer, answered) = oneshot::channel();
-        if !self.line.order(move |core| core.request(request, answer)) {
-            return Outcome::Refused(Refusal::Withdrawn);
-        }
-        // If the loop ends in between, nobody can say.
-        spanned!(answered, DEBUG, "request", member = self.name()).await.unwrap_or(Outcome::Unknown)
     }
 
     /// Looks at the services below these handles; `None` if the member has left. It must not block.
@@ -300,8 +307,7 @@ fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
         let roster = shared.roster.borrow().clone();
         roster.tell_of_ring(line);
     };
-    let ring = Ring::new(transport, Arc::new(log))?;
-    let engine = Engine { member, core, ring, door };
+    let engine = Engine { core, ring: ring::Parts { member, transport, log: Arc::new(log) }, door };
     Ok(engine.start(|done| store.map(|store| store.serve(done)).transpose())?)
 }
 

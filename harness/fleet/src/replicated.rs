@@ -17,35 +17,46 @@ use tokio::sync::{mpsc, oneshot};
 
 /// A copy of some state that all members keep equal. Commands change it everywhere in the same order; reads look at the copy of this member.
 pub struct Replicated<S> {
+    of: Arc<Named>,
+    state: PhantomData<fn() -> S>,
+}
+
+/// What all clones share: tasks often take one for each command.
+struct Named {
     fleet: Fleet,
     name: String,
-    state: PhantomData<fn() -> S>,
+}
+
+impl<S> Replicated<S> {
+    fn new(fleet: &Fleet, name: String) -> Self {
+        Replicated { of: Arc::new(Named { fleet: fleet.clone(), name }), state: PhantomData }
+    }
 }
 
 impl<S> Clone for Replicated<S> {
     fn clone(&self) -> Self {
-        Replicated { fleet: self.fleet.clone(), name: self.name.clone(), state: PhantomData }
+        Replicated { of: self.of.clone(), state: PhantomData }
     }
 }
 
 impl<S> fmt::Debug for Replicated<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Replicated").field("name", &self.name).finish_non_exhaustive()
+        f.debug_struct("Replicated").field("name", &self.of.name).finish_non_exhaustive()
     }
 }
 
 impl<S: Any> Replicated<S> {
     /// Changes the state at all members. [`Outcome::Done`] has what the state answered, and its place in the order of all changes.
     pub async fn command(&self, command: impl Into<Bytes>) -> Outcome {
-        self.fleet.request(Request::command(self.name.clone(), command)).await
+        self.of.fleet.request(Request::command(self.of.name.clone(), command)).await
     }
 
     /// Looks at this member's copy, which may be older than what others have read, by as long as a message takes; on a member that is cut off, by as
     /// long as it has been. `None` when the member has left. It runs where `apply` does, and may take as long.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
-        let (name, (tell, told)) = (self.name.clone(), oneshot::channel());
+        let (name, (tell, told)) = (self.of.name.clone(), oneshot::channel());
         let read = move |state: Option<&S>| _ = tell.send(state.map(read));
-        self.fleet.line.order(move |core| {
+        self.of.fleet.line.order(move |core| {
             if !core.lanes.contains_key(&name) {
                 return read(core.services().state(&name));
             }
@@ -65,7 +76,7 @@ impl<S: Any> Replicated<S> {
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, Refusal> {
-        self.fleet.current().await?;
+        self.of.fleet.current().await?;
         self.read(read).await.ok_or(Refusal::Withdrawn)
     }
 }
@@ -91,7 +102,7 @@ impl Fleet {
             .await
         };
         match registered {
-            Some(Ok(())) => Ok(Replicated { fleet: self.clone(), name, state: PhantomData }),
+            Some(Ok(())) => Ok(Replicated::new(self, name)),
             Some(Err(error)) => Err(JoinError::State(format!("the state '{name}': {error}"))),
             None => Err(JoinError::State(format!("the state '{name}': this member has left"))),
         }
@@ -131,7 +142,7 @@ impl Fleet {
         state: impl AsyncState,
         start: fn(Errand) -> io::Result<()>,
     ) -> Result<Replicated<S>, JoinError> {
-        let replicated = Replicated { fleet: self.clone(), name: name.clone(), state: PhantomData };
+        let replicated = Replicated::new(self, name.clone());
         let ((give, work), (failed, failure)) = (mpsc::unbounded_channel(), oneshot::channel());
         let lane =
             Lane { name: name.clone(), me: Config::number(self.name()), state, work, post: Post::clone(&self.line) };
@@ -144,7 +155,7 @@ impl Fleet {
             Some(false) => "this member has one of that name already".to_owned(),
             None => "this member has left".to_owned(),
         };
-        Err(JoinError::State(format!("the state '{}': {reason}", replicated.name)))
+        Err(JoinError::State(format!("the state '{}': {reason}", replicated.of.name)))
     }
 
     /// Waits until this member's copies hold every change that was done before the question.

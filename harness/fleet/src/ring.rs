@@ -1,158 +1,208 @@
-//! The thread that serves the ring, [turn](harness_drive::turn) by turn.
+//! The member's place in the ring, served [turn](harness_drive::turn) by turn.
 //!
-//! A token that is late costs a member its place. So nothing here waits for a disk, or runs what users have written: their states and what handles ask
-//! are the business of the [services' loop](super::engine). Two [bounded queues](harness_drive::queues) connect the loops. Services that have much under
-//! way keep the rest to themselves.
+//! The [services' loop](super::engine) serves it between its own steps, so a command changes threads only at its sender. But these steps run what users have
+//! written, and a token that is late costs a member its place. So while one of them takes long, a deputy serves the ring, and keeps what it hears.
 
 use super::clock;
-use super::engine::{Input, Log, News};
+use super::engine::Log;
 use super::store::Job;
 use bytes::Bytes;
 use harness_drive::keys;
-use harness_drive::queues::{self, Backlog, ENVELOPE, Ordered, Orders};
+use harness_drive::queues::{Backlog, Ordered, Orders};
 use harness_drive::ring::RingError;
 use harness_drive::transport::Transport;
 use harness_drive::turn::{self, Attention, Driver};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
 use std::ops::ControlFlow;
 use std::os::fd::{AsFd, BorrowedFd};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::mpsc::{self, TryRecvError};
-use std::thread;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, TryLockError, mpsc};
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use totem_core::config::{Config, ControlOutput, CryptoPhase};
 use totem_core::groups::ConnectionId;
-use totem_core::member::{Busy, Member, NodeList, Output, Signs};
+use totem_core::link::Lapse;
+use totem_core::member::{Busy, Lists, Member, NodeList, Output, Signs};
 use totem_core::quorum::Level;
 use totem_core::ring::{Guarantee, Visit};
+use totem_core::services::Services;
 use totem_core::wire::NodeId;
 
 /// How long one thing may keep the services busy before the ring listens no more: others wait for this member's word when somebody comes or goes.
 pub(super) const STUCK: Duration = Duration::from_secs(10);
-/// Bytes of messages that may wait for the token before the services keep the next ones.
-const UNSENT: usize = 256 << 10;
 /// How often the others are told of a changed secret, until all know it.
 const REKEY: Duration = Duration::from_secs(1);
-/// How soon the services hear of tokens that bring them nothing: each prolongs the lease by as much as it is later.
-const NEWS: Duration = Duration::from_millis(2);
+/// The deputy looks this many times in each member's share of the token timeout, and comes at its second look at the latest.
+const LOOKS: u32 = 32;
+/// The longest time between two looks. A member that leaves waits for the next.
+const GRACE: Duration = Duration::from_millis(10);
 
 /// What the ring is told.
 pub(super) enum Order {
-    Send(Bytes, Guarantee),
-    /// The number of a ring is on disk.
-    Stored(u64),
     /// Members or addresses are others, and these ports differ from those of the links.
     Configure(Box<Config>, BTreeMap<(NodeId, u8), u16>),
     /// The secret is another.
     Secret(Box<Config>),
     /// What to tell others of the members.
     Introduce(NodeList),
-    /// Leave in order.
-    End,
 }
 
-/// What both loops look at.
+/// What the ring says.
+pub(super) enum News {
+    /// Something that concerns the services.
+    Heard(Output),
+    /// A token.
+    Visit(Visit),
+    /// What this machine went through.
+    Lapse(Lapse),
+    /// Members were started with these lists.
+    Lists(Box<Lists>),
+    /// What became of another secret.
+    Secret(Result<(), String>),
+}
+
+/// A time that both threads look at, or none.
 #[derive(Default)]
-struct Shared {
-    /// What was told and not taken yet.
-    behind: Backlog,
-    /// Since when the services are busy with one thing, in nanoseconds of the clock; 0 if they are not.
-    busy: AtomicU64,
-    /// Bytes of messages that wait for the token.
-    unsent: AtomicUsize,
-    /// The services have more to send.
-    waiting: AtomicBool,
-}
+struct Noted(AtomicU64);
 
-/// The services' end.
-pub(super) struct Ring {
-    orders: Orders<Order>,
-    shared: Arc<Shared>,
-    thread: Option<thread::JoinHandle<()>>,
-}
+impl Noted {
+    fn set(&self, time: Option<Duration>) {
+        self.0.store(time.map_or(0, |time| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)), Ordering::Release);
+    }
 
-/// Tells the ring what is on disk.
-pub(super) struct Bell(Orders<Order>);
+    fn get(&self) -> Option<Duration> {
+        Some(Duration::from_nanos(self.0.load(Ordering::Acquire))).filter(|time| !time.is_zero())
+    }
 
-impl Bell {
-    pub(super) fn stored(&self, number: u64) {
-        self.0.give(Order::Stored(number));
+    /// Whether it is a reading of the clock that is at least so old.
+    fn is_older(&self, age: Duration) -> bool {
+        self.get().is_some_and(|since| clock::now().saturating_sub(since) >= age)
     }
 }
 
-/// What the loop is made of, but for the member, which is given to it when it starts.
+/// How the services are doing.
+#[derive(Default)]
+struct Shared {
+    /// What was heard and not taken yet.
+    behind: Backlog,
+    /// Since when they are busy with one thing.
+    busy: Noted,
+    /// Since when they have not served the ring.
+    away: Noted,
+    /// How long they may be away.
+    grace: Noted,
+    ended: AtomicBool,
+}
+
+/// The member and its sockets. Whoever has the lock serves them.
+struct Place {
+    driver: Loop,
+    transport: Transport,
+    failed: Option<RingError>,
+}
+
+impl Place {
+    fn turn(&mut self) {
+        if self.failed.is_none() {
+            self.failed = turn::turn(&mut self.driver, &mut self.transport).err();
+        }
+    }
+
+    fn carry_out(&mut self) {
+        if let Err(error) = turn::carry_out(&mut self.driver, &mut self.transport) {
+            self.failed.get_or_insert(error);
+        }
+    }
+}
+
+/// What the place is made of.
 pub(super) struct Parts {
+    pub(super) member: Member,
     pub(super) transport: Transport,
     pub(super) log: Log,
-    ordered: Ordered<Order>,
+}
+
+/// Wakes whoever waits at the sockets.
+pub(super) type Bell = Orders<()>;
+
+/// The services' end. Dropped, the member has left in order: its last datagram is sent, and its address is free. So it is when somebody's state has
+/// panicked, and the others need not wait for a member that says nothing more.
+pub(super) struct Ring {
+    place: Arc<Mutex<Place>>,
     shared: Arc<Shared>,
+    /// Numbers of rings that are on disk. It also wakes the deputy.
+    stored: Orders<u64>,
+    deputy: Option<JoinHandle<()>>,
 }
 
 impl Ring {
-    /// The two ends.
-    pub(super) fn new(transport: Transport, log: Log) -> io::Result<(Ring, Parts)> {
-        let (orders, ordered) = queues::orders()?;
-        let shared = Arc::new(Shared::default());
-        let parts = Parts { transport, log, ordered, shared: shared.clone() };
-        Ok((Ring { orders, shared, thread: None }, parts))
-    }
-
-    /// Starts the loop. It tells the services what it hears, and the disk which numbers of rings to keep.
+    /// Takes the place. `rung` ends the services' waits, and `disk` gets the numbers of rings to keep; `stored` are the two ends of its answers.
     pub(super) fn start(
-        &mut self,
-        parts: Parts,
-        member: Member,
+        Parts { mut member, transport, log }: Parts,
         connection: Option<ConnectionId>,
-        say: mpsc::Sender<Input>,
+        rung: Ordered<()>,
         disk: Option<mpsc::Sender<Job>>,
-    ) -> io::Result<()> {
-        let Parts { transport, log, ordered, shared } = parts;
-        let serve = Loop {
+        stored: (Orders<u64>, Ordered<u64>),
+    ) -> io::Result<Ring> {
+        // Whoever has ended is missed at once. What it held is safe: the others wait for the end of its lease, however they know. [SV-12.3]
+        let mut signs = Signs::default();
+        signs.closed_ports = true;
+        member.heed(signs);
+        let shared = Arc::new(Shared::default());
+        let driver = Loop {
             member,
             connection,
-            ordered,
-            shared,
+            server: Server::Deputy,
+            rung,
+            stored: stored.1,
+            shared: shared.clone(),
             log,
-            say,
             disk,
-            unsent: VecDeque::new(),
+            refused: None,
             news: Vec::new(),
             untold: None,
-            told: None,
-            told_at: Duration::ZERO,
+            visit: None,
             listening: true,
             rekeying: None,
         };
-        self.thread = Some(thread::Builder::new().name("fleet".to_owned()).spawn(move || serve.run(transport))?);
-        Ok(())
+        let place = Arc::new(Mutex::new(Place { driver, transport, failed: None }));
+        let (served, seen) = (place.clone(), shared.clone());
+        let deputy = thread::Builder::new().name("fleet-deputy".to_owned()).spawn(move || stand_by(&served, &seen))?;
+        Ok(Ring { place, shared, stored: stored.0, deputy: Some(deputy) })
     }
 
-    /// What tells it of the disk.
-    pub(super) fn bell(&self) -> Bell {
-        Bell(self.orders.clone())
+    /// Sends what the services have to send and obeys the orders. Then it waits for news or the bell, until `due` at most. `None` if there is no ring any more.
+    pub(super) fn serve(&self, services: &mut Services, orders: &mut Vec<Order>, due: Duration) -> Option<Vec<News>> {
+        let mut place = self.relieve()?;
+        place.driver.server = Server::Services { due };
+        place.driver.obey(orders);
+        place.driver.send(services);
+        place.carry_out();
+        place.turn();
+        let driver = &mut place.driver;
+        driver.tell_visit();
+        let (news, config) = (std::mem::take(&mut driver.news), driver.member.config());
+        let members = u32::try_from(config.peers.len()).unwrap_or(u32::MAX).max(1);
+        self.shared.grace.set(Some(GRACE.min(config.ring.timers.token / LOOKS / members)));
+        let goes_on = place.failed.is_none();
+        drop(place);
+        self.shared.away.set(Some(clock::now()));
+        // This costs nothing unless the deputy has found nothing going on at its last look.
+        self.deputy.iter().for_each(|deputy| deputy.thread().unpark());
+        goes_on.then_some(news)
     }
 
-    pub(super) fn order(&self, order: Order) {
-        self.orders.give(order);
-    }
-
-    /// Hands over what the services have to send, as long as not too much waits for the token.
-    pub(super) fn send(&self, mut next: impl FnMut() -> Option<(Bytes, Guarantee)>) {
-        let mut any = false;
-        self.shared.waiting.store(true, Ordering::Relaxed);
-        while self.shared.unsent.load(Ordering::Relaxed) < UNSENT {
-            let Some((message, guarantee)) = next() else {
-                self.shared.waiting.store(false, Ordering::Relaxed);
-                break;
-            };
-            any = true;
-            self.shared.unsent.fetch_add(ENVELOPE + message.len(), Ordering::Relaxed);
-            self.orders.leave(Order::Send(message, guarantee));
-        }
-        if any {
-            self.orders.wake();
+    /// Takes the place back; `None` after a panic there.
+    fn relieve(&self) -> Option<MutexGuard<'_, Place>> {
+        self.shared.away.set(None);
+        self.busy(None);
+        match self.place.try_lock() {
+            Err(TryLockError::WouldBlock) => {
+                self.stored.wake();
+                self.place.lock().ok()
+            }
+            free => free.ok(),
         }
     }
 
@@ -163,24 +213,45 @@ impl Ring {
 
     /// The services begin something that may take long, or have ended it.
     pub(super) fn busy(&self, since: Option<Duration>) {
-        let nanos = since.map_or(0, |at| u64::try_from(at.as_nanos()).unwrap_or(u64::MAX));
-        self.shared.busy.store(nanos, Ordering::Relaxed);
-    }
-
-    /// Leaves in order. Returns when the last datagram has left, and the address is free.
-    pub(super) fn end(&mut self) {
-        self.order(Order::End);
-        if let Some(thread) = self.thread.take() {
-            // It panicked, then, and there is nothing to wait for.
-            let _ = thread.join();
-        }
+        self.shared.busy.set(since);
     }
 }
 
 impl Drop for Ring {
-    /// Also when somebody's state has panicked: the others need not wait for a member that says nothing more.
     fn drop(&mut self) {
-        self.end();
+        if let Some(mut place) = self.relieve() {
+            place.driver.member.shutdown(clock::now());
+            place.carry_out();
+            if let Some(error) = &place.failed {
+                (place.driver.log)(&format!("sockets cannot be read any more: {error}"));
+            }
+        }
+        self.shared.ended.store(true, Ordering::Release);
+        if let Some(deputy) = self.deputy.take() {
+            deputy.thread().unpark();
+            // It panicked, then, and there is nothing to wait for.
+            let _ = deputy.join();
+        }
+    }
+}
+
+/// The deputy's life: it serves the ring whenever the services are away for too long. Each time that they leave, they unpark it.
+fn stand_by(place: &Mutex<Place>, shared: &Shared) {
+    loop {
+        thread::park();
+        if shared.ended.load(Ordering::Acquire) {
+            return;
+        }
+        let grace = shared.grace.get().unwrap_or_default();
+        thread::sleep(grace);
+        if shared.away.is_older(grace)
+            && let Ok(mut place) = place.try_lock()
+        {
+            place.driver.server = Server::Deputy;
+            while shared.away.get().is_some() && place.failed.is_none() {
+                place.turn();
+            }
+        }
     }
 }
 
@@ -198,23 +269,35 @@ pub(super) fn reconfigure(
     }
 }
 
+/// Who serves the ring.
+#[derive(Clone, Copy)]
+enum Server {
+    /// The services, who have something to do at this time.
+    Services {
+        due: Duration,
+    },
+    Deputy,
+}
+
 struct Loop {
     member: Member,
     connection: Option<ConnectionId>,
-    ordered: Ordered<Order>,
+    server: Server,
+    /// Readable when the services have an input.
+    rung: Ordered<()>,
+    /// Numbers of rings that are on disk. Readable also when the services are back.
+    stored: Ordered<u64>,
     shared: Arc<Shared>,
     log: Log,
-    say: mpsc::Sender<Input>,
     disk: Option<mpsc::Sender<Job>>,
-    /// Messages that the ring does not take yet.
-    unsent: VecDeque<(Bytes, Guarantee)>,
-    /// What the services hear as soon as all datagrams have left.
+    /// A message that the ring does not take yet. The services keep the next ones to themselves.
+    refused: Option<(Bytes, Guarantee)>,
+    /// What the services hear next.
     news: Vec<News>,
-    /// The last token, while the services have not heard of it.
+    /// The last token, while it is not among the news.
     untold: Option<Visit>,
-    /// The last one that they have heard of, and when.
-    told: Option<Visit>,
-    told_at: Duration,
+    /// Its number.
+    visit: Option<u64>,
     /// Whether the services followed when the last turn began.
     listening: bool,
     /// Another secret that is to come into use, and when the others are told again.
@@ -232,8 +315,8 @@ impl Driver for Loop {
         clock::now
     }
 
-    fn attention(&mut self, now: Duration) -> Attention {
-        let listening = self.is_heard(now);
+    fn attention(&mut self, _: Duration) -> Attention {
+        let listening = !self.shared.busy.is_older(STUCK) && !self.shared.behind.is_full();
         if std::mem::replace(&mut self.listening, listening) && !listening {
             (self.log)(
                 "this member cannot keep up: a state's apply or read takes too long. It is back when that has ended",
@@ -243,30 +326,39 @@ impl Driver for Loop {
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        self.rekeying.as_ref().map(|(_, again)| *again)
+        let due = match self.server {
+            Server::Services { .. } if !self.news.is_empty() || self.untold.is_some() => Some(Duration::ZERO),
+            Server::Services { due } => Some(due),
+            Server::Deputy => None,
+        };
+        self.rekeying.as_ref().map(|(_, again)| *again).into_iter().chain(due).min()
     }
 
     fn fds(&self) -> Vec<BorrowedFd<'_>> {
-        vec![self.ordered.as_fd()]
+        vec![match self.server {
+            Server::Services { .. } => self.rung.as_fd(),
+            Server::Deputy => self.stored.as_fd(),
+        }]
     }
 
     fn woken(&mut self, _: &mut Transport, _: Option<Duration>, ready: &[bool]) -> ControlFlow<()> {
-        if ready[0] { self.obey() } else { ControlFlow::Continue(()) }
+        match self.server {
+            Server::Services { .. } if ready[0] => self.rung.silence(),
+            Server::Deputy if ready[0] => self.stored.silence(),
+            _ => {}
+        }
+        while let Ok(number) = self.stored.take() {
+            self.member.handle_stored(number);
+        }
+        ControlFlow::Continue(())
     }
 
     fn offer(&mut self) -> bool {
-        let Some(connection) = self.connection.filter(|_| !self.unsent.is_empty()) else { return false };
-        let mut taken = 0;
-        while let Some((message, guarantee)) = self.unsent.front() {
-            match self.member.multicast(connection, message.clone(), *guarantee) {
-                Ok(()) | Err(Busy::Refused(_)) => taken += ENVELOPE + message.len(),
-                // After the next visit of the token, or the end of synchronisation.
-                Err(_) => break,
-            }
-            self.unsent.pop_front();
-        }
-        self.shared.unsent.fetch_sub(taken, Ordering::Relaxed);
-        taken > 0
+        let (Some(connection), Some((message, guarantee))) = (self.connection, &self.refused) else { return false };
+        // Otherwise after the next visit of the token, or the end of synchronisation.
+        let taken =
+            matches!(self.member.multicast(connection, message.clone(), *guarantee), Ok(()) | Err(Busy::Refused(_)));
+        self.refused.take_if(|_| taken).is_some()
     }
 
     fn poll_output(&mut self) -> Option<Output> {
@@ -303,10 +395,6 @@ impl Driver for Loop {
 
     fn sent(&mut self) {
         self.news.extend(self.member.poll_lists().map(|lists| News::Lists(Box::new(lists))));
-        // Only here, and all at once: whoever is woken may take the processor, and the token would wait.
-        if !self.news.is_empty() {
-            let _ = self.say.send(Input::News(std::mem::take(&mut self.news)));
-        }
     }
 
     fn work(&mut self, _: &[bool]) -> bool {
@@ -319,41 +407,24 @@ impl Driver for Loop {
 }
 
 impl Loop {
-    fn run(mut self, mut transport: Transport) {
-        // Whoever has ended is missed at once. What it held is safe: the others wait for the end of its lease, however they know. [SV-12.3]
-        let mut signs = Signs::default();
-        signs.closed_ports = true;
-        self.member.heed(signs);
-        let served = turn::run(&mut self, &mut transport);
-        self.member.shutdown(clock::now());
-        if let Err(error) = served.and(turn::carry_out(&mut self, &mut transport)) {
-            (self.log)(&format!("sockets cannot be read any more: {error}"));
-        }
-        // The services are gone, or hear of it here.
-        let _ = self.say.send(Input::Ended);
-    }
-
-    /// Whether the services follow.
-    fn is_heard(&self, now: Duration) -> bool {
-        let busy = Duration::from_nanos(self.shared.busy.load(Ordering::Relaxed));
-        let stuck = !busy.is_zero() && now.saturating_sub(busy) > STUCK;
-        !stuck && !self.shared.behind.is_full()
-    }
-
-    /// Does what it is told.
-    fn obey(&mut self) -> ControlFlow<()> {
-        self.ordered.silence();
-        loop {
-            match self.ordered.take() {
-                Ok(Order::Send(message, guarantee)) => self.unsent.push_back((message, guarantee)),
-                Ok(Order::Stored(number)) => self.member.handle_stored(number),
-                Ok(Order::Configure(config, ports)) => {
+    fn obey(&mut self, orders: &mut Vec<Order>) {
+        for order in orders.drain(..) {
+            match order {
+                Order::Configure(config, ports) => {
                     reconfigure(&mut self.member, clock::now(), &config, ports, &self.log);
                 }
-                Ok(Order::Introduce(list)) => self.member.introduce(list),
-                Ok(Order::Secret(config)) => self.rekeying = Some((config, Duration::ZERO)),
-                Ok(Order::End) | Err(TryRecvError::Disconnected) => return ControlFlow::Break(()),
-                Err(TryRecvError::Empty) => return ControlFlow::Continue(()),
+                Order::Introduce(list) => self.member.introduce(list),
+                Order::Secret(config) => self.rekeying = Some((config, Duration::ZERO)),
+            }
+        }
+    }
+
+    /// Gives the member all that it takes.
+    fn send(&mut self, services: &mut Services) {
+        loop {
+            self.refused = self.refused.take().or_else(|| services.poll_send());
+            if !self.offer() {
+                return;
             }
         }
     }
@@ -385,28 +456,19 @@ impl Loop {
             Err(error) => Err(error.to_string()),
         };
         self.rekeying = None;
-        let _ = self.say.send(Input::Secret(changed));
+        self.news.push(News::Secret(changed));
     }
 
-    /// The services hear of the last token before anything that came after it, of the last one of each ring, and otherwise of one now and then.
+    /// The services hear of the last token before anything that came after it, of the last one of each ring, and of the last one of all.
     fn note_visit(&mut self) {
-        let visit = self.member.visit().filter(|visit| self.told.is_none_or(|told| told.number != visit.number));
-        let Some(visit) = visit else { return };
+        let Some(visit) = self.member.visit().filter(|visit| self.visit != Some(visit.number)) else { return };
         if self.untold.is_some_and(|untold| untold.ring != visit.ring) {
             self.tell_visit();
         }
-        self.untold = Some(visit);
-        let room = self.shared.unsent.load(Ordering::Relaxed) < UNSENT / 2;
-        let hungry = room && self.shared.waiting.load(Ordering::Relaxed);
-        if hungry || visit.at >= self.told_at + NEWS {
-            self.tell_visit();
-        }
+        (self.untold, self.visit) = (Some(visit), Some(visit.number));
     }
 
     fn tell_visit(&mut self) {
-        if let Some(visit) = self.untold.take() {
-            (self.told, self.told_at) = (Some(visit), visit.at);
-            self.news.push(News::Visit(visit));
-        }
+        self.news.extend(self.untold.take().map(News::Visit));
     }
 }

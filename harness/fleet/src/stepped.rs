@@ -232,7 +232,6 @@ impl Running {
                         reconfigure(member, now, &config, ports, &core.log);
                     }
                     Order::Secret(_) => core.secret_changed(Err("a simulated fleet has none".to_owned())),
-                    Order::Send(..) | Order::Stored(_) | Order::End => {}
                 }
             }
             heard |= any;
@@ -254,9 +253,10 @@ impl Running {
             let input = self.inputs.get_mut().unwrap_or_else(PoisonError::into_inner).try_recv();
             match input {
                 Ok(Input::Wish(wish)) => wish(&mut self.core),
+                Ok(Input::Request(request, asker)) => self.core.request(request, asker),
                 Ok(Input::Alone) => self.core.leave(None),
-                // Only threads say the rest.
-                Ok(_) => {}
+                // Only a disk's thread says that.
+                Ok(Input::Stored(_)) => {}
                 Err(_) => return any,
             }
             any = true;

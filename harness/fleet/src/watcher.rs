@@ -51,6 +51,7 @@ fn serve(core: &mut Core, inputs: &mpsc::Receiver<Input>) {
     while !core.is_gone() {
         match inputs.recv_timeout(core.review.due.saturating_sub(clock::now())) {
             Ok(Input::Wish(wish)) => wish(core),
+            Ok(Input::Request(request, asker)) => core.request(request, asker),
             Ok(_) | Err(RecvTimeoutError::Disconnected) => core.leave(None),
             Err(RecvTimeoutError::Timeout) => {}
         }
