@@ -163,12 +163,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
                 .nodes(&["n1", "n2", "n3"])
                 .shared(move || History::open(&file))
                 .program(move |fleet, place| work(fleet, place.shared(), stale))
-                .faults(&Faults {
-                    from: Duration::from_secs(3),
-                    until: Duration::from_secs(30),
-                    partition: 10,
-                    ..Faults::standard()
-                })
+                .faults(&Faults { partition: 10, ..Faults::dense() })
                 .seeds(seeds.parse()?)
                 .run()?;
         }

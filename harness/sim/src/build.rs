@@ -120,6 +120,7 @@ pub struct Builder {
     /// The longest limit of [`back_within`](Self::back_within).
     pub(super) allowed_outage: Duration,
     pub(super) seeds: u64,
+    pub(super) threads: usize,
     pub(super) until: Option<Duration>,
 }
 
@@ -159,6 +160,7 @@ impl Builder {
             single_losses: false,
             allowed_outage: Duration::ZERO,
             seeds: 1,
+            threads: 1,
             until: None,
         }
     }
@@ -241,6 +243,14 @@ impl Builder {
     #[must_use]
     pub fn seeds(mut self, count: u64) -> Self {
         self.seeds = count;
+        self
+    }
+
+    /// Runs the [seeds](Self::seeds) side by side, on all processors. The result is the same, unless the test's runs share more than each gets from
+    /// [`shared`](Self::shared): a file, or a `static`.
+    #[must_use]
+    pub fn in_parallel(mut self) -> Self {
+        self.threads = std::thread::available_parallelism().map_or(1, usize::from);
         self
     }
 

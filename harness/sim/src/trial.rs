@@ -3,9 +3,11 @@
 use super::scenario::{At, Event, at};
 use super::story::shorten;
 use super::{BuildError, Builder, Ordinary, Simulation, check};
-use std::fmt;
-use std::panic::Location;
+use std::ops::RangeInclusive;
+use std::panic::{self, AssertUnwindSafe, Location};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+use std::{fmt, iter, thread};
 
 /// The environment variable that selects a single seed.
 const SEED: &str = "METRONOME_SEED";
@@ -96,6 +98,29 @@ struct Broken {
     at_end: bool,
 }
 
+/// What is found at the lowest seed at which something is, by so many threads.
+fn first<T: Send>(mut seeds: RangeInclusive<u64>, threads: usize, find: impl Fn(u64) -> Option<T> + Sync) -> Option<T> {
+    if threads <= 1 {
+        return seeds.find_map(find);
+    }
+    // They are handed out in order, so all below one that has failed are under way or done.
+    let left = Mutex::new(Some(seeds));
+    let left = || left.lock().unwrap_or_else(PoisonError::into_inner);
+    let work = || {
+        let next = || left().as_mut()?.next();
+        let found =
+            panic::catch_unwind(AssertUnwindSafe(|| iter::from_fn(next).find_map(|seed| Some((seed, find(seed)?)))));
+        *left() = None;
+        found
+    };
+    let ends: Vec<_> = thread::scope(|scope| {
+        let others: Vec<_> = (1..threads).map(|_| scope.spawn(work)).collect();
+        iter::once(work()).chain(others.into_iter().map(|other| other.join().unwrap_or_else(Err))).collect()
+    });
+    let found = ends.into_iter().filter_map(|end| end.unwrap_or_else(|panic| panic::resume_unwind(panic)));
+    found.min_by_key(|(seed, _)| *seed).map(|(_, found)| found)
+}
+
 impl Builder {
     /// Runs the test with its seeds until one fails. Then the events that led there are shortened, and [`TestError`] has them together with the command
     /// that repeats the failure. `Ok` means that all rules and the engine's own safety invariants held, and that the cluster came to rest after random
@@ -113,14 +138,17 @@ impl Builder {
             }
             Err(_) => self.seed..=self.seed.saturating_add(self.seeds.saturating_sub(1)),
         };
-        for seed in seeds {
+        let tried = |seed| {
             let drawn = self.drawn(seed)?;
             let end = self.end(&drawn);
-            if let (_, Some(broken)) = self.once(seed, &drawn, end)? {
-                return Err(TestError::Failure(Box::new(self.failure(seed, drawn, end, broken)?)));
+            Ok::<_, BuildError>(self.once(seed, &drawn, end)?.1.map(|broken| (seed, drawn, end, broken)))
+        };
+        match first(seeds, self.threads, |seed| tried(seed).transpose()).transpose()? {
+            Some((seed, drawn, end, broken)) => {
+                Err(TestError::Failure(Box::new(self.failure(seed, drawn, end, broken)?)))
             }
+            None => Ok(()),
         }
-        Ok(())
     }
 
     /// Like [`run`](Self::run), for the last line of a `#[test]`.
@@ -213,6 +241,16 @@ mod tests {
     use bytes::Bytes;
     use std::sync::atomic::{AtomicUsize, Ordering};
     use totem_core::services::{self, Outcome, Snapshot, State};
+
+    #[test]
+    fn threads_find_the_lowest_seed_also_when_a_higher_one_is_quicker() {
+        let higher = std::sync::Barrier::new(2);
+        let find = |seed| [5, 8].contains(&seed).then(|| higher.wait()).map(|_| seed);
+        assert_eq!(first(1..=u64::MAX, 3, find), Some(5));
+        let tried = AtomicUsize::new(0);
+        assert_eq!(first(1..=50, 3, |_| (tried.fetch_add(1, Ordering::Relaxed) == 50).then_some(())), None);
+        assert_eq!(tried.into_inner(), 50);
+    }
 
     /// Counts starts in the whole cluster.
     #[derive(Default)]
