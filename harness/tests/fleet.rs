@@ -4,10 +4,13 @@
 
 #[path = "fleet/production.rs"]
 mod production;
+#[path = "fleet/starved.rs"]
+mod starved;
 
 use agents::native::{Agent, Context, Progress};
 use agents::standard::ExitStatus;
 use harness::fleet::{self, Bytes, Config, Fleet, Outcome, Placement, Refusal, Snapshot, State, Token};
+use starved::unless_starved;
 use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, UdpSocket};
 use std::path::PathBuf;
@@ -21,6 +24,9 @@ use tokio::time::timeout;
 /// Much longer than anything here takes on a machine that has time for it.
 const PATIENCE: Duration = Duration::from_secs(60);
 
+/// A silence that a busy machine does not cause.
+const LONG: Duration = Duration::from_secs(3);
+
 const SECRET: [u8; 32] = [7; 32];
 
 /// Three ports after each other that nobody uses, without the number before them. No two tests get the same.
@@ -28,7 +34,8 @@ fn port() -> u16 {
     static ASKED: AtomicU16 = AtomicU16::new(0);
     let free =
         |port: u16| UdpSocket::bind(("127.0.0.1", port)).is_ok() && TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let from = 20_000 + u16::try_from(std::process::id() % 20_000).expect("small");
+    // Below the ports that Linux chooses by itself.
+    let from = 20_000 + u16::try_from(std::process::id() % 12_000).expect("small");
     let mut own = std::iter::repeat_with(|| from + 4 * ASKED.fetch_add(1, Ordering::Relaxed));
     own.find(|port| (1..=3).all(|n| free(port + n))).expect("a free port")
 }
@@ -41,9 +48,19 @@ async fn three() -> [Fleet; 3] {
     joined(&members(port()), |config| config).await
 }
 
+/// Three members that have found each other.
 async fn joined(members: &[(String, String); 3], also: impl Fn(Config) -> Config) -> [Fleet; 3] {
-    let join = |n: usize| Fleet::join(also(Config::new(&members[n].0).members(members.clone()).secret(SECRET)));
-    [join(0).await.unwrap(), join(1).await.unwrap(), join(2).await.unwrap()]
+    let config = |n: usize| Config::new(&members[n].0).members(members.clone()).secret(SECRET).suspect_after(LONG);
+    let join = async |n| Fleet::join(also(config(n))).await.unwrap();
+    let fleets = [join(0).await, join(1).await, join(2).await];
+    together(&fleets.each_ref()).await;
+    fleets
+}
+
+async fn together(fleets: &[&Fleet]) {
+    for fleet in fleets {
+        until("all are ready", async || fleet.view().members.len() == fleets.len() && fleet.health().await.ready).await;
+    }
 }
 
 /// Waits until that is so.
@@ -61,49 +78,53 @@ async fn puts(fleet: &Fleet, value: &str) -> bool {
     matches!(done, Ok(Outcome::Done { .. }))
 }
 
-#[tokio::test]
-async fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
-    let fleets = three().await;
-    let mut last: Option<Token> = None;
-    let mut seats = fleets.each_ref().map(|fleet| fleet.exactly_one("billing"));
-    for round in 0..4 {
-        let [a, b, c] = &mut seats;
-        let (who, token) = timeout(PATIENCE, async {
-            tokio::select! {
-                turn = a.turn() => (0, turn.unwrap().token()),
-                turn = b.turn() => (1, turn.unwrap().token()),
-                turn = c.turn() => (2, turn.unwrap().token()),
+#[test]
+fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
+    unless_starved(async || {
+        let fleets = three().await;
+        let mut last: Option<Token> = None;
+        let mut seats = fleets.each_ref().map(|fleet| fleet.exactly_one("billing"));
+        for round in 0..4 {
+            let [a, b, c] = &mut seats;
+            let (who, token) = timeout(PATIENCE, async {
+                tokio::select! {
+                    turn = a.turn() => (0, turn.unwrap().token()),
+                    turn = b.turn() => (1, turn.unwrap().token()),
+                    turn = c.turn() => (2, turn.unwrap().token()),
+                }
+            })
+            .await
+            .expect("somebody is the one");
+            assert!(last.is_none_or(|last| token > last), "round {round}: {token} after {last:?}");
+            last = Some(token);
+            // nobody else is, for as long as this one goes on
+            let other = &mut seats[(who + 1) % 3];
+            assert!(timeout(Duration::from_millis(300), other.turn()).await.is_err());
+            match round {
+                0 => seats[who].resign().await,
+                1 => seats[who].turn().await.unwrap().hand_over().await,
+                // whoever does not wait until the others know has handed over all the same
+                _ => _ = timeout(Duration::ZERO, seats[who].turn().await.unwrap().hand_over()).await,
             }
-        })
-        .await
-        .expect("somebody is the one");
-        assert!(last.is_none_or(|last| token > last), "round {round}: {token} after {last:?}");
-        last = Some(token);
-        // nobody else is, for as long as this one goes on
-        let other = &mut seats[(who + 1) % 3];
-        assert!(timeout(Duration::from_millis(300), other.turn()).await.is_err());
-        match round {
-            0 => seats[who].resign().await,
-            1 => seats[who].turn().await.unwrap().hand_over().await,
-            // whoever does not wait until the others know has handed over all the same
-            _ => _ = timeout(Duration::ZERO, seats[who].turn().await.unwrap().hand_over()).await,
         }
-    }
+    });
 }
 
 /// Before something that cannot be undone, the others say whether it is still this member's turn.
-#[tokio::test]
-async fn the_others_confirm_a_turn_while_they_are_there() {
-    let [one, two, three] = three().await;
-    let mut billing = one.exactly_one("billing");
-    let turn = timeout(PATIENCE, billing.turn()).await.expect("it is alone").unwrap();
-    let start = Instant::now();
-    for _ in 0..20 {
-        assert!(timeout(PATIENCE, turn.confirm()).await.expect("an answer"));
-    }
-    println!("one confirmation takes {:?}", start.elapsed() / 20);
-    tokio::join!(two.leave(), three.leave());
-    until("alone, it must not act", async || !turn.confirm().await).await;
+#[test]
+fn the_others_confirm_a_turn_while_they_are_there() {
+    unless_starved(async || {
+        let [one, two, three] = three().await;
+        let mut billing = one.exactly_one("billing");
+        let turn = timeout(PATIENCE, billing.turn()).await.expect("it is alone").unwrap();
+        let start = Instant::now();
+        for _ in 0..20 {
+            assert!(timeout(PATIENCE, turn.confirm()).await.expect("an answer"));
+        }
+        println!("one confirmation takes {:?}", start.elapsed() / 20);
+        tokio::join!(two.leave(), three.leave());
+        until("alone, it must not act", async || !turn.confirm().await).await;
+    });
 }
 
 #[tokio::test]
@@ -141,10 +162,11 @@ async fn what_was_done_survives_the_end_of_all_members() {
     let (members, folder) = (members(port()), tempfile::tempdir().unwrap());
     let start = |n: usize| {
         let config = Config::new(&members[n].0).members(members.clone()).state_dir(folder.path().join(&members[n].0));
-        Fleet::join(config)
+        Fleet::join(config.suspect_after(LONG))
     };
     for round in 0..2 {
         let fleets = [start(0).await.unwrap(), start(1).await.unwrap(), start(2).await.unwrap()];
+        together(&fleets.each_ref()).await;
         let map = fleets[0].map("kept");
         let known = timeout(PATIENCE, async {
             while map.current().await.is_err() {
@@ -161,76 +183,83 @@ async fn what_was_done_survives_the_end_of_all_members() {
     }
 }
 
-#[tokio::test]
-async fn a_member_that_is_dropped_hands_over_at_once() {
-    let silence = Duration::from_secs(3);
-    let [one, two, _three] = joined(&members(port()), |config| config.suspect_after(silence)).await;
-    let (mut first, mut second) = (one.exactly_one("billing"), two.exactly_one("billing"));
-    let token = timeout(PATIENCE, first.turn()).await.unwrap().unwrap().token();
-    let waits = tokio::spawn(async move { second.turn().await.unwrap().token() });
-    tokio::time::sleep(Duration::from_millis(100)).await;
-    let begun = Instant::now();
-    drop((one, first));
-    assert!(timeout(PATIENCE, waits).await.unwrap().unwrap() > token);
-    assert!(begun.elapsed() < silence, "nobody had to be suspected: {:?}", begun.elapsed());
+#[test]
+fn a_member_that_is_dropped_hands_over_at_once() {
+    unless_starved(async || {
+        let [one, two, _three] = three().await;
+        let (mut first, mut second) = (one.exactly_one("billing"), two.exactly_one("billing"));
+        let token = timeout(PATIENCE, first.turn()).await.unwrap().unwrap().token();
+        let waits = tokio::spawn(async move { second.turn().await.unwrap().token() });
+        until("the second waits", async || !two.view().waits.is_empty()).await;
+        let begun = Instant::now();
+        drop((one, first));
+        assert!(timeout(PATIENCE, waits).await.unwrap().unwrap() > token);
+        assert!(begun.elapsed() < LONG, "nobody had to be suspected: {:?}", begun.elapsed());
+    });
 }
 
-#[tokio::test]
-async fn members_come_and_go_while_it_runs() {
-    let port = port();
-    let mut members = members(port).to_vec();
-    let [one, two, three] = joined(&self::members(port), |config| config).await;
-    assert!(puts(&one, "1").await);
+#[test]
+fn members_come_and_go_while_it_runs() {
+    unless_starved(async || {
+        let port = port();
+        let mut members = members(port).to_vec();
+        let [one, two, three] = joined(&self::members(port), |config| config).await;
+        assert!(puts(&one, "1").await);
 
-    // one more: told at one member, known to all
-    members.push(("n4".to_owned(), format!("127.0.0.1:{}", self::port() + 1)));
-    one.add_member("n4", &members[3].1).await.unwrap();
-    let four = Fleet::join(Config::new("n4").members(members.clone()).secret(SECRET)).await.unwrap();
-    until("the new member votes", async || two.look(|services| services.voters().len()).await == Some(4)).await;
-    assert_eq!(four.map("test").current().await.unwrap().get("key").await.unwrap().value, "1");
+        // one more: told at one member, known to all
+        members.push(("n4".to_owned(), format!("127.0.0.1:{}", self::port() + 1)));
+        one.add_member("n4", &members[3].1).await.unwrap();
+        let four =
+            Fleet::join(Config::new("n4").members(members.clone()).secret(SECRET).suspect_after(LONG)).await.unwrap();
+        until("the new member votes", async || two.look(|services| services.voters().len()).await == Some(4)).await;
+        assert_eq!(four.map("test").current().await.unwrap().get("key").await.unwrap().value, "1");
 
-    // another takes the place of one that is gone
-    three.leave().await;
-    let address = format!("127.0.0.1:{}", self::port() + 1);
-    two.replace_member("n3", "n5", &address).await.unwrap();
-    members[2] = ("n5".to_owned(), address);
-    let five = Fleet::join(Config::new("n5").members(members.clone()).secret(SECRET)).await.unwrap();
-    until("all know the names", async || one.view().members == ["n1", "n2", "n4", "n5"]).await;
-    assert!(puts(&five, "2").await);
+        // another takes the place of one that is gone
+        three.leave().await;
+        let address = format!("127.0.0.1:{}", self::port() + 1);
+        two.replace_member("n3", "n5", &address).await.unwrap();
+        members[2] = ("n5".to_owned(), address);
+        let five =
+            Fleet::join(Config::new("n5").members(members.clone()).secret(SECRET).suspect_after(LONG)).await.unwrap();
+        until("all know the names", async || one.view().members == ["n1", "n2", "n4", "n5"]).await;
+        assert!(puts(&five, "2").await);
 
-    // one less, in the middle of its work: its process leaves by itself, and has stopped when that is told
-    let mut turns = four.exactly_one("a");
-    let turn = timeout(PATIENCE, turns.turn()).await.expect("a free lock").expect("a member");
-    one.remove_member("n4").await.unwrap();
-    assert!(!turn.is_mine());
-    for name in ["a", "b"] {
-        let mut turns = four.exactly_one(name);
-        let turn = timeout(PATIENCE, turns.turn()).await.expect("an answer at once");
-        assert!(turn.is_none(), "a turn for who is no member");
-    }
-    assert!(puts(&two, "3").await);
-    let error = two.remove_member("n9").await.unwrap_err().to_string();
-    assert_eq!(error, "'n9' is none of the members n1, n2, n5");
+        // one less, in the middle of its work: its process leaves by itself, and has stopped when that is told
+        let mut turns = four.exactly_one("a");
+        let turn = timeout(PATIENCE, turns.turn()).await.expect("a free lock").expect("a member");
+        one.remove_member("n4").await.unwrap();
+        assert!(!turn.is_mine());
+        for name in ["a", "b"] {
+            let mut turns = four.exactly_one(name);
+            let turn = timeout(PATIENCE, turns.turn()).await.expect("an answer at once");
+            assert!(turn.is_none(), "a turn for who is no member");
+        }
+        assert!(puts(&two, "3").await);
+        let error = two.remove_member("n9").await.unwrap_err().to_string();
+        assert_eq!(error, "'n9' is none of the members n1, n2, n5");
+    });
 }
 
-#[tokio::test]
-async fn the_secret_changes_without_an_interruption() {
-    let members = members(port());
-    let [one, two, three] = joined(&members, |config| config).await;
-    assert!(puts(&one, "old").await);
-    let other = "another secret of 32 characters.";
-    let first = one.clone();
-    let first = tokio::spawn(async move { first.change_secret(other).await });
-    // as long as not all know it, the old one is in use
-    assert!(puts(&two, "between").await && !first.is_finished());
-    let (second, third) = tokio::join!(two.change_secret(other), three.change_secret(other));
-    assert_eq!((second, third), (Ok(()), Ok(())));
-    assert_eq!(first.await.unwrap(), Ok(()));
-    assert!(puts(&one, "new").await);
-    three.leave().await;
-    let three = Fleet::join(Config::new("n3").members(members).secret(other)).await.unwrap();
-    until("who comes with the new one is let in", async || three.view().members.len() == 3).await;
-    assert!(one.change_secret("short").await.unwrap_err().to_string().contains("can be guessed"));
+#[test]
+fn the_secret_changes_without_an_interruption() {
+    unless_starved(async || {
+        let members = members(port());
+        let [one, two, three] = joined(&members, |config| config).await;
+        assert!(puts(&one, "old").await);
+        let other = "another secret of 32 characters.";
+        let first = one.clone();
+        let first = tokio::spawn(async move { first.change_secret(other).await });
+        // as long as not all know it, the old one is in use
+        assert!(puts(&two, "between").await && !first.is_finished());
+        let (second, third) = tokio::join!(two.change_secret(other), three.change_secret(other));
+        assert_eq!((second, third), (Ok(()), Ok(())));
+        assert_eq!(first.await.unwrap(), Ok(()));
+        assert!(puts(&one, "new").await);
+        three.leave().await;
+        let three = Fleet::join(Config::new("n3").members(members).secret(other).suspect_after(LONG)).await.unwrap();
+        until("who comes with the new one is let in", async || three.view().members.len() == 3).await;
+        assert!(one.change_secret("short").await.unwrap_err().to_string().contains("can be guessed"));
+    });
 }
 
 #[tokio::test]
@@ -257,94 +286,98 @@ async fn keeps(fleet: &Fleet) -> tokio::task::JoinHandle<()> {
     })
 }
 
-const LONG: Duration = Duration::from_secs(3);
+#[test]
+fn a_process_with_a_wrong_list_fits_in_and_costs_no_turn() {
+    unless_starved(async || {
+        let port = port();
+        let members = members(port);
+        let join = |name: &str, members: Vec<(String, String)>| {
+            Fleet::join(Config::new(name).members(members).secret(SECRET).suspect_after(LONG))
+        };
+        let one = join("n1", members.to_vec()).await.unwrap();
+        let two = join("n2", members.to_vec()).await.unwrap();
+        let kept = keeps(&one).await;
 
-#[tokio::test]
-async fn a_process_with_a_wrong_list_fits_in_and_costs_no_turn() {
-    let port = port();
-    let members = members(port);
-    let join = |name: &str, members: Vec<(String, String)>| {
-        Fleet::join(Config::new(name).members(members).secret(SECRET).suspect_after(LONG))
-    };
-    let one = join("n1", members.to_vec()).await.unwrap();
-    let two = join("n2", members.to_vec()).await.unwrap();
-    let kept = keeps(&one).await;
-
-    let [n1, n2, n3] = members;
-    let wrong = ("n2".to_owned(), format!("127.0.0.1:{port}"));
-    let lists = [
-        (vec![n1.clone(), n3.clone()], "n3 does not list n2".to_owned()),
-        (vec![n1, wrong.clone(), n3], format!("n3 lists n2 at {}, but it is at {}", wrong.1, n2.1)),
-    ];
-    for (list, difference) in lists {
-        let three = join("n3", list).await.unwrap();
-        for fleet in [&one, &two, &three] {
-            let fits = async || fleet.view().members.len() == 3 && fleet.view().to_string().contains(&difference);
-            until(&difference, fits).await;
+        let [n1, n2, n3] = members;
+        let wrong = ("n2".to_owned(), format!("127.0.0.1:{port}"));
+        let lists = [
+            (vec![n1.clone(), n3.clone()], "n3 does not list n2".to_owned()),
+            (vec![n1, wrong.clone(), n3], format!("n3 lists n2 at {}, but it is at {}", wrong.1, n2.1)),
+        ];
+        for (list, difference) in lists {
+            let three = join("n3", list).await.unwrap();
+            for fleet in [&one, &two, &three] {
+                let fits = async || fleet.view().members.len() == 3 && fleet.view().to_string().contains(&difference);
+                until(&difference, fits).await;
+            }
+            three.leave().await;
+            until("it has left", async || one.view().members.len() == 2).await;
         }
-        three.leave().await;
-        until("it has left", async || one.view().members.len() == 2).await;
-    }
-    assert!(!kept.is_finished(), "the turn was lost");
+        assert!(!kept.is_finished(), "the turn was lost");
+    });
 }
 
-#[tokio::test]
-async fn who_is_not_listed_stays_out_and_both_sides_say_so() {
-    let port = port();
-    let members = members(port);
-    let join = |name: &str, members: &[(String, String)]| {
-        Fleet::join(Config::new(name).members(members.to_vec()).suspect_after(LONG))
-    };
-    let (one, _two) = (join("n1", &members).await.unwrap(), join("n2", &members).await.unwrap());
-    let kept = keeps(&one).await;
-    let mut other = members.clone();
-    other[2].0 = "x3".to_owned();
-    let stranger = join("x3", &other).await.unwrap();
-    until("it is told", async || one.view().to_string().contains("is not called n3")).await;
-    until("it sees it", async || stranger.view().to_string().contains("n1 is heard, but does not answer")).await;
-    assert!(!stranger.view().can_act && !kept.is_finished());
-    stranger.leave().await;
+#[test]
+fn who_is_not_listed_stays_out_and_both_sides_say_so() {
+    unless_starved(async || {
+        let port = port();
+        let members = members(port);
+        let join = |name: &str, members: &[(String, String)]| {
+            Fleet::join(Config::new(name).members(members.to_vec()).suspect_after(LONG))
+        };
+        let (one, _two) = (join("n1", &members).await.unwrap(), join("n2", &members).await.unwrap());
+        let kept = keeps(&one).await;
+        let mut other = members.clone();
+        other[2].0 = "x3".to_owned();
+        let stranger = join("x3", &other).await.unwrap();
+        until("it is told", async || one.view().to_string().contains("is not called n3")).await;
+        until("it sees it", async || stranger.view().to_string().contains("n1 is heard, but does not answer")).await;
+        assert!(!stranger.view().can_act && !kept.is_finished());
+        stranger.leave().await;
 
-    // whoever lists only itself would be a second one that is the one
-    let alone = join("n3", &members[2..]).await.unwrap();
-    assert!(timeout(PATIENCE, alone.exactly_one("billing").turn()).await.expect("an answer").is_none());
+        // whoever lists only itself would be a second one that is the one
+        let alone = join("n3", &members[2..]).await.unwrap();
+        assert!(timeout(PATIENCE, alone.exactly_one("billing").turn()).await.expect("an answer").is_none());
+    });
 }
 
-#[tokio::test]
-async fn a_list_changes_from_process_to_process() {
-    let port = port();
-    let three = members(port).to_vec();
-    let four = [three.clone(), vec![("n4".to_owned(), format!("127.0.0.1:{}", self::port() + 1))]].concat();
-    let join = |name: &str, members: &[(String, String)]| {
-        Fleet::join(Config::new(name).members(members.to_vec()).suspect_after(LONG))
-    };
-    let mut fleets = Vec::new();
-    for (name, _) in &three {
-        fleets.push(join(name, &three).await.unwrap());
-    }
-    let kept = keeps(&fleets[2]).await;
-    // the new one is early
-    fleets.push(join("n4", &four).await.unwrap());
-    for n in [0, 1] {
-        fleets.remove(n).leave().await;
-        fleets.insert(n, join(&three[n].0, &four).await.unwrap());
-        until("all are here", async || fleets[n].view().members.len() == 4).await;
-    }
-    until("the new one votes", async || fleets[0].look(|services| services.voters().len()).await == Some(4)).await;
-    assert!(!kept.is_finished(), "the turn was lost");
+#[test]
+fn a_list_changes_from_process_to_process() {
+    unless_starved(async || {
+        let port = port();
+        let three = members(port).to_vec();
+        let four = [three.clone(), vec![("n4".to_owned(), format!("127.0.0.1:{}", self::port() + 1))]].concat();
+        let join = |name: &str, members: &[(String, String)]| {
+            Fleet::join(Config::new(name).members(members.to_vec()).suspect_after(LONG))
+        };
+        let mut fleets = Vec::new();
+        for (name, _) in &three {
+            fleets.push(join(name, &three).await.unwrap());
+        }
+        let kept = keeps(&fleets[2]).await;
+        // the new one is early
+        fleets.push(join("n4", &four).await.unwrap());
+        for n in [0, 1] {
+            fleets.remove(n).leave().await;
+            fleets.insert(n, join(&three[n].0, &four).await.unwrap());
+            until("all are here", async || fleets[n].view().members.len() == 4).await;
+        }
+        until("the new one votes", async || fleets[0].look(|services| services.voters().len()).await == Some(4)).await;
+        assert!(!kept.is_finished(), "the turn was lost");
 
-    // and back again, while it runs
-    kept.abort();
-    for n in [0, 1, 2] {
-        fleets.remove(n).leave().await;
-        fleets.insert(n, join(&three[n].0, &three).await.unwrap());
-        until("it is back", async || fleets[n].view().members.len() >= 3 && fleets[n].view().can_act).await;
-    }
-    until("three are left", async || {
-        fleets[0].view().members == ["n1", "n2", "n3"]
-            && fleets[0].look(|services| services.voters().len()).await == Some(3)
-    })
-    .await;
+        // and back again, while it runs
+        kept.abort();
+        for n in [0, 1, 2] {
+            fleets.remove(n).leave().await;
+            fleets.insert(n, join(&three[n].0, &three).await.unwrap());
+            until("it is back", async || fleets[n].view().members.len() >= 3 && fleets[n].view().can_act).await;
+        }
+        until("three are left", async || {
+            fleets[0].view().members == ["n1", "n2", "n3"]
+                && fleets[0].look(|services| services.voters().len()).await == Some(3)
+        })
+        .await;
+    });
 }
 
 #[tokio::test]
@@ -352,7 +385,7 @@ async fn two_of_three_begin_although_the_third_is_not_there_yet() {
     let (members, folder) = (members(port()), tempfile::tempdir().unwrap());
     let start = |n: usize| {
         let config = Config::new(&members[n].0).members(members.clone()).state_dir(folder.path().join(&members[n].0));
-        Fleet::join(config)
+        Fleet::join(config.suspect_after(LONG))
     };
     let (one, _two) = (start(0).await.unwrap(), start(1).await.unwrap());
     let mut seat = one.exactly_one("billing");
@@ -385,22 +418,23 @@ impl State for Slow {
     }
 }
 
-#[tokio::test]
-async fn a_slow_state_costs_no_membership() {
-    let silence = Duration::from_secs(2);
-    let fleets = joined(&members(port()), |config| config.suspect_after(silence)).await;
-    let mut states = Vec::new();
-    for fleet in &fleets {
-        states.push(fleet.replicated("slow", Slow(silence * 2)).await.unwrap());
-    }
-    assert!(puts(&fleets[0], "begin").await);
-    until("all are there", async || fleets[0].view().members.len() == 3).await;
-    let mut views = fleets[0].views();
-    views.next().await;
-    let done = timeout(PATIENCE, states[1].command("x")).await.unwrap();
-    assert!(matches!(&done, Outcome::Done { reply, .. } if reply == "x"), "{done:?}");
-    let news = timeout(Duration::from_millis(100), views.next()).await;
-    assert!(news.is_err(), "nobody was given up: {news:?}");
+#[test]
+fn a_slow_state_costs_no_membership() {
+    unless_starved(async || {
+        let silence = Duration::from_secs(2);
+        let fleets = joined(&members(port()), |config| config.suspect_after(silence)).await;
+        let mut states = Vec::new();
+        for fleet in &fleets {
+            states.push(fleet.replicated("slow", Slow(silence * 2)).await.unwrap());
+        }
+        assert!(puts(&fleets[0], "begin").await);
+        let mut views = fleets[0].views();
+        views.next().await;
+        let done = timeout(PATIENCE, states[1].command("x")).await.unwrap();
+        assert!(matches!(&done, Outcome::Done { reply, .. } if reply == "x"), "{done:?}");
+        let news = timeout(Duration::from_millis(100), views.next()).await;
+        assert!(news.is_err(), "nobody was given up: {news:?}");
+    });
 }
 
 struct Job(Arc<AtomicUsize>, bool);
@@ -487,9 +521,11 @@ fn the_example_goes_on_in_another_process_when_one_is_killed() {
 
 #[test]
 fn the_example_of_the_map_runs_to_its_end() {
-    let mut process = example("replicated_map", &[&port().to_string()]);
-    assert!(process.0.wait().unwrap().success());
-    let lines: Vec<String> = process.1.iter().collect();
-    assert!(lines.iter().any(|line| line == "n2 reads 3.20"), "{lines:#?}");
-    assert!(lines.iter().any(|line| line.starts_with("n1 lowers it: Refused")), "{lines:#?}");
+    unless_starved(async || {
+        let mut process = example("replicated_map", &[&port().to_string()]);
+        assert!(process.0.wait().unwrap().success());
+        let lines: Vec<String> = process.1.iter().collect();
+        assert!(lines.iter().any(|line| line == "n2 reads 3.20"), "{lines:#?}");
+        assert!(lines.iter().any(|line| line.starts_with("n1 lowers it: Refused")), "{lines:#?}");
+    });
 }

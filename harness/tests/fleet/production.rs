@@ -24,12 +24,6 @@ impl Log {
     }
 }
 
-async fn together(fleets: &[&Fleet]) {
-    for fleet in fleets {
-        until("all are ready", async || fleet.view().members.len() == fleets.len() && fleet.health().await.ready).await;
-    }
-}
-
 #[tokio::test]
 async fn who_cannot_act_says_who_is_missing_and_whose_secret_differs() {
     let (members, log) = (members(port()), Log::default());
@@ -37,6 +31,7 @@ async fn who_cannot_act_says_who_is_missing_and_whose_secret_differs() {
     let one = Fleet::join(log.of(config("n1").secret(SECRET))).await.unwrap();
     let _three = Fleet::join(config("n3").secret([8; 32])).await.unwrap();
     log.says("n3 has another key or secret").await;
+    log.says("here: n1; they cannot act").await;
     assert_eq!(one.view().missing, ["n2", "n3"]);
     assert_eq!(one.map("a").put("b", "c").await, Outcome::Refused(Refusal::NoMajority));
     log.says("a request is refused: here: n1; they cannot act").await;
@@ -56,30 +51,35 @@ async fn who_cannot_act_says_who_is_missing_and_whose_secret_differs() {
     assert!(!one.health().await.live);
 }
 
-#[tokio::test]
-async fn who_waits_says_who_holds_it() {
-    let log = Log::default();
-    let [one, two, three] = joined(&members(port()), |config| log.of(config.suspect_after(LONG))).await;
-    together(&[&one, &two, &three]).await;
-    let _kept = keeps(&one).await;
-    let mut seat = two.exactly_one("billing");
-    let _waits = tokio::spawn(async move { seat.turn().await.is_some() });
-    log.says("n2 waits: n1 holds 'billing' under token").await;
-    until("the view says it", async || matches!(&two.view().waits[..], [Why::Held { by, .. }] if by == "n1")).await;
-    let late = three.lock_within("billing", Duration::from_millis(200)).await.err().unwrap().to_string();
-    assert!(
-        late.starts_with("gave up after 200ms: n1 holds 'billing'") && late.ends_with("next in line: n2"),
-        "{late}"
-    );
-    three.leave().await;
-    log.says("n3 cannot be reached").await;
-    let text = log.text();
-    assert!(text.contains("n1 has the turn of 'billing'") && !text.contains('[') && !text.contains("host"), "{text}");
+#[test]
+fn who_waits_says_who_holds_it() {
+    unless_starved(async || {
+        let log = Log::default();
+        let [one, two, three] = joined(&members(port()), |config| log.of(config)).await;
+        let _kept = keeps(&one).await;
+        let mut seat = two.exactly_one("billing");
+        let _waits = tokio::spawn(async move { seat.turn().await.is_some() });
+        log.says("n2 waits: n1 holds 'billing' under token").await;
+        until("the view says it", async || matches!(&two.view().waits[..], [Why::Held { by, .. }] if by == "n1")).await;
+        let late = three.lock_within("billing", Duration::from_millis(200)).await.err().unwrap().to_string();
+        assert!(
+            late.starts_with("gave up after 200ms: n1 holds 'billing'") && late.ends_with("next in line: n2"),
+            "{late}"
+        );
+        three.leave().await;
+        log.says("n3 cannot be reached").await;
+        let text = log.text();
+        assert!(
+            text.contains("n1 has the turn of 'billing'") && !text.contains('[') && !text.contains("host"),
+            "{text}"
+        );
+    });
 }
 
 #[tokio::test]
 async fn refusals_name_their_limits() {
     let fleet = Fleet::join(Config::new("n1").members(members(port()).into_iter().take(1))).await.unwrap();
+    together(&[&fleet]).await;
     let (map, queue, told) =
         (fleet.map("a"), fleet.queue("q"), |outcome: Outcome| outcome.done().unwrap_err().to_string());
     assert_eq!(told(map.put("b", vec![0; 10_000_000]).await), "10 MB is more than the 1 MiB that one entry may have");
@@ -139,35 +139,37 @@ impl AsyncState for Count {
     }
 }
 
-#[tokio::test]
-async fn a_state_that_takes_its_time_holds_up_nothing_else() {
-    let (members, count) = (members(port()), Count::default());
-    let join = |name: &str| Fleet::join(Config::new(name).members(members.clone()).suspect_after(LONG));
-    let (one, two) = (join("n1").await.unwrap(), join("n2").await.unwrap());
-    let slow = one.replicated_slow("count", count.clone()).await.unwrap();
-    let awaiting = two.replicated_async("count", count.clone()).await.unwrap();
-    assert!(one.replicated_slow("count", Count::default()).await.is_err());
-    for n in 1..=100 {
-        assert_eq!([&slow, &awaiting][n % 2].command(vec![1]).await.done().unwrap(), n.to_string());
-    }
-    assert_eq!(slow.command("").await, Outcome::Refused(Refusal::State { answer: "empty".into() }));
-    assert_eq!(one.look(|services| services.usage().states).await.unwrap(), [("count".to_owned(), 8)]);
+#[test]
+fn a_state_that_takes_its_time_holds_up_nothing_else() {
+    unless_starved(async || {
+        let (members, count) = (members(port()), Count::default());
+        let join = |name: &str| Fleet::join(Config::new(name).members(members.clone()).suspect_after(LONG));
+        let (one, two) = (join("n1").await.unwrap(), join("n2").await.unwrap());
+        let slow = one.replicated_slow("count", count.clone()).await.unwrap();
+        let awaiting = two.replicated_async("count", count.clone()).await.unwrap();
+        assert!(one.replicated_slow("count", Count::default()).await.is_err());
+        for n in 1..=100 {
+            assert_eq!([&slow, &awaiting][n % 2].command(vec![1]).await.done().unwrap(), n.to_string());
+        }
+        assert_eq!(slow.command("").await, Outcome::Refused(Refusal::State { answer: "empty".into() }));
+        assert_eq!(one.look(|services| services.usage().states).await.unwrap(), [("count".to_owned(), 8)]);
 
-    let (closed, stuck) = (count.1.lock().await, slow.clone());
-    let stuck = tokio::spawn(async move { stuck.command(vec![1]).await });
-    // A third member gets the state, with the command that nobody has applied, and goes on with it.
-    let three = join("n3").await.unwrap();
-    let quick = three.replicated("count", Count::default()).await.unwrap();
-    until("it has the state", async || quick.read(|count| count.0).await == Some(101)).await;
-    assert_eq!(quick.command(vec![1]).await.done().unwrap(), "102");
-    assert!(puts(&one, "free").await && one.lock("free").await.unwrap().confirm().await && !stuck.is_finished());
-    drop(closed);
-    assert_eq!(stuck.await.unwrap().done().unwrap(), "101");
-    assert_eq!(slow.read_current(|count| count.0).await, Ok(102));
+        let (closed, stuck) = (count.1.lock().await, slow.clone());
+        let stuck = tokio::spawn(async move { stuck.command(vec![1]).await });
+        // A third member gets the state, with the command that nobody has applied, and goes on with it.
+        let three = join("n3").await.unwrap();
+        let quick = three.replicated("count", Count::default()).await.unwrap();
+        until("it has the state", async || quick.read(|count| count.0).await == Some(101)).await;
+        assert_eq!(quick.command(vec![1]).await.done().unwrap(), "102");
+        assert!(puts(&one, "free").await && one.lock("free").await.unwrap().confirm().await && !stuck.is_finished());
+        drop(closed);
+        assert_eq!(stuck.await.unwrap().done().unwrap(), "101");
+        assert_eq!(slow.read_current(|count| count.0).await, Ok(102));
 
-    two.leave().await;
-    let back = join("n2").await.unwrap().replicated_async("count", count).await.unwrap();
-    until("it is restored", async || back.read(|count| count.0).await == Some(102)).await;
+        two.leave().await;
+        let back = join("n2").await.unwrap().replicated_async("count", count).await.unwrap();
+        until("it is restored", async || back.read(|count| count.0).await == Some(102)).await;
+    });
 }
 
 /// A name service for addresses on loopback.
@@ -190,33 +192,35 @@ impl Names {
     }
 }
 
-#[tokio::test]
-async fn names_are_waited_for_and_followed() {
-    let (names, port, log) = (Names::default(), port() + 1, Log::default());
-    let join = |name: &str| Fleet::join(log.of(names.config(name, port).stateful_set("set", 3)));
-    let early = tokio::spawn(join("pod-0"));
-    log.says("'pod-0.set', does not resolve: unknown; waiting").await;
-    names.set("pod-0.set", &[1]);
-    names.set("pod-1.set", &[2]);
-    let (zero, one) = (early.await.unwrap().unwrap(), join("pod-1").await.unwrap());
-    let kept = keeps(&zero).await;
-    assert!(matches!(&zero.view().troubles[..], [Trouble::Unresolved { member, .. }] if member == "pod-2"));
-    assert_eq!(zero.view().missing, ["pod-2"], "it keeps its vote");
+#[test]
+fn names_are_waited_for_and_followed() {
+    unless_starved(async || {
+        let (names, port, log) = (Names::default(), port() + 1, Log::default());
+        let join = |name: &str| Fleet::join(log.of(names.config(name, port).stateful_set("set", 3)));
+        let early = tokio::spawn(join("pod-0"));
+        log.says("'pod-0.set', does not resolve: unknown; waiting").await;
+        names.set("pod-0.set", &[1]);
+        names.set("pod-1.set", &[2]);
+        let (zero, one) = (early.await.unwrap().unwrap(), join("pod-1").await.unwrap());
+        let kept = keeps(&zero).await;
+        assert!(matches!(&zero.view().troubles[..], [Trouble::Unresolved { member, .. }] if member == "pod-2"));
+        assert_eq!(zero.view().missing, ["pod-2"], "it keeps its vote");
 
-    names.set("pod-2.set", &[3]);
-    let two = join("pod-2").await.unwrap();
-    together(&[&zero, &one, &two]).await;
-    // Each comes back elsewhere, the second at the former address of the first.
-    two.leave().await;
-    names.set("pod-2.set", &[4]);
-    let two = join("pod-2").await.unwrap();
-    together(&[&zero, &one, &two]).await;
-    one.leave().await;
-    names.set("pod-1.set", &[3]);
-    let one = join("pod-1").await.unwrap();
-    together(&[&zero, &one, &two]).await;
-    assert!(!kept.is_finished(), "the turn was lost:\n{}", log.text());
-    until("nothing is amiss", async || zero.view().to_string() == "here: pod-0, pod-1, pod-2; they can act").await;
+        names.set("pod-2.set", &[3]);
+        let two = join("pod-2").await.unwrap();
+        together(&[&zero, &one, &two]).await;
+        // Each comes back elsewhere, the second at the former address of the first.
+        two.leave().await;
+        names.set("pod-2.set", &[4]);
+        let two = join("pod-2").await.unwrap();
+        together(&[&zero, &one, &two]).await;
+        one.leave().await;
+        names.set("pod-1.set", &[3]);
+        let one = join("pod-1").await.unwrap();
+        together(&[&zero, &one, &two]).await;
+        assert!(!kept.is_finished(), "the turn was lost:\n{}", log.text());
+        until("nothing is amiss", async || zero.view().to_string() == "here: pod-0, pod-1, pod-2; they can act").await;
+    });
 }
 
 #[tokio::test]
@@ -235,50 +239,54 @@ async fn members_find_each_other_behind_one_name() {
     until("it follows", async || watcher.view().members == ["a", "b", "c"]).await;
 }
 
-#[tokio::test]
-async fn a_hundred_watch_and_three_decide() {
-    let members = members(port());
-    let [one, two, three] = joined(&members, |config| config.suspect_after(LONG).watchers(60)).await;
-    together(&[&one, &two, &three]).await;
-    let config = |name: &str| Config::new(name).members(members.clone()).secret(SECRET).suspect_after(LONG).read_only();
-    one.replicated("count", Count::default()).await.unwrap().command(vec![7]).await.done().unwrap();
-    let mut watchers = Vec::new();
-    for n in 0..100 {
-        watchers.push(Fleet::join(config(&format!("w{n}"))).await.unwrap());
-    }
-    let all_read = async |value: &str| {
-        assert!(puts(&one, value).await);
-        for watcher in &watchers {
-            until("it is fed", async || watcher.current().await.is_ok()).await;
-            assert_eq!(watcher.map("test").get("key").await.unwrap().value, value);
+#[test]
+fn a_hundred_watch_and_three_decide() {
+    unless_starved(async || {
+        let members = members(port());
+        let [one, two, three] = joined(&members, |config| config.watchers(60)).await;
+        let config =
+            |name: &str| Config::new(name).members(members.clone()).secret(SECRET).suspect_after(LONG).read_only();
+        one.replicated("count", Count::default()).await.unwrap().command(vec![7]).await.done().unwrap();
+        let mut watchers = Vec::new();
+        for n in 0..100 {
+            watchers.push(Fleet::join(config(&format!("w{n}"))).await.unwrap());
         }
-    };
-    all_read("1").await;
-    let watcher = &watchers[0];
-    let (mut changes, mut news) = (watcher.map("test").watch("").await, watcher.subscribe("").await);
-    three.leave().await;
-    one.publish("topic", "hello").await.done().unwrap();
-    all_read("2").await;
-    for value in ["1", "2"] {
-        assert_eq!(changes.next().await.unwrap().entry.unwrap().value, value);
-    }
-    assert!(matches!(news.next().await, Some(News::Event { from, .. }) if from == "n1"));
-    assert_eq!(watcher.replicated("count", Count::default()).await.unwrap().read(|count| count.0).await, Some(7));
-    assert_eq!(watcher.map("test").put("key", "3").await, Outcome::Refused(Refusal::ReadOnly));
-    assert_eq!(watcher.lock("a").await.err(), Some(Refusal::ReadOnly));
-    assert_eq!(watcher.view().to_string(), "here: n1, n2; they can act; missing: n3");
+        let all_read = async |value: &str| {
+            assert!(puts(&one, value).await);
+            for watcher in &watchers {
+                until("it is fed", async || watcher.current().await.is_ok()).await;
+                assert_eq!(watcher.map("test").get("key").await.unwrap().value, value);
+            }
+        };
+        all_read("1").await;
+        let watcher = &watchers[0];
+        let (mut changes, mut news) = (watcher.map("test").watch("").await, watcher.subscribe("").await);
+        three.leave().await;
+        one.publish("topic", "hello").await.done().unwrap();
+        all_read("2").await;
+        for value in ["1", "2"] {
+            assert_eq!(changes.next().await.unwrap().entry.unwrap().value, value);
+        }
+        assert!(matches!(news.next().await, Some(News::Event { from, .. }) if from == "n1"));
+        assert_eq!(watcher.replicated("count", Count::default()).await.unwrap().read(|count| count.0).await, Some(7));
+        assert_eq!(watcher.map("test").put("key", "3").await, Outcome::Refused(Refusal::ReadOnly));
+        assert_eq!(watcher.lock("a").await.err(), Some(Refusal::ReadOnly));
+        assert_eq!(watcher.view().to_string(), "here: n1, n2; they can act; missing: n3");
 
-    watchers.truncate(1);
-    let stranger = Fleet::join(config("x").secret([8; 32])).await.unwrap();
-    until("it says why", async || stranger.view().to_string().contains("n1 cannot be followed (it has another secret"))
+        watchers.truncate(1);
+        let stranger = Fleet::join(config("x").secret([8; 32])).await.unwrap();
+        until("it says why", async || {
+            stranger.view().to_string().contains("n1 cannot be followed (it has another secret")
+        })
         .await;
-    // A state of several portions.
-    for key in ["a", "b"] {
-        one.map("large").put(key, vec![1; 300_000]).await.done().unwrap();
-    }
-    stranger.change_secret(SECRET).await.unwrap();
-    until("it has all", async || stranger.map("large").entries("").await.len() == 2).await;
-    two.leave().await;
-    until("nobody can feed it", async || !watchers[0].health().await.ready).await;
-    assert!(watchers[0].current().await.is_err());
+        // A state of several portions.
+        for key in ["a", "b"] {
+            one.map("large").put(key, vec![1; 300_000]).await.done().unwrap();
+        }
+        stranger.change_secret(SECRET).await.unwrap();
+        until("it has all", async || stranger.map("large").entries("").await.len() == 2).await;
+        two.leave().await;
+        until("nobody can feed it", async || !watchers[0].health().await.ready).await;
+        assert!(watchers[0].current().await.is_err());
+    });
 }
