@@ -6,6 +6,7 @@ use aes_gcm_siv::Aes256GcmSiv;
 use aes_gcm_siv::aead::{Aead, Payload};
 use bytes::{Bytes, BytesMut};
 use hmac::{Hmac, KeyInit, Mac};
+use smallvec::SmallVec;
 use subtle::ConstantTimeEq;
 
 use super::mtu::Overhead;
@@ -39,6 +40,7 @@ pub enum Refused {
 pub struct Protection {
     crypto: Crypto,
     key: Bytes,
+    signer: Box<Signer>,
     /// Makes salts. Its key follows from the other one.
     salts: Box<Aes256GcmSiv>,
 }
@@ -57,13 +59,45 @@ impl std::fmt::Debug for Protection {
     }
 }
 
-fn hmac<M: Mac + KeyInit>(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
-    // HMAC accepts keys of every length.
-    let Ok(mut mac) = <M as KeyInit>::new_from_slice(key) else { return Vec::new() };
-    for part in parts {
-        mac.update(part);
+/// An HMAC that has taken its key, which is more work than signing a token.
+#[derive(Clone)]
+enum Signer {
+    None,
+    Md5(Hmac<md5::Md5>),
+    Sha1(Hmac<sha1::Sha1>),
+    Sha256(Hmac<sha2::Sha256>),
+    Sha384(Hmac<sha2::Sha384>),
+    Sha512(Hmac<sha2::Sha512>),
+}
+
+impl Signer {
+    fn new(hash: Hash, key: &[u8]) -> Signer {
+        fn keyed<M: KeyInit>(key: &[u8]) -> M {
+            M::new_from_slice(key).expect("HMAC takes keys of every length")
+        }
+        match hash {
+            Hash::None => Signer::None,
+            Hash::Md5 => Signer::Md5(keyed(key)),
+            Hash::Sha1 => Signer::Sha1(keyed(key)),
+            Hash::Sha256 => Signer::Sha256(keyed(key)),
+            Hash::Sha384 => Signer::Sha384(keyed(key)),
+            Hash::Sha512 => Signer::Sha512(keyed(key)),
+        }
     }
-    mac.finalize().into_bytes().to_vec()
+
+    fn sign(&self, bytes: &[u8]) -> SmallVec<[u8; 64]> {
+        fn with<M: Mac + Clone>(mac: &M, bytes: &[u8]) -> SmallVec<[u8; 64]> {
+            SmallVec::from_slice(&mac.clone().chain_update(bytes).finalize().into_bytes())
+        }
+        match self {
+            Signer::None => SmallVec::new(),
+            Signer::Md5(mac) => with(mac, bytes),
+            Signer::Sha1(mac) => with(mac, bytes),
+            Signer::Sha256(mac) => with(mac, bytes),
+            Signer::Sha384(mac) => with(mac, bytes),
+            Signer::Sha512(mac) => with(mac, bytes),
+        }
+    }
 }
 
 impl Protection {
@@ -78,8 +112,9 @@ impl Protection {
         let len = key.len().min(*KEY_LENGTH.end());
         let key = key.slice(..len);
         let mut salts = [0; 32];
-        salts.copy_from_slice(&hmac::<Hmac<sha2::Sha256>>(&key, &[b"metronome salts"]));
-        Ok(Protection { crypto, key, salts: Box::new(Aes256GcmSiv::new(&salts.into())) })
+        salts.copy_from_slice(&Signer::new(Hash::Sha256, &key).sign(b"metronome salts"));
+        let signer = Box::new(Signer::new(crypto.hash, &key));
+        Ok(Protection { crypto, key, signer, salts: Box::new(Aes256GcmSiv::new(&salts.into())) })
     }
 
     /// The algorithms.
@@ -102,17 +137,6 @@ impl Protection {
     /// Bytes of the salt, and of a block of the cipher.
     pub(super) fn salt_len(&self) -> usize {
         if self.crypto.cipher == Cipher::None { 0 } else { SALT }
-    }
-
-    fn sign(&self, parts: &[&[u8]]) -> Vec<u8> {
-        match self.crypto.hash {
-            Hash::None => Vec::new(),
-            Hash::Md5 => hmac::<Hmac<md5::Md5>>(&self.key, parts),
-            Hash::Sha1 => hmac::<Hmac<sha1::Sha1>>(&self.key, parts),
-            Hash::Sha256 => hmac::<Hmac<sha2::Sha256>>(&self.key, parts),
-            Hash::Sha384 => hmac::<Hmac<sha2::Sha384>>(&self.key, parts),
-            Hash::Sha512 => hmac::<Hmac<sha2::Sha512>>(&self.key, parts),
-        }
     }
 
     /// Encrypts and signs a clear packet with a salt made from these random bytes and the packet. So a machine that is set back to a snapshot, whose random
@@ -152,7 +176,7 @@ impl Protection {
             }
             None => out.extend_from_slice(clear),
         }
-        let signature = self.sign(&[&out]);
+        let signature = self.signer.sign(&out);
         out.extend_from_slice(&signature);
         out.freeze()
     }
@@ -163,7 +187,7 @@ impl Protection {
     /// The same error for every fault.
     pub fn open(&self, packet: &Bytes) -> Result<Bytes, Refused> {
         let signed = packet.len().checked_sub(self.hash_len()).filter(|n| *n > 0).ok_or(Refused::Altered)?;
-        let signature = self.sign(&[&packet[..signed]]);
+        let signature = self.signer.sign(&packet[..signed]);
         if !bool::from(signature.ct_eq(&packet[signed..])) {
             return Err(Refused::Altered);
         }
