@@ -138,6 +138,11 @@ impl Ring {
         self.all_kin
     }
 
+    /// As [`Status::members`], without the sums over all members that a status has.
+    pub(crate) fn members(&self) -> &[NodeId] {
+        &self.memb
+    }
+
     /// The present state of the ring.
     pub fn status(&self) -> Status<'_> {
         Status {

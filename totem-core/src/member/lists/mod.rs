@@ -336,7 +336,7 @@ impl Member {
 
     /// Whether what is sent to all nodes reaches any outside of the ring.
     fn is_heard_outside(&self) -> bool {
-        let ring = self.ring.status().members;
+        let ring = self.ring.members();
         let group = self.links.is_none() && matches!(self.config.transport, Transport::Udp { .. });
         group || self.config.peers.iter().any(|peer| !ring.contains(&peer.node) && self.reaches(peer.node))
     }
@@ -351,7 +351,7 @@ impl Member {
             configured: own.list.token,
             digest: own.digest,
             reached: known.filter(|node| self.reaches(*node)).collect(),
-            ring: self.ring.status().members.to_vec(),
+            ring: self.ring.members().to_vec(),
             encoded: if purpose == Purpose::Tell { own.encoded.clone() } else { Bytes::new() },
         };
         if word.is_long(own.list.nodes.len()) { datagram.clone() } else { word.behind(datagram) }
@@ -376,7 +376,7 @@ impl Member {
             _ => return true,
         };
         let word = Word::of(datagram);
-        if word.is_none() && header.kind == Kind::MergeDetect && self.ring.status().members.contains(&from) {
+        if word.is_none() && header.kind == Kind::MergeDetect && self.ring.members().contains(&from) {
             // At rest, the members of a ring do not repeat what they said in their joins.
             return true;
         }
@@ -423,7 +423,7 @@ impl Member {
 
     /// Whether a message of another ring may cause a new one. Whoever has not said anything yet does so within the interval of merge detects.
     fn is_heard(&self, from: NodeId) -> bool {
-        let ring = self.ring.status().members;
+        let ring = self.ring.members();
         match self.lists.others.get(&from) {
             _ if ring.contains(&from) => true,
             None => ring.len() < 2 || self.lists.others.values().any(|other| other.word.is_none()),
@@ -451,7 +451,7 @@ impl Member {
         if !alike && (word.ring.iter().filter(third).any(|node| !self.reaches(*node)) || proposed.iter().any(unknown)) {
             return false;
         }
-        let members = self.ring.status().members.iter().filter(third).filter(|node| !lists.agree(**node, from));
+        let members = self.ring.members().iter().filter(third).filter(|node| !lists.agree(**node, from));
         let against: Vec<NodeId> =
             members.copied().filter(|node| !barred(node) && !word.reached.contains(node)).collect();
         if against.is_empty() {
@@ -496,7 +496,7 @@ impl Member {
             return;
         }
         self.lists.unheard = self.now + AGAIN;
-        let (me, ring) = (self.node(), self.ring.status().members);
+        let (me, ring) = (self.node(), self.ring.members());
         let unheard = ring.iter().copied().filter(|node| *node != me && !self.lists.others.contains_key(node));
         for node in unheard.collect::<Vec<_>>() {
             self.answer(node, Purpose::Ask);
@@ -509,7 +509,7 @@ impl Member {
         let Some(left) = self.lists.retell.checked_sub(1) else { return };
         self.lists.retell = left;
         let compares = |node: &NodeId| *node != self.lists.me && self.lists.digest(*node).is_some();
-        for node in self.ring.status().members.iter().copied().filter(compares).collect::<Vec<_>>() {
+        for node in self.ring.members().iter().copied().filter(compares).collect::<Vec<_>>() {
             self.answer(node, Purpose::Tell);
         }
     }
@@ -564,7 +564,7 @@ impl Member {
         let before = lists.strange.len();
         lists.strange.retain(|_, strange| now < strange.last + STRANGE);
         lists.news += u64::from(lists.strange.len() != before);
-        let ring = self.ring.status().members;
+        let ring = self.ring.members();
         for (id, other) in &mut lists.others {
             other.apart = other.apart.filter(|_| !ring.contains(id));
             lists.news += u64::from(other.apart.is_none() && std::mem::take(&mut other.lasting));
