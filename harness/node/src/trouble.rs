@@ -63,8 +63,10 @@ impl Services {
 
     /// Takes note of the members that say that they cannot store, after a change of the group or of node attributes.
     pub(super) fn heed_disks(&mut self, now: Duration) {
-        let unable: Vec<MemberId> =
-            self.in_group.iter().filter(|&&id| self.said_of_disk(id).is_some()).map(|&id| MemberId(id)).collect();
+        let said = self.attributes.status().get(DISK_FAILURE);
+        let is_any = said.is_some_and(|said| said.values.values().any(|of_node| of_node.value.is_some()));
+        let unable = self.in_group.iter().filter(|&&id| is_any && self.said_of_disk(id).is_some());
+        let unable: Vec<MemberId> = unable.map(|&id| MemberId(id)).collect();
         self.replica.handle_unable(now, &unable);
         self.tell_of_disk(now);
         self.tell_differences(now);
