@@ -4,7 +4,7 @@ use super::fsa::{Act, Input};
 use super::{
     ActionEnd, CallId, Clearing, Controller, Deletion, Event, Message, Output, Receiver, State, Timer, WriteEnd,
 };
-use crate::coordinator::transition::{Completion, INFINITY, Progress, Transition, TransitionKey};
+use crate::coordinator::transition::{Completion, INFINITY, Progress, Spared, Transition, TransitionKey};
 use crate::scheduler::ScheduleRequest;
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind, Graph};
 use std::time::Duration;
@@ -18,13 +18,12 @@ pub(super) struct Abort {
     priority: i32,
     completion: Completion,
     reason: String,
-    /// Whether connections to remote nodes are still started.
-    connects: bool,
+    spared: Spared,
 }
 
 impl Abort {
     pub(super) fn new(priority: i32, completion: Completion, reason: &str) -> Self {
-        Abort { priority, completion, reason: reason.to_owned(), connects: false }
+        Abort { priority, completion, reason: reason.to_owned(), spared: Spared::Nothing }
     }
 
     /// Highest priority, schedule again.
@@ -34,7 +33,12 @@ impl Abort {
 
     /// The same because a remote node has come, which is no reason to keep others waiting.
     pub(super) fn for_remote(reason: &str) -> Self {
-        Abort { connects: true, ..Abort::restart(reason) }
+        Abort { spared: Spared::Connections, ..Abort::restart(reason) }
+    }
+
+    /// The same abort, after which the graph goes on with its probes.
+    pub(super) fn but_probe(self) -> Self {
+        Abort { spared: Spared::ConnectionsAndProbes, ..self }
     }
 }
 
@@ -371,11 +375,7 @@ impl Controller {
         self.schedule.delayed = None;
         self.schedule.forget();
         self.log(Event::Aborted { number: self.transition.number(), reason: abort.reason.clone() });
-        let runs = match abort.connects {
-            true => self.transition.abort_but_connect(&abort.reason),
-            false => self.transition.abort(abort.priority, abort.completion, &abort.reason),
-        };
-        if runs {
+        if self.transition.abort_but(abort.spared, abort.priority, abort.completion, &abort.reason) {
             self.pass_wanted = true;
         } else {
             self.schedule_later(now);

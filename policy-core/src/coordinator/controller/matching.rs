@@ -93,7 +93,7 @@ impl Controller {
             }
             return;
         }
-        self.match_own(now, place, &key, operation_key, failed, countable);
+        self.match_own(now, place, &key, operation_key, rc, countable);
     }
 
     /// Handles a result of the present graph: steps 7 and 8 of [CT-5.9].
@@ -103,7 +103,7 @@ impl Controller {
         place: &Place,
         key: &TransitionKey,
         operation_key: &str,
-        failed: bool,
+        rc: i32,
         countable: bool,
     ) {
         let id = u32::try_from(key.action).unwrap_or(u32::MAX);
@@ -114,14 +114,17 @@ impl Controller {
             return;
         }
         let ignored = action.meta("on_fail") == Some("ignore");
-        let failure = failed && !ignored;
+        let failure = rc != key.target_rc && !ignored;
+        // It runs, or is promoted.
+        let is_found = action.is_probe() && matches!(rc, 0 | 8);
         let priority = self.transition.priority(id);
         self.end_action(id, ActionEnd::Confirmed, failure);
         if countable {
             self.count_failure(now, place, operation_key, false, ignored);
         }
         if failure {
-            self.abort(now, Abort::new(priority.saturating_add(1), Completion::Restart, "Event failed"));
+            let abort = Abort::new(priority.saturating_add(1), Completion::Restart, "Event failed");
+            self.abort(now, if is_found { abort.but_probe() } else { abort });
         } else {
             self.pass_wanted = true;
         }

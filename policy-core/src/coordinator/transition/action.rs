@@ -96,7 +96,8 @@ impl Action {
         }
     }
 
-    fn is_probe(&self) -> bool {
+    /// Whether it only asks whether a resource runs.
+    pub(in crate::coordinator) fn is_probe(&self) -> bool {
         self.element.operation == "monitor" && self.interval_ms() == 0
     }
 

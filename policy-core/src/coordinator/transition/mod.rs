@@ -48,6 +48,15 @@ pub enum Completion {
     Shutdown,
 }
 
+/// What an abort lets go on, so that one plan takes in all that these actions find, and not one plan each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Spared {
+    Nothing,
+    /// The actions that connect remote nodes.
+    Connections,
+    ConnectionsAndProbes,
+}
+
 /// How a pass ended ([CT-5.4]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
@@ -142,6 +151,8 @@ pub struct Transition {
     abort_priority: i32,
     /// The same for actions that connect remote nodes.
     connection_priority: i32,
+    /// The same for other probes.
+    probe_priority: i32,
     completion: Completion,
     reason: Option<String>,
     complete: bool,
@@ -203,6 +214,7 @@ impl Transition {
             cancelling,
             abort_priority: 0,
             connection_priority: 0,
+            probe_priority: 0,
             completion: Completion::Done,
             reason: None,
             complete: false,
@@ -374,7 +386,11 @@ impl Transition {
     /// Whether an abort keeps a synapse from starting. Nothing holds back a pseudo-action.
     fn is_held_back(&self, i: usize) -> bool {
         let Step { priority, action, .. } = &self.synapses[i];
-        let least = if action.connects() { self.connection_priority } else { self.abort_priority };
+        let least = match action {
+            _ if action.connects() => self.connection_priority,
+            _ if action.is_probe() => self.probe_priority,
+            _ => self.abort_priority,
+        };
         *priority < least && action.element.kind != ElementKind::Pseudo
     }
 
@@ -424,13 +440,7 @@ impl Transition {
 
     /// Raises priority and completion action of a running graph; `true` if the graph runs ([CT-5.10]).
     pub fn abort(&mut self, priority: i32, completion: Completion, reason: &str) -> bool {
-        self.hold_back(priority, priority, completion, reason)
-    }
-
-    /// Aborts a running graph because a remote node has come; `true` if the graph runs. Other remote nodes are still connected, so that one plan
-    /// takes them all in, and not one plan each.
-    pub(super) fn abort_but_connect(&mut self, reason: &str) -> bool {
-        self.hold_back(INFINITY, 0, Completion::Restart, reason)
+        self.abort_but(Spared::Nothing, priority, completion, reason)
     }
 
     /// Whether the connection to this remote node is being started.
@@ -439,14 +449,24 @@ impl Transition {
         self.in_flight().any(|action| action.element.operation == "start" && of_node(action) && action.connects())
     }
 
-    fn hold_back(&mut self, priority: i32, of_connections: i32, completion: Completion, reason: &str) -> bool {
+    /// As [`abort`](Self::abort), but what is `spared` still starts, unless another abort holds it back.
+    pub(super) fn abort_but(&mut self, spared: Spared, priority: i32, completion: Completion, reason: &str) -> bool {
         if self.complete {
             return false;
         }
         if priority > self.abort_priority {
             self.reason = Some(reason.to_owned());
         }
-        if priority > self.abort_priority || of_connections > self.connection_priority {
+        let (of_connections, of_probes) = match spared {
+            Spared::Nothing => (priority, priority),
+            Spared::Connections => (0, priority),
+            Spared::ConnectionsAndProbes => (0, 0),
+        };
+        if priority > self.abort_priority
+            || of_connections > self.connection_priority
+            || of_probes > self.probe_priority
+        {
+            self.probe_priority = self.probe_priority.max(of_probes);
             self.abort_priority = self.abort_priority.max(priority);
             self.connection_priority = self.connection_priority.max(of_connections);
             let held_back: Vec<usize> = self.queue.iter().filter(|&i| self.is_held_back(i)).collect();
