@@ -21,9 +21,9 @@ pub fn criteria(m: &mut Model) {
             stick(m, leaf);
         }
     }
-    // Only leaves that have failed can reach a threshold, and most runs have none.
-    for node in m.nodes_in_order() {
-        for r in m.top.clone() {
+    // Resource by resource, because each has a table of its own.
+    for r in m.top.clone() {
+        for node in m.nodes_in_order() {
             ban_failed(m, r, node);
             ban_unless_exclusive(m, r, node);
         }

@@ -73,6 +73,24 @@ pub(super) fn sorted_nodes(m: &Model, table: &NodeTable, tie_breaker: Option<Nod
     nodes
 }
 
+/// The beginning of [`sorted_nodes`], at least up to the last one that is as good as the first by its score.
+#[must_use]
+pub(super) fn best_nodes(m: &Model, table: &NodeTable, tie_breaker: Option<NodeIx>) -> Vec<(NodeIx, Score)> {
+    let usable = table.iter().filter(|(node, _)| m[*node].available()).map(|(node, entry)| (node, entry.score));
+    let mut nodes: Vec<(NodeIx, Score)> = usable.collect();
+    match nodes.iter().map(|&(_, score)| score).max() {
+        // A trace also counts equal nodes that are not available.
+        Some(best)
+            if !best.is_neg_infinite() && m.options.placement != PlacementStrategy::Balanced && !m.wants.trace =>
+        {
+            nodes.retain(|&(_, score)| score == best);
+            nodes.sort_by(|&a, &b| compare_nodes(m, a, b, tie_breaker));
+            nodes
+        }
+        _ => sorted_nodes(m, table, tie_breaker),
+    }
+}
+
 /// Sorts the top-level resources for a placement strategy other than `default` [PL-14].
 pub(super) fn sort_resources(m: &mut Model) {
     let base: Vec<(NodeIx, Score)> = m.node_order.iter().map(|&node| (node, m[node].base.score)).collect();

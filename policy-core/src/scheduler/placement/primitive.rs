@@ -5,7 +5,7 @@ use super::assign_resource;
 use super::colocations::{Side, relevant};
 use super::look::{any_available, available_with_score};
 use super::merge::incorporate;
-use super::order::sorted_nodes;
+use super::order::best_nodes;
 use super::scores::{print_one, print_utilization};
 use super::utilization::{ban_insufficient, charge};
 use super::why;
@@ -136,7 +136,7 @@ fn choose(m: &mut Model, r: ResourceIx, mut preferred: Option<NodeIx>, stop_if_f
         return;
     }
     let home = m.current_node(r);
-    let nodes = sorted_nodes(m, &m[r].table, home);
+    let nodes = best_nodes(m, &m[r].table, home);
     let Some(&(best, best_score)) = nodes.first() else {
         assign_to(m, r, None, false, stop_if_fail);
         return;
