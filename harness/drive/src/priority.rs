@@ -80,6 +80,14 @@ pub fn ordinary() {
     }
 }
 
+/// Sets a priority below the ordinary one, for a thread that computes much and for which nobody waits.
+#[cfg(feature = "node")]
+pub(crate) fn low() {
+    ordinary();
+    // On Linux the nice value is the calling thread's alone (setpriority(2), BUGS), and anybody may raise it.
+    let _ = setpriority_process(None, 10);
+}
+
 /// Sets the priority of a thread that the ring's has started, and that other programs can keep busy: where the ring is real-time, the highest ordinary one.
 pub(crate) fn below_ring() {
     if thread_schedule_policy().is_ok_and(|policy| policy != ORDINARY) {

@@ -38,7 +38,7 @@ impl Inputs {
         let (waiting, inputs) = mpsc::sync_channel::<SavedInput>(WAITING);
         let place = folder.to_owned();
         let write = move || {
-            priority::ordinary();
+            priority::low();
             let mut failing = false;
             for input in inputs {
                 let saved = save(&place, &input);
