@@ -17,6 +17,7 @@
 //! # Ok::<(), cib_core::xml::XmlError>(())
 //! ```
 
+mod brief;
 mod children;
 pub(crate) mod code;
 mod editor;

@@ -1,7 +1,7 @@
 //! Queries [CB-6.3].
 
 use super::section::Section;
-use super::{CallOptions, Code, Request};
+use super::{CallOptions, Code, Request, brief};
 use crate::patch::path_of;
 use crate::xml::{Document, Found, XmlNode};
 
@@ -19,6 +19,11 @@ pub(super) fn query(doc: &Document, request: &Request) -> Result<Document, Code>
     };
     Ok(match options.has(CallOptions::NO_CHILDREN) {
         true => bare(doc, n),
+        false if n == doc.root() && options.has(CallOptions::BRIEF) => {
+            let mut out = bare(doc, n);
+            brief::fill(&mut out, doc);
+            out
+        }
         false if n == doc.root() => doc.clone(),
         false => doc.fragment(n),
     })

@@ -382,7 +382,7 @@ fn look(args: &Arguments, around: &Surroundings, output: &mut Output) -> Result<
     // Wrong options are reported before the cluster is asked.
     wanted(args, output.form())?;
     let source = source(args, around);
-    let cib = source.read().map_err(|error| {
+    let cib = source.read_state().map_err(|error| {
         let detail = error.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
         let text = match source.node() {
             Some(_) => format!("Connection to cluster failed: {error}"),
@@ -420,7 +420,7 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
         words.push("-r");
     }
     let words: Vec<String> = words.into_iter().map(str::to_owned).collect();
-    let Some(cib) = session.read_cib() else { return false };
+    let Some(cib) = session.read_state() else { return false };
     let live = session.store.live().filter(|_| session.store.shadow().is_none());
     let mut additions = String::new();
     let finished = match TOOL.begin(&words) {

@@ -312,6 +312,11 @@ impl Session {
         }
     }
 
+    /// The CIB, only to show the state of the cluster; reports a failure.
+    pub(super) fn read_state(&mut self) -> Option<Document> {
+        self.store.read_state().inspect_err(|text| self.error(text)).ok()
+    }
+
     /// The working copy. It is read again unless it has changes.
     pub(super) fn open_copy(&mut self) -> Option<&mut Configuration<'static>> {
         if !self.copy.as_ref().is_some_and(Configuration::has_changed) {

@@ -42,7 +42,7 @@ pub(super) fn injected(cib: &Document, injections: &[&str]) -> Result<Document, 
 
 /// The lines of the list of resources, as `resource status` shows them.
 pub(super) fn resource_lines(session: &mut Session) -> Option<Vec<String>> {
-    let cib = session.read_cib()?;
+    let cib = session.read_state()?;
     match status_text(&cib) {
         Ok(text) => {
             let list =

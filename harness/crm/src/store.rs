@@ -81,6 +81,11 @@ impl Store {
         Ok(cib)
     }
 
+    /// Reads as much of the CIB as a display of the cluster's state needs. No change can be based on that.
+    pub(super) fn read_state(&self) -> Result<Document, String> {
+        self.source().read_state().map_err(unread)
+    }
+
     /// Reads the CIB, perhaps without its status. No change can be based on that.
     pub(super) fn read_configuration(&self) -> Result<Document, String> {
         self.source().read_configuration().map_err(unread)

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::io;
 use std::path::Path;
 
-use cib_core::cib::{Cib, Code, Holder, Operation, Request as CibRequest, settings};
+use cib_core::cib::{CallOptions, Cib, Code, Holder, Operation, Request as CibRequest, settings};
 use cib_core::patch::{Ordered, diff_without_version};
 use cib_core::schema;
 use cib_core::xml::{Document, Limits};
@@ -170,7 +170,17 @@ impl Source {
     /// The whole document, as far as `CIB_user` may read it. Adds a missing status section.
     #[doc(hidden)]
     pub fn read(&self) -> Result<Document, Unavailable> {
-        let ended = self.perform(&CibRequest::new(Operation::Query))?;
+        self.query(CallOptions::NONE)
+    }
+
+    /// The same for those who only show the state of the cluster: see [`CallOptions::BRIEF`].
+    #[doc(hidden)]
+    pub fn read_state(&self) -> Result<Document, Unavailable> {
+        self.query(CallOptions::BRIEF)
+    }
+
+    fn query(&self, options: CallOptions) -> Result<Document, Unavailable> {
+        let ended = self.perform(&CibRequest { options, ..CibRequest::new(Operation::Query) })?;
         ended.result.map_err(Unavailable::Refused)?;
         ended.output.ok_or(Unavailable::Refused(Code::NoOutput))
     }

@@ -1,5 +1,6 @@
 //! Tests of the public interface. They are one program, because each further one would link the whole crate again.
 
+mod brief;
 mod cluster_options;
 mod controller;
 mod decided;

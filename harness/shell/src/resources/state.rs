@@ -65,7 +65,16 @@ pub(super) struct Reading {
 impl Reading {
     /// Reads the whole CIB.
     pub(super) fn of(source: &Source) -> Result<Reading, Failure> {
-        let stored = source.read().map_err(|error| match error {
+        Reading::of_answer(source.read())
+    }
+
+    /// Reads enough to say what runs where. No plan and no change can be based on that.
+    pub(super) fn of_state(source: &Source) -> Result<Reading, Failure> {
+        Reading::of_answer(source.read_state())
+    }
+
+    fn of_answer(answer: Result<Document, Unavailable>) -> Result<Reading, Failure> {
+        let stored = answer.map_err(|error| match error {
             Unavailable::Refused(_) => {
                 Failure { aside: true, ..Failure::unavailable("Could not obtain the current CIB", &error) }
             }

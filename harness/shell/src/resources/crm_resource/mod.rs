@@ -196,7 +196,8 @@ impl Call<'_> {
 
     /// Reads the CIB, and looks up resource and node.
     fn subject(&self, command: &Command) -> Result<Subject, Failure> {
-        let reading = Reading::of(&self.source)?;
+        let read = if command.name == "locate" { Reading::of_state } else { Reading::of };
+        let reading = read(&self.source)?;
         let node = self.args.value("node");
         let node = node.map(|name| reading.model.node(name).ok_or_else(|| no_node(name))).transpose()?;
         let name = self.args.value("resource").filter(|_| command.find != Find::Nothing);
