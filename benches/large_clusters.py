@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""Large clusters of real processes, on the machines of .ci/beneath. Their agent is a shell script that only keeps a file.
+
+    benches/large_clusters.py METRONOME-BINARY hosts [COUNT]    3 members and 500 remote hosts with a service each; 100 more services on a member, which is lost
+    benches/large_clusters.py METRONOME-BINARY tools [COUNT]    how long tools take where 5,000 resources were probed on 3 members and 5 hosts
+
+Needs root and iproute2. All hosts are processes of a fourth machine. Nobody is fenced, and monitors run every 10 s, those of the connections every 30 s.
+All machines see the load of the real one, so `load-threshold` is out of reach.
+"""
+import glob, importlib.machinery, importlib.util, os, re, statistics, sys, time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+loader = importlib.machinery.SourceFileLoader("beneath", os.path.join(HERE, "../.ci/beneath"))
+beneath = importlib.util.module_from_spec(importlib.util.spec_from_loader("beneath", loader))
+loader.exec_module(beneath)
+beneath.PATIENCE = 900
+PROGRAM, KEY, RUNNING = "/tmp/metronome", "/etc/corosync/authkey", "/tmp/running"
+
+AGENT = f"""#!/bin/sh
+state={RUNNING}/$OCF_RESOURCE_INSTANCE@$OCF_RESKEY_CRM_meta_on_node
+case $1 in
+    meta-data) echo '<resource-agent name="idle"><version>1.0</version><parameters/><actions/></resource-agent>';;
+    monitor) [ -e "$state" ] || exit 7;;
+    start) : >"$state";;
+    stop) rm -f "$state";;
+esac
+"""
+
+
+def running(pattern):
+    return len(glob.glob(f"{RUNNING}/{pattern}"))
+
+
+def cluster(hosts, lines, services):
+    """The members, once all services run."""
+    beneath.write("/usr/lib/ocf/resource.d/bench/idle", AGENT, 0o755)
+    os.mkdir(RUNNING)
+    beneath.configure(3)
+    *members, far = (beneath.Machine(number) for number in range(1, 5))
+    for host in range(hosts):
+        far.start(f"h{host}", f"{PROGRAM} remote --key {KEY} --port {4000 + host} --state-dir /var/lib/h{host} --socket /run/h{host}.sock")
+    for member in members:
+        member.start("node", f"{PROGRAM} node --remote-key {KEY}")
+    beneath.expect("", lambda: members[0].says(f"{PROGRAM} crm_mon -1"), "Online: [ n1 n2 n3 ]")
+    beneath.expect("", lambda: len(far.says("ss -Htl").splitlines()), hosts)
+    connections = [f"primitive h{host} ocf:pacemaker:remote params server=10.96.0.4 port={4000 + host} op monitor interval=30s" for host in range(hosts)]
+    beneath.write("/tmp/configuration", "\n".join(["property stonith-enabled=false load-threshold=100000%", "rsc_defaults resource-stickiness=1", *connections, *lines]))
+    begin = time.monotonic()
+    members[0].must(f"{PROGRAM} crm configure load update /tmp/configuration")
+    beneath.expect("", lambda: running("*"), services)
+    members[0].must(f"{PROGRAM} crm_resource --wait")
+    print(f"{services} services run {time.monotonic() - begin:.1f} s after they were configured", flush=True)
+    return members
+
+
+def used(member):
+    """Seconds of processor time, and MB of memory, of a member's own processes."""
+    rows = [row.split() for row in member.must("cat /proc/[0-9]*/stat 2>/dev/null; true").splitlines() if "(metronome)" in row]
+    return sum(int(row[13]) + int(row[14]) for row in rows) / os.sysconf("SC_CLK_TCK"), sum(int(row[23]) for row in rows) * os.sysconf("SC_PAGE_SIZE") / 1e6
+
+
+def coordinator(members):
+    name = re.search(r"Current DC: (\S+)", members[0].must(f"{PROGRAM} crm_mon -1"))[1]
+    return next(member for member in members if member.name == name)
+
+
+def hosts(count="500"):
+    count, lines = int(count), []
+    for host in range(count):
+        lines += [f"primitive d{host} ocf:bench:idle op monitor interval=10s", f"location l{host} d{host} resource-discovery=exclusive 100: h{host}"]
+    for service in range(100):
+        lines.append(f"primitive m{service} ocf:bench:idle op monitor interval=10s")
+        lines += [f"location m{service}-{n} m{service} resource-discovery=exclusive {100 if n == 3 else 0}: n{n}" for n in (1, 2, 3)]
+    members = cluster(count, lines, count + 100)
+    first = coordinator(members)
+    (before, _), begin = used(first), time.monotonic()
+    time.sleep(30)
+    after, memory = used(first)
+    print(f"the coordinator {first.name} uses {(after - before) / (time.monotonic() - begin):.1%} of a processor, and {memory:.0f} MB", flush=True)
+    begin = time.monotonic()
+    members[2].says("sh -c 'kill -9 -1'")
+    while running("m*@n[12]") < 100 and time.monotonic() < begin + beneath.PATIENCE:
+        time.sleep(0.05)
+    print(f"n3 is killed with everything on it: {running('m*@n[12]')} of its services run elsewhere after {time.monotonic() - begin:.1f} s", flush=True)
+    members[0].must(f"{PROGRAM} crm_resource --wait")
+    print(f"its connections to hosts have moved, and the cluster is at rest, after {time.monotonic() - begin:.1f} s")
+
+
+def tools(count="5000"):
+    member = cluster(5, [f"primitive d{service} ocf:bench:idle" for service in range(int(count))], int(count))[1]
+    print(member.must(f"{PROGRAM} cibadmin -Q | grep -c '<lrm_rsc_op'").strip(), "lines of history; the median of five runs:")
+    for line in "crm_mon -1", "crm_mon --output-as=xml", "crm status", "crm configure show", "crm configure show d7", "crm_resource --locate -r d7":
+        times = []
+        for _ in range(5):
+            begin = time.monotonic()
+            member.must(f"{PROGRAM} {line} >/dev/null")
+            times.append(time.monotonic() - begin)
+        print(f"  {line:30} {statistics.median(times):.2f} s", flush=True)
+
+
+if __name__ == "__main__":
+    parts = {"hosts": hosts, "tools": tools}
+    if sys.argv[1:2] == ["--inside"]:
+        beneath.move_in(sys.argv[2])
+        parts[sys.argv[3]](*sys.argv[4:])
+    elif sys.argv[2:3] and sys.argv[2] in parts:
+        sys.exit(beneath.apart(__file__, os.path.abspath(sys.argv[1]), *sys.argv[2:]).wait())
+    else:
+        sys.exit(__doc__)
