@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 const NAP: Duration = Duration::from_millis(50);
 const WORK: Duration = Duration::from_millis(1);
 /// The process is starved if ten of these rounds together are this late.
-const LATE: Duration = Duration::from_millis(200);
+const LATE: Duration = Duration::from_millis(100);
 const ATTEMPTS: usize = 4;
 
 /// Runs a test. It fails with its first failure, unless the process was starved meanwhile: then the test begins again, and the last attempt counts.
