@@ -47,7 +47,7 @@ impl fmt::Display for Failure {
             writeln!(f, "\nWhat led there, shortened from {drawn} to {} events:", story.len())?;
             story.iter().try_for_each(|event| writeln!(f, "  {}", at(event)))?;
             if let Some(time) = repaired {
-                writeln!(f, "From {:.3}s on, all machines are on and nothing fails.", time.as_secs_f64())?;
+                writeln!(f, "At {:.3}s all machines are switched on; nothing fails any more.", time.as_secs_f64())?;
             }
         }
         writeln!(f, "\nThe moments before:")?;

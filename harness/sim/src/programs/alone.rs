@@ -18,7 +18,7 @@ pub(crate) fn concerns_programs(event: &Event) -> bool {
 }
 
 impl Faults {
-    /// The [standard](Self::standard) faults within half a minute instead of four. That is long for a fleet, whose timers are shorter than a cluster's, and a
+    /// The [standard](Self::standard) faults, which begin within half a minute instead of four. That is long for a fleet, whose timers are shorter than a cluster's, and a
     /// seed takes a fraction of the time. A program that works only once in a while needs the longer story to be hit at work.
     pub fn dense() -> Self {
         Faults { from: Duration::from_secs(3), until: Duration::from_secs(30), ..Faults::standard() }
