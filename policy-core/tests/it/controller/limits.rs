@@ -478,10 +478,11 @@ fn who_wants_to_leave_is_known_before_the_attribute_is_written() {
 #[test]
 fn probes_that_find_resources_running_cause_one_new_plan_for_all() {
     let dummy = |n| format!(r#"<primitive id="d{n}" class="ocf" provider="pacemaker" type="Dummy"/>"#);
-    let mut cluster =
-        Cluster::configured(&[NO_FENCING, ("batch-limit", "1")], &(0..20).map(dummy).collect::<String>(), "");
+    let mut cluster = Cluster::configured(&[NO_FENCING, ("batch-limit", "1")], "", "").up(1);
+    cluster.pass(30);
     cluster.running.extend((0..20).map(|n| (format!("d{n}"), vec!["n1".to_owned()])));
-    let mut cluster = cluster.up(1);
+    cluster
+        .change(CibWrite::Merge { xml: format!("<resources>{}</resources>", (0..20).map(dummy).collect::<String>()) });
     cluster.pass(60);
     let aborts: Vec<_> = cluster.log.iter().filter(|(_, line)| line.ends_with("aborted: Event failed")).collect();
     assert_eq!(aborts, [aborts[0]; 20], "all in one transition");
