@@ -385,6 +385,11 @@ impl Member {
         Ok(())
     }
 
+    /// The processes in a group, whether this member has joined it or not.
+    pub fn in_group(&self, group: &GroupName) -> Vec<crate::groups::Address> {
+        self.groups.membership(group)
+    }
+
     /// Calls the group service itself, for processes with several clients, and for tools.
     pub fn with_groups<T>(&mut self, f: impl FnOnce(&mut Groups) -> T) -> T {
         let result = f(&mut self.groups);
