@@ -24,6 +24,7 @@ mod editor;
 pub mod moves;
 mod operations;
 pub mod pairs;
+pub mod peer;
 mod perform;
 mod query;
 mod request;
@@ -56,6 +57,8 @@ pub struct Cib {
     index: ChildIndex,
     /// The versioned digest, once somebody has asked for it.
     digest: OnceLock<String>,
+    /// The same as Pacemaker 2.1 computes it.
+    peer_digest: OnceLock<String>,
 }
 
 impl Cib {
@@ -76,7 +79,7 @@ impl Cib {
     }
 
     fn of(doc: Document) -> Cib {
-        Cib { doc, valid: false, index: ChildIndex::default(), digest: OnceLock::new() }
+        Cib { doc, valid: false, index: ChildIndex::default(), digest: OnceLock::new(), peer_digest: OnceLock::new() }
     }
 
     /// The document.
@@ -127,7 +130,11 @@ impl Cib {
     /// # Errors
     /// The text of the panic.
     pub fn perform_guarded(&mut self, request: &Request, holder: Holder) -> Result<Outcome, String> {
-        catch_unwind(AssertUnwindSafe(|| self.perform(request, holder))).map_err(|panic| {
+        self.guarded(|cib| cib.perform(request, holder))
+    }
+
+    fn guarded<T>(&mut self, work: impl FnOnce(&mut Cib) -> T) -> Result<T, String> {
+        catch_unwind(AssertUnwindSafe(|| work(self))).map_err(|panic| {
             if self.doc.has_checkpoint() {
                 self.doc.rollback();
                 self.index.clear();

@@ -55,11 +55,12 @@ impl Outcome {
 ///
 /// A document that is known to follow its schema is not validated again as long as only the status changes.
 pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder) -> Outcome {
-    let Cib { doc, valid, index, digest } = cib;
+    let Cib { doc, valid, index, digest, peer_digest } = cib;
     if !request.operation.modifies() {
         return look(doc, request);
     }
     digest.take();
+    peer_digest.take();
     let acl = Acl::for_user(doc, request.user.as_deref(), &request.groups);
     let permissions = acl.as_ref().map(|acl| Permissions::of(acl, doc));
     doc.checkpoint();

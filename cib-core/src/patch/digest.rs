@@ -42,9 +42,14 @@ pub fn versioned(doc: &Document) -> String {
 
 /// [`versioned`] of one element.
 pub fn versioned_of(doc: &Document, n: XmlNode) -> String {
+    versioned_with(doc, n, None)
+}
+
+/// [`versioned_of`], perhaps with another way to escape attribute values.
+pub(crate) fn versioned_with(doc: &Document, n: XmlNode, escape: Option<fn(&str, &mut String)>) -> String {
     let omit: SmallVec<[Name; 5]> = TRACKING.iter().filter_map(|name| doc.find_name(name)).collect();
     let mut sink = Hash::new();
-    doc.write_to(n, &WriteOptions { omit: &omit, ..WriteOptions::default() }, &mut sink);
+    doc.write_to(n, &WriteOptions { omit: &omit, escape, ..WriteOptions::default() }, &mut sink);
     sink.finish()
 }
 

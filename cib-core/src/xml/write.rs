@@ -47,6 +47,8 @@ pub(crate) struct WriteOptions<'a> {
     pub(crate) exact_text: bool,
     /// Attributes that are left out, wherever they occur.
     pub(crate) omit: &'a [Name],
+    /// How attribute values are escaped, if not by [`escape_value`].
+    pub(crate) escape: Option<fn(&str, &mut String)>,
     /// Level of the outermost node.
     pub(crate) level: usize,
 }
@@ -144,7 +146,7 @@ impl Document {
             newline(options, out);
             return false;
         }
-        self.write_tag(n, options.omit, out);
+        self.write_tag(n, options, out);
         let open = self.has_nodes(n);
         out.put(if open { ">" } else { "/>" });
         newline(options, out);
@@ -152,12 +154,12 @@ impl Document {
     }
 
     /// `<name a="1"`, without the end of the tag.
-    pub(crate) fn write_tag<S: Sink>(&self, n: XmlNode, omit: &[Name], out: &mut S) {
+    pub(crate) fn write_tag<S: Sink>(&self, n: XmlNode, options: &WriteOptions<'_>, out: &mut S) {
         let out = out.text();
         out.push('<');
         out.push_str(self.name(n));
         for (name, value) in self.attrs_ix(n) {
-            if omit.contains(&name) {
+            if options.omit.contains(&name) {
                 continue;
             }
             let name = self.name_text(name);
@@ -165,7 +167,10 @@ impl Document {
             out.push(' ');
             out.push_str(name);
             out.push_str("=\"");
-            escape_value(value, out);
+            match options.escape {
+                None => escape_value(value, out),
+                Some(escape) => escape(value, out),
+            }
             out.push('"');
         }
     }

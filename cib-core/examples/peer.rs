@@ -1,0 +1,43 @@
+//! Carries out requests as a node among those of Pacemaker 2.1 does. `.ci/peer-documents` compares its answers with those of a real node.
+//!
+//! Each line of the input is a `cib_command`, or a `cib` to go on with. Each line of the output has four fields, with tabs between them: the result as
+//! in messages, the digest, what is amiss with the outcome's patch set (usually nothing), and the document.
+
+use std::error::Error;
+use std::io::stdin;
+
+use cib_core::cib::{Cib, Outcome, Request, peer};
+use cib_core::patch::{Ordered, diff};
+use cib_core::xml::Document;
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let mut cib = Cib::empty_as_peer();
+    for line in stdin().lines() {
+        let message = Document::parse(&line?)?;
+        let (mut result, mut amiss) = (Ok(()), "");
+        if message.name(message.root()) == "cib" {
+            cib = Cib::from_document(message);
+        } else {
+            let before = cib.document().clone();
+            let outcome = cib.perform_as_peer(&Request::from_message(&message, message.root())?)?;
+            (result, amiss) = (outcome.result, judge(before, &outcome, &cib));
+        }
+        let code = result.map_or_else(|code| -code.legacy().abs(), |()| 0);
+        println!("{code}\t{}\t{amiss}\t{}", cib.digest_as_peer(), peer::write(&cib, cib.root()));
+    }
+    Ok(())
+}
+
+/// Whoever follows the patch sets must get the document.
+fn judge(mut copy: Document, outcome: &Outcome, cib: &Cib) -> &'static str {
+    if outcome.patch.as_ref().is_some_and(|patch| patch.apply(&mut copy).is_err()) {
+        return "it does not apply";
+    }
+    for name in ["cib-last-written", "update-origin", "update-client", "update-user"] {
+        match cib.attr(cib.root(), name) {
+            Some(value) => copy.set_attr(copy.root(), name, value),
+            None => copy.remove_attr(copy.root(), name),
+        }
+    }
+    if diff(&copy, cib, Ordered::No).is_some() { "it leads to another document" } else { "" }
+}

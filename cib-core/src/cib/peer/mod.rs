@@ -1,0 +1,87 @@
+//! The document among nodes of Pacemaker 2.1.
+//!
+//! In such a cluster every node carries out every request on its own copy. So a peer has to follow the rules of that release to the letter, also where
+//! later ones know better: otherwise versions and digests part.
+
+use super::{CallOptions, Cib, Code, Holder, Operation, Outcome, Request};
+use crate::patch::digest;
+use crate::xml::{Document, WriteOptions, XmlNode};
+
+/// The feature set of Pacemaker 2.1.5.
+pub const FEATURE_SET: &str = "3.16.1";
+
+/// The newest schema that Pacemaker 2.1.5 knows.
+pub const HIGHEST_SCHEMA: &str = "pacemaker-3.9";
+
+/// An element in compact form, as Pacemaker 2.1 writes it into messages and digests.
+pub fn write(doc: &Document, n: XmlNode) -> String {
+    let mut out = String::new();
+    doc.write_to(n, &WriteOptions { escape: Some(escape), ..WriteOptions::default() }, &mut out);
+    out
+}
+
+/// The versioned digest of an element, as Pacemaker 2.1 computes it.
+pub fn digest(doc: &Document, n: XmlNode) -> String {
+    digest::versioned_with(doc, n, Some(escape))
+}
+
+fn escape(value: &str, out: &mut String) {
+    for c in value.chars() {
+        match c {
+            '<' => out.push_str("&lt;"),
+            '>' => out.push_str("&gt;"),
+            '&' => out.push_str("&amp;"),
+            '"' => out.push_str("&quot;"),
+            '\'' => out.push_str("&apos;"),
+            '\t' => out.push_str("    "),
+            '\n' => out.push_str("\\n"),
+            '\r' => out.push_str("\\r"),
+            c => out.push(c),
+        }
+    }
+}
+
+impl Cib {
+    /// The document with which a node of Pacemaker 2.1.5 begins: version 0.0.0.
+    pub fn empty_as_peer() -> Cib {
+        let mut doc = super::empty(Some(HIGHEST_SCHEMA), 0);
+        let root = doc.root();
+        doc.set_attr(root, "crm_feature_set", FEATURE_SET);
+        doc.remove_attr(root, "admin_epoch");
+        doc.set_attr(root, "admin_epoch", "0");
+        Cib::of(doc)
+    }
+
+    /// The digest that peers compare. Linear in the document, once after each change.
+    pub fn digest_as_peer(&self) -> String {
+        self.peer_digest.get_or_init(|| digest(&self.doc, self.doc.root())).clone()
+    }
+
+    /// Carries out a request that came from the group, as Pacemaker 2.1.5 does.
+    ///
+    /// # Errors
+    /// As [`perform_guarded`](Self::perform_guarded).
+    pub fn perform_as_peer(&mut self, request: &Request) -> Result<Outcome, String> {
+        let mut request = request.clone().options(CallOptions::SCORE);
+        if let Some((expected, input)) = request.digest.as_ref().zip(request.input.as_ref())
+            && *expected == digest(input, input.root())
+        {
+            request.digest = None;
+        }
+        self.perform_guarded(&request, Holder::Member)
+    }
+
+    /// Turns a request that is meant for [`perform`](Self::perform) into one that has its effect among peers.
+    ///
+    /// # Errors
+    /// The result for the client, if there is no such request.
+    pub fn request_for_peers(&self, request: Request) -> Result<Request, Code> {
+        if request.operation != Operation::Commit {
+            return Ok(request);
+        }
+        let patch = self.clone().perform(&request, Holder::Member);
+        patch.result?;
+        let input = patch.patch.map(|patch| patch.document().clone());
+        Ok(Request { operation: Operation::Patch, input, ..request })
+    }
+}
