@@ -6,7 +6,7 @@
 use std::error::Error;
 use std::io::stdin;
 
-use cib_core::cib::{Cib, Outcome, Request, peer};
+use cib_core::cib::{CallOptions, Cib, Outcome, Request, peer};
 use cib_core::patch::{Ordered, diff};
 use cib_core::xml::Document;
 
@@ -19,8 +19,12 @@ fn main() -> Result<(), Box<dyn Error>> {
             cib = Cib::from_document(message);
         } else {
             let before = cib.document().clone();
-            let outcome = cib.perform_as_peer(&Request::from_message(&message, message.root())?)?;
-            (result, amiss) = (outcome.result, judge(before, &outcome, &cib));
+            let request = Request::from_message(&message, message.root())?;
+            let outcome = cib.perform_as_peer(&request)?;
+            result = outcome.result;
+            if !request.options.has(CallOptions::DRY_RUN) {
+                amiss = judge(before, &outcome, &cib);
+            }
         }
         let code = result.map_or_else(|code| -code.legacy().abs(), |()| 0);
         println!("{code}\t{}\t{amiss}\t{}", cib.digest_as_peer(), peer::write(&cib, cib.root()));

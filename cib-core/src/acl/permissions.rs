@@ -79,11 +79,22 @@ impl Permissions {
 
     /// Whether the user may create everything that is new in a changed document, on which these permissions were evaluated.
     pub(crate) fn allow_creations(&self, doc: &Document, changes: &Changes) -> bool {
+        self.refused_creations(doc, changes, false).is_empty()
+    }
+
+    /// The outermost of the new elements that the user may not create; also of comments, if these are to be judged.
+    pub(crate) fn refused_creations(&self, doc: &Document, changes: &Changes, comments: bool) -> Vec<XmlNode> {
         let allowed = |n: XmlNode| {
             let scaffolding = doc.attrs(n).all(|(name, _)| name == "id")
                 && core::iter::successors(Some(n), |&n| doc.parent(n)).all(|n| doc.name(n) != "acls");
-            !doc.is_element(n) || scaffolding || self.allow(doc, n, Mode::Write, |_| false)
+            !(comments || doc.is_element(n)) || scaffolding || self.allow(doc, n, Mode::Write, |_| false)
         };
-        changes.created.keys().all(|&top| core::iter::once(top).chain(doc.descendants(top)).all(allowed))
+        let is_outermost = |&n: &XmlNode| doc.parent(n).is_none_or(|parent| !changes.is_created(doc, parent));
+        let mut open: Vec<XmlNode> = changes.created.keys().copied().filter(is_outermost).collect();
+        let mut refused = Vec::new();
+        while let Some(n) = open.pop() {
+            if allowed(n) { open.extend(doc.nodes(n)) } else { refused.push(n) }
+        }
+        refused
     }
 }

@@ -50,11 +50,18 @@ impl<'a> Editor<'a> {
         self.index.find(self.doc, parent, name, id)
     }
 
-    fn check(&mut self, n: XmlNode, mode: Mode) {
+    pub(super) fn check(&mut self, n: XmlNode, mode: Mode) {
         if let Some(permissions) = &self.permissions {
             let created = |n: XmlNode| self.changes.created.contains_key(&n);
             self.denied |= !permissions.allow(self.doc, n, mode, created);
         }
+    }
+
+    /// Makes changes that need no permission.
+    pub(super) fn unchecked(&mut self, change: impl FnOnce(&mut Self)) {
+        let permissions = self.permissions.take();
+        change(self);
+        self.permissions = permissions;
     }
 
     /// Notes a change at `n`.

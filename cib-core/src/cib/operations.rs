@@ -22,7 +22,7 @@ impl From<Code> for Failure {
 pub(super) type Done = Result<(), Failure>;
 
 /// An input element: a document and a node of it.
-type Input<'a> = (&'a Document, XmlNode);
+pub(super) type Input<'a> = (&'a Document, XmlNode);
 
 /// The request's input. If a section is given and the input is a whole document, that section of it [CB-6.1].
 pub(super) fn select_input(request: &Request) -> Option<Input<'_>> {
@@ -41,18 +41,18 @@ fn is_whole(section: Option<&str>) -> bool {
 }
 
 /// An empty id counts as none.
-fn id(doc: &Document, n: XmlNode) -> Option<&str> {
+pub(super) fn id(doc: &Document, n: XmlNode) -> Option<&str> {
     doc.id(n).filter(|id| !id.is_empty())
 }
 
 /// The nodes and attributes that an XPath finds, by index.
-enum Match {
+pub(super) enum Match {
     Document,
     Node(XmlNode),
     Attribute(XmlNode, String),
 }
 
-fn matches(doc: &Document, xpath: &str) -> Vec<Match> {
+pub(super) fn matches(doc: &Document, xpath: &str) -> Vec<Match> {
     let found = doc.select(xpath).into_iter();
     let own = |f| match f {
         Found::Document => Match::Document,
@@ -103,7 +103,7 @@ fn create_below(editor: &mut Editor<'_>, target: XmlNode, input: &Document, obje
     Ok(())
 }
 
-fn failed(input: &Document, object: XmlNode, code: Code) -> Document {
+pub(super) fn failed(input: &Document, object: XmlNode, code: Code) -> Document {
     let mut out = Document::new("failed");
     let update = out.append(out.root(), "failed_update");
     if let Some(id) = input.id(object) {
@@ -246,7 +246,7 @@ fn merge_attributes(editor: &mut Editor<'_>, target: XmlNode, input: &Document, 
 }
 
 /// The child of `target` that an input child is merged into.
-fn partner(editor: &mut Editor<'_>, target: XmlNode, input: &Document, child: XmlNode) -> Option<XmlNode> {
+pub(super) fn partner(editor: &mut Editor<'_>, target: XmlNode, input: &Document, child: XmlNode) -> Option<XmlNode> {
     if let Some(wanted) = id(input, child) {
         return editor.child(target, input.name(child), wanted);
     }

@@ -46,7 +46,7 @@ impl Holder {
 }
 
 impl Outcome {
-    fn failure(code: Code, output: Option<Document>) -> Outcome {
+    pub(super) fn failure(code: Code, output: Option<Document>) -> Outcome {
         Outcome { result: Err(code), output, patch: None, changed: false, configuration: false }
     }
 }
@@ -114,7 +114,7 @@ fn change(mut editor: Editor<'_>, valid: &mut bool, request: &Request, holder: H
         return Outcome::failure(Code::Eacces, None);
     }
     let root = editor.doc.root();
-    if holder.is_member() && newer_feature_set(editor.doc.attr(root, "crm_feature_set").unwrap_or_default()) {
+    if holder.is_member() && is_newer(editor.doc.attr(root, "crm_feature_set").unwrap_or_default(), FEATURE_SET) {
         return Outcome::failure(Code::Eprotonosupport, None);
     }
     let after = Version::of(editor.doc, root, 0);
@@ -170,7 +170,7 @@ fn finish(
     Ok(())
 }
 
-fn track(doc: &mut Document, request: &Request) -> Result<(), Code> {
+pub(super) fn track(doc: &mut Document, request: &Request) -> Result<(), Code> {
     let root = doc.root();
     let Some(schema) = doc.attr(root, "validate-with") else { return Err(Code::CibCorrupt) };
     let keeps_origin = schema::index(schema) >= schema::index("pacemaker-1.2");
@@ -190,9 +190,9 @@ fn track(doc: &mut Document, request: &Request) -> Result<(), Code> {
     Ok(())
 }
 
-fn newer_feature_set(theirs: &str) -> bool {
+pub(super) fn is_newer(theirs: &str, ours: &str) -> bool {
     let numbers = |text: &str| text.split('.').map(|f| f.parse::<u32>().unwrap_or(0)).collect::<Vec<u32>>();
-    theirs != FEATURE_SET && numbers(theirs) > numbers(FEATURE_SET)
+    theirs != ours && numbers(theirs) > numbers(ours)
 }
 
 fn run(editor: &mut Editor<'_>, request: &Request) -> Done {

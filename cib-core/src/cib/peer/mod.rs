@@ -3,7 +3,14 @@
 //! In such a cluster every node carries out every request on its own copy. So a peer has to follow the rules of that release to the letter, also where
 //! later ones know better: otherwise versions and digests part.
 
-use super::{CallOptions, Cib, Code, Holder, Operation, Outcome, Request};
+mod operations;
+mod patch;
+mod perform;
+mod sum;
+mod translate;
+mod work;
+
+use super::{CallOptions, Cib, Code, Outcome, Request};
 use crate::patch::digest;
 use crate::xml::{Document, WriteOptions, XmlNode};
 
@@ -12,6 +19,12 @@ pub const FEATURE_SET: &str = "3.16.1";
 
 /// The newest schema that Pacemaker 2.1.5 knows.
 pub const HIGHEST_SCHEMA: &str = "pacemaker-3.9";
+
+/// The call option with which a merge also deletes: every element that has the attribute `__delete__` [PP-6.2].
+pub const MAY_DELETE: CallOptions = CallOptions::from_bits(128);
+
+/// The call option with which a change leaves the version as it is.
+const KEEP_VERSION: CallOptions = CallOptions::from_bits(1 << 24);
 
 /// An element in compact form, as Pacemaker 2.1 writes it into messages and digests.
 pub fn write(doc: &Document, n: XmlNode) -> String {
@@ -36,6 +49,7 @@ fn escape(value: &str, out: &mut String) {
             '\t' => out.push_str("    "),
             '\n' => out.push_str("\\n"),
             '\r' => out.push_str("\\r"),
+            '\x7f' => out.push_str("\\177"),
             c => out.push(c),
         }
     }
@@ -62,26 +76,17 @@ impl Cib {
     /// # Errors
     /// As [`perform_guarded`](Self::perform_guarded).
     pub fn perform_as_peer(&mut self, request: &Request) -> Result<Outcome, String> {
-        let mut request = request.clone().options(CallOptions::SCORE);
-        if let Some((expected, input)) = request.digest.as_ref().zip(request.input.as_ref())
-            && *expected == digest(input, input.root())
-        {
-            request.digest = None;
-        }
-        self.perform_guarded(&request, Holder::Member)
+        self.guarded(|cib| perform::perform(cib, request))
     }
 
     /// Turns a request that is meant for [`perform`](Self::perform) into one that has its effect among peers.
     ///
+    /// Plain requests pass at the cost of their input and XPath. A transaction, and whatever else peers would misread, is carried out on a copy of this
+    /// document and becomes a patch set. An upgrade gets the schema that it reaches, so it needs no coordinator.
+    ///
     /// # Errors
-    /// The result for the client, if there is no such request.
+    /// The result for the client, if the request is not to be sent.
     pub fn request_for_peers(&self, request: Request) -> Result<Request, Code> {
-        if request.operation != Operation::Commit {
-            return Ok(request);
-        }
-        let patch = self.clone().perform(&request, Holder::Member);
-        patch.result?;
-        let input = patch.patch.map(|patch| patch.document().clone());
-        Ok(Request { operation: Operation::Patch, input, ..request })
+        translate::translate(self, request)
     }
 }

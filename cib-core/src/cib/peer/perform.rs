@@ -1,0 +1,125 @@
+//! The steps that are common to all operations.
+
+use super::work::{Count, Work};
+use super::{FEATURE_SET, HIGHEST_SCHEMA, KEEP_VERSION, operations};
+use crate::acl::{Acl, Permissions};
+use crate::cib::editor::Editor;
+use crate::cib::operations::Done;
+use crate::cib::perform::{is_newer, look, track};
+use crate::cib::{CallOptions, Cib, Code, Operation, Outcome, Request, Version, parse_int};
+use crate::patch::versions;
+use crate::schema;
+use crate::xml::Document;
+
+pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
+    let Cib { doc, valid, index, digest, peer_digest } = cib;
+    if !request.operation.modifies() {
+        return look(doc, request);
+    }
+    digest.take();
+    peer_digest.take();
+    let acl = Acl::for_user(doc, request.user.as_deref(), &request.groups);
+    let permissions = acl.as_ref().map(|acl| Permissions::of(acl, doc));
+    let source = versions(doc);
+    doc.checkpoint();
+    let mut work = Work { editor: Editor::new(doc, index, permissions), count: Count::Nothing };
+    let mut still_valid = *valid;
+    let (result, output) = match change(&mut work, &mut still_valid, request, acl.as_ref()) {
+        Ok(()) => (Ok(()), None),
+        Err(failure) => (Err(failure.code), failure.output.filter(|_| acl.is_none()).map(|output| *output)),
+    };
+    let dry = request.options.has(CallOptions::DRY_RUN);
+    // The status is changed in place: what was done before a failure stays.
+    let stays = result.is_ok()
+        || (is_in_place(request) && request.operation != Operation::Replace && !dry && !work.editor.oversized);
+    let Editor { changes, configuration, .. } = work.editor;
+    let patch = if stays { changes.patch(&source, doc) } else { None };
+    if stays && !dry {
+        doc.commit();
+        *valid = still_valid;
+    } else {
+        doc.rollback();
+        index.clear();
+    }
+    let changed = patch.is_some();
+    let configuration = configuration
+        && patch.as_ref().is_some_and(|patch| {
+            patch.changes().any(|change| change.path == "/cib" || change.path.starts_with("/cib/configuration"))
+        });
+    Outcome { result, output, patch, changed, configuration }
+}
+
+fn is_in_place(request: &Request) -> bool {
+    request.operation != Operation::Patch
+        && request.section.as_deref().is_some_and(|section| section.eq_ignore_ascii_case("status"))
+}
+
+fn change(work: &mut Work<'_>, valid: &mut bool, request: &Request, acl: Option<&Acl>) -> Done {
+    let before = Version::of(work.doc(), work.doc().root(), 0);
+    let done = operations::run(work, request);
+    *valid &= !work.editor.beyond_status;
+    if let Some(acl) = acl {
+        judge_creations(&mut work.editor, acl);
+    }
+    done?;
+    if work.editor.oversized {
+        return Err(Code::Einval.into());
+    }
+    if work.editor.denied {
+        return Err(Code::Eacces.into());
+    }
+    let root = work.doc().root();
+    if is_newer(work.doc().attr(root, "crm_feature_set").unwrap_or_default(), FEATURE_SET) {
+        return Err(Code::Eprotonosupport.into());
+    }
+    let after = Version::of(work.doc(), root, 0);
+    let is_older = (after.admin_epoch, after.epoch) < (before.admin_epoch, before.epoch);
+    if !request.final_versions && !request.options.has(KEEP_VERSION) {
+        number(work);
+    }
+    if is_older {
+        return Err(Code::OldData.into());
+    }
+    if !*valid && !is_in_place(request) {
+        if work.doc().attr(root, "validate-with").is_none() {
+            work.editor.set_attr(root, "validate-with", "none");
+        }
+        validate(work.doc())?;
+        *valid = true;
+    }
+    if work.count == Count::Epoch && !request.options.has(CallOptions::NO_TRACKING) {
+        track(work.editor.doc, request)?;
+    }
+    Ok(())
+}
+
+/// Removes what the user has created without the right to.
+fn judge_creations(editor: &mut Editor<'_>, acl: &Acl) {
+    for n in Permissions::of(acl, editor.doc).refused_creations(editor.doc, &editor.changes, true) {
+        editor.denied = true;
+        editor.remove(n);
+    }
+}
+
+fn number(work: &mut Work<'_>) {
+    let doc = work.doc();
+    let next = |name| doc.attr(doc.root(), name).and_then(parse_int).unwrap_or(0).saturating_add(1);
+    let (epoch, num_updates) = (next("epoch"), next("num_updates"));
+    match work.count {
+        Count::Nothing => {}
+        Count::Update => work.editor.set_version("num_updates", num_updates),
+        Count::Epoch => {
+            work.editor.set_version("num_updates", 0);
+            work.editor.set_version("epoch", epoch);
+        }
+    }
+}
+
+fn validate(doc: &Document) -> Result<(), Code> {
+    let is_valid = match doc.attr(doc.root(), "validate-with").unwrap_or_default() {
+        "none" => true,
+        "pacemaker-next" => schema::validate_against(doc, HIGHEST_SCHEMA).is_ok(),
+        name => schema::index(name) <= schema::index(HIGHEST_SCHEMA) && schema::validate(doc).is_ok(),
+    };
+    if is_valid { Ok(()) } else { Err(Code::SchemaValidation) }
+}

@@ -1,0 +1,23 @@
+//! `name++` and `name+=increment` in attribute values.
+
+use crate::cib::INFINITY;
+
+/// The value that attribute `name` gets in place of `value`, if that is a sum.
+pub(super) fn sum(name: &str, value: &str, old: Option<&str>) -> Option<String> {
+    let rest = value.strip_prefix(name)?;
+    let increment = if rest.starts_with("++") { 1 } else { number(rest.strip_prefix("+=")?) };
+    Some((old.map_or(0, number) + increment).min(INFINITY).to_string())
+}
+
+/// The score with which a text begins, or 0.
+fn number(text: &str) -> i32 {
+    match text {
+        "INFINITY" | "+INFINITY" => return INFINITY,
+        "-INFINITY" => return -INFINITY,
+        _ => {}
+    }
+    let text = text.trim_ascii_start();
+    let sign = usize::from(text.starts_with(['+', '-']));
+    let digits = text[sign..].bytes().take_while(u8::is_ascii_digit).count();
+    text[..sign + digits].parse::<i64>().map_or(0, |n| n.clamp((-INFINITY).into(), INFINITY.into()) as i32)
+}

@@ -1,0 +1,143 @@
+//! The single changes of an operation, and how each counts for the version.
+
+use rustc_hash::FxHashSet;
+
+use super::sum::sum;
+use crate::acl::Mode;
+use crate::cib::editor::Editor;
+use crate::xml::{Document, XmlNode};
+
+/// The part of the version that a change raises.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Count {
+    Nothing,
+    Update,
+    Epoch,
+}
+
+/// A document under change. The editor records what really changes; `count` is what Pacemaker 2.1 notices of it.
+pub(super) struct Work<'a> {
+    pub(super) editor: Editor<'a>,
+    pub(super) count: Count,
+}
+
+impl Work<'_> {
+    pub(super) fn doc(&self) -> &Document {
+        self.editor.doc
+    }
+
+    /// Whether the user may do this. After the first refusal nothing more is allowed.
+    fn may(&mut self, n: XmlNode, mode: Mode) -> bool {
+        self.editor.check(n, mode);
+        !self.editor.denied
+    }
+
+    /// Counts a change of `n` or of its children.
+    fn notice(&mut self, n: XmlNode) {
+        let doc = self.doc();
+        let is_configuration = |n| doc.name(n) == "configuration" && doc.parent(n) == Some(doc.root());
+        let configured = core::iter::successors(Some(n), |&n| doc.parent(n)).any(is_configuration);
+        self.count = self.count.max(if configured { Count::Epoch } else { Count::Update });
+    }
+
+    /// Sets an attribute, to the sum if the value is one.
+    pub(super) fn set(&mut self, n: XmlNode, name: &str, value: &str) {
+        let old = self.editor.doc.attr(n, name);
+        let sum = sum(name, value, old);
+        let value = sum.as_deref().unwrap_or(value);
+        if old != Some(value) && self.may(n, Mode::Create) {
+            self.editor.set_attr(n, name, value);
+            self.notice(n);
+        }
+    }
+
+    /// Appends an empty element, which alone counts as no change.
+    pub(super) fn append(&mut self, parent: XmlNode, name: &str) -> XmlNode {
+        self.editor.append(parent, name)
+    }
+
+    /// Appends a copy, which alone never raises the epoch [PP-6.8].
+    pub(super) fn append_copy(&mut self, parent: XmlNode, from: &Document, node: XmlNode) {
+        let copy = self.editor.append_copy(parent, from, node);
+        self.count = self.count.max(Count::Update);
+        self.add_up(copy);
+    }
+
+    /// Carries out the sums in new content, each from 0.
+    fn add_up(&mut self, top: XmlNode) {
+        let doc = self.doc();
+        let sums = |n| doc.attrs(n).filter_map(move |(name, value)| Some((n, name, sum(name, value, None)?)));
+        let all = core::iter::once(top).chain(doc.descendants(top)).flat_map(sums);
+        for (n, name, value) in all.map(|(n, name, value)| (n, name.to_owned(), value)).collect::<Vec<_>>() {
+            self.editor.unchecked(|editor| editor.set_attr(n, &name, &value));
+            self.notice(n);
+        }
+    }
+
+    /// Removes a node other than the root.
+    pub(super) fn remove(&mut self, n: XmlNode) {
+        if let Some(parent) = self.doc().parent(n)
+            && self.may(n, Mode::Write)
+        {
+            if !self.editor.changes.is_created(self.doc(), n) {
+                self.notice(parent);
+            }
+            self.editor.remove(n);
+        }
+    }
+
+    /// Replaces an element other than the root.
+    pub(super) fn replace(&mut self, n: XmlNode, from: &Document, node: XmlNode) {
+        let doc = self.doc();
+        let Some(parent) = doc.parent(n) else { return };
+        let before = doc.previous_node(n);
+        if doc.id(n) == from.id(node) && !is_same(doc, n, from, node) {
+            self.notice(n);
+        }
+        self.editor.replace(n, from, node);
+        if let Some(copy) = before.map_or(self.doc().first_node(parent), |before| self.doc().next_node(before)) {
+            self.add_up(copy);
+        }
+    }
+
+    /// Replaces the whole document.
+    pub(super) fn replace_root(&mut self, from: &Document, node: XmlNode) {
+        let doc = self.doc();
+        let count = match (doc.child(doc.root(), "configuration"), from.child(node, "configuration")) {
+            (Some(old), Some(new)) if !is_same(doc, old, from, new) => Count::Epoch,
+            (None, Some(_)) | (Some(_), None) => Count::Epoch,
+            _ if !is_same(doc, doc.root(), from, node) => Count::Update,
+            _ => Count::Nothing,
+        };
+        self.count = self.count.max(count);
+        self.editor.replace_root(from, node);
+        self.add_up(self.doc().root());
+    }
+}
+
+/// Whether a comparison finds no change. It takes the first of siblings that it cannot tell apart for each of them, so the others seem to have moved.
+fn is_same(old: &Document, o: XmlNode, new: &Document, n: XmlNode) -> bool {
+    let alike = |(o, n): (XmlNode, XmlNode)| match old.is_element(o) {
+        true => {
+            old.name(o) == new.name(n)
+                && old.attrs(o).eq(new.attrs(n))
+                && old.node_count(o) == new.node_count(n)
+                && !has_twins(old, o)
+        }
+        false => {
+            old.kind(o) == new.kind(n) && old.text(o).zip(new.text(n)).is_some_and(|(a, b)| a.eq_ignore_ascii_case(b))
+        }
+    };
+    alike((o, n)) && old.descendant_nodes(o).zip(new.descendant_nodes(n)).all(alike)
+}
+
+/// Whether the name and id of a child, or only its name if it has no id, are those of an earlier one.
+pub(super) fn has_twins(doc: &Document, parent: XmlNode) -> bool {
+    let mut seen = FxHashSet::default();
+    doc.node_count(parent) > 1
+        && doc.children(parent).any(|child| {
+            let is_twin = !seen.insert((doc.name_ix(child), doc.id(child)));
+            seen.insert((doc.name_ix(child), None));
+            is_twin
+        })
+}
