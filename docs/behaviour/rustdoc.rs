@@ -44,6 +44,9 @@ pub mod CB {}
 #[doc = include_str!("controller.md")]
 pub mod CT {}
 
+#[doc = include_str!("pacemaker-peers.md")]
+pub mod PP {}
+
 #[doc = include_str!("agents.md")]
 pub mod RA {}
 
