@@ -13,6 +13,8 @@ pub(super) struct Editor<'a> {
     /// Permissions before the operation; `None` where access control does not apply.
     pub(super) permissions: Option<Permissions>,
     pub(super) denied: bool,
+    /// If there is such a list, the elements in which a comparison finds other attributes are noted here instead of checked.
+    pub(super) rewritten: Option<Vec<XmlNode>>,
     /// Something was changed, or replaced by something equal.
     pub(super) changed: bool,
     /// The same below `configuration`.
@@ -38,6 +40,7 @@ impl<'a> Editor<'a> {
             changes: Changes::new(),
             permissions,
             denied: false,
+            rewritten: None,
             changed: false,
             configuration: false,
             beyond_status: false,
@@ -215,7 +218,10 @@ impl<'a> Editor<'a> {
             let old = attrs.old.unwrap_or(n);
             let differs = |name: &str| self.doc.attr(old, name) != self.doc.attr(n, name);
             if !attrs.unset.is_empty() || attrs.set.iter().any(|(name, _)| differs(name)) {
-                self.check(old, Mode::Write);
+                match &mut self.rewritten {
+                    Some(rewritten) => rewritten.push(n),
+                    None => self.check(old, Mode::Write),
+                }
             }
         }
     }

@@ -8,6 +8,7 @@ mod crmsh_corpus;
 mod crmsh_properties;
 mod crmsh_texts;
 mod diff_reference;
+mod peer;
 mod random_pairs;
 mod released_programs;
 mod replica;

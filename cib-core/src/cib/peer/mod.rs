@@ -1,7 +1,20 @@
 //! The document among nodes of Pacemaker 2.1.
 //!
 //! In such a cluster every node carries out every request on its own copy. So a peer has to follow the rules of that release to the letter, also where
-//! later ones know better: otherwise versions and digests part.
+//! later ones know better: otherwise versions and digests part. The rules are in [CB-18].
+//!
+//! ```
+//! use cib_core::cib::{CallOptions, Cib, Operation, Request};
+//! use cib_core::xml::Document;
+//!
+//! let mut cib = Cib::empty_as_peer();
+//! let node = Document::parse(r#"<node id="3" uname="cedar"/>"#)?;
+//! let request = Request::new(Operation::Modify).section("nodes").options(CallOptions::MAY_CREATE).input(node);
+//! let request = cib.request_for_peers(request)?;
+//! assert!(cib.perform_as_peer(&request)?.configuration);
+//! assert_eq!(cib.version().to_string(), "0.0.1"); // `Cib::perform` would make it 0.1.0
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 mod operations;
 mod patch;
@@ -72,6 +85,10 @@ impl Cib {
     }
 
     /// Carries out a request that came from the group, as Pacemaker 2.1.5 does.
+    ///
+    /// The outcome tells what has really changed. The version need not have risen with it, and a request that fails may have changed the status [CB-18].
+    /// A merge into the status costs as much as its input is long, unless access control applies or it has [`MAY_DELETE`]; these, and patch sets, are
+    /// linear in the document.
     ///
     /// # Errors
     /// As [`perform_guarded`](Self::perform_guarded).

@@ -19,7 +19,13 @@ pub(super) fn run(work: &mut Work<'_>, request: &Request) -> Done {
         Operation::Delete => delete(work, request, input()?),
         Operation::Erase => erase(work),
         Operation::Bump => work.set(work.doc().root(), "epoch", &next(work.doc(), "epoch")),
-        Operation::Patch => input().map_or(Ok(()), |input| patch::apply(work, input))?,
+        Operation::Patch => match input() {
+            Ok(input) => patch::apply(work, input)?,
+            Err(_) => {
+                let nothing = Document::new("diff");
+                patch::apply(work, (&nothing, nothing.root()))?
+            }
+        },
         Operation::Upgrade => upgrade(work, request)?,
         Operation::AbsoluteDelete => return Err(Code::Einval.into()),
         Operation::Commit => return Err(Code::Eopnotsupp.into()),
@@ -112,7 +118,7 @@ fn modify(work: &mut Work<'_>, request: &Request, (input, node): Input<'_>) -> R
             let section = Section::named(request.section.as_deref());
             let (parent, name) = section.parent(work.doc()).zip(section.element()).ok_or(Code::Einval)?;
             work.count = Count::Update;
-            work.append(parent, name)
+            work.append(parent, name, None)
         }
     };
     if !find_and_merge(work, target, (input, node)) {
@@ -166,11 +172,7 @@ fn merge(work: &mut Work<'_>, parent: XmlNode, (input, node): Input<'_>, creatin
             }
             None => child(work, parent, name, id),
         };
-        let partner = partner.unwrap_or_else(|| {
-            let made = work.append(parent, name);
-            id.into_iter().for_each(|id| work.set(made, "id", id));
-            made
-        });
+        let partner = partner.unwrap_or_else(|| work.append(parent, name, id));
         input.attrs(node).for_each(|(name, value)| work.set(partner, name, value));
         open.extend(input.nodes_backwards(node).map(|(_, below)| (partner, below)));
     }
@@ -259,7 +261,6 @@ fn erase(work: &mut Work<'_>) {
     let root = erased.root();
     doc.attrs(doc.root()).for_each(|(name, value)| erased.set_attr(root, name, value));
     erased.set_attr(root, "admin_epoch", &next(doc, "admin_epoch"));
-    work.editor.permissions = None;
     work.replace_root(&erased, root);
 }
 

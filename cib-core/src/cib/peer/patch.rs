@@ -66,25 +66,15 @@ fn partner(doc: &Document, parent: XmlNode, (input, node): Input<'_>) -> Option<
     doc.children_named(parent, input.name(node)).find(|&n| input.id(node).is_none_or(|id| doc.id(n) == Some(id)))
 }
 
-/// Removes the marked elements, and the attributes that the others have.
+/// Removes the marked elements. Attributes are never removed.
 fn subtract(doc: &mut Document, top: XmlNode, (input, node): Input<'_>) {
-    let mut open = vec![(top, node)];
-    while let Some((n, node)) = open.pop() {
-        input.attrs(node).filter(|&(name, _)| name != "id").for_each(|(name, _)| doc.remove_attr(n, name));
-        let mut below = Vec::new();
-        for child in input.children(node) {
-            match partner(doc, n, (input, child)) {
-                Some(gone) if input.attr(child, MARKER) == Some("removed:top") => {
-                    below.retain(|&(kept, _)| kept != gone);
-                    doc.remove(gone);
-                }
-                Some(kept) => below.push((kept, child)),
-                None => {}
-            }
+    let mut open: Vec<_> = input.nodes_backwards(node).map(|(_, child)| (top, child)).collect();
+    while let Some((parent, node)) = open.pop() {
+        match partner(doc, parent, (input, node)) {
+            Some(n) if input.attr(node, MARKER) == Some("removed:top") => doc.remove(n),
+            Some(n) => open.extend(input.nodes_backwards(node).map(|(_, child)| (n, child))),
+            None => {}
         }
-        below.sort_by_key(|&(kept, _)| kept);
-        below.dedup_by_key(|&mut (kept, _)| kept);
-        open.extend(below);
     }
 }
 

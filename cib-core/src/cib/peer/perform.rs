@@ -1,21 +1,24 @@
 //! The steps that are common to all operations.
 
+use std::borrow::Cow;
+
 use super::work::{Count, Work};
 use super::{FEATURE_SET, HIGHEST_SCHEMA, KEEP_VERSION, operations};
-use crate::acl::{Acl, Permissions};
+use crate::acl::{Acl, Mode, Permissions};
 use crate::cib::editor::Editor;
 use crate::cib::operations::Done;
 use crate::cib::perform::{is_newer, look, track};
 use crate::cib::{CallOptions, Cib, Code, Operation, Outcome, Request, Version, parse_int};
-use crate::patch::versions;
+use crate::patch::{self, versions};
 use crate::schema;
-use crate::xml::Document;
+use crate::xml::{Document, Kind};
 
 pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
     let Cib { doc, valid, index, digest, peer_digest } = cib;
     if !request.operation.modifies() {
         return look(doc, request);
     }
+    let request = &*without_text(request);
     digest.take();
     peer_digest.take();
     let acl = Acl::for_user(doc, request.user.as_deref(), &request.groups);
@@ -23,6 +26,7 @@ pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
     let source = versions(doc);
     doc.checkpoint();
     let mut work = Work { editor: Editor::new(doc, index, permissions), count: Count::Nothing };
+    work.editor.rewritten = acl.is_some().then(Vec::new);
     let mut still_valid = *valid;
     let (result, output) = match change(&mut work, &mut still_valid, request, acl.as_ref()) {
         Ok(()) => (Ok(()), None),
@@ -42,13 +46,27 @@ pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
         index.clear();
     }
     let changed = patch.is_some();
+    // A replacement by something equal is no change.
     let configuration = configuration
         && patch.as_ref().is_some_and(|patch| {
-            patch.changes().any(|change| change.path == "/cib" || change.path.starts_with("/cib/configuration"))
+            patch.changes().any(|change| {
+                change.path.starts_with("/cib/configuration")
+                    || (change.path == "/cib" && change.operation == Some(patch::Operation::Create))
+            })
         });
     Outcome { result, output, patch, changed, configuration }
 }
 
+fn without_text(request: &Request) -> Cow<'_, Request> {
+    let has_text = |input: &Document| input.descendant_nodes(input.root()).any(|n| input.kind(n) == Kind::Text);
+    let mut request = Cow::Borrowed(request);
+    if request.input.as_ref().is_some_and(has_text) {
+        request.to_mut().input.iter_mut().for_each(Document::drop_text);
+    }
+    request
+}
+
+/// Whether the request changes the document itself instead of a copy, and without validation.
 fn is_in_place(request: &Request) -> bool {
     request.operation != Operation::Patch
         && request.section.as_deref().is_some_and(|section| section.eq_ignore_ascii_case("status"))
@@ -59,7 +77,7 @@ fn change(work: &mut Work<'_>, valid: &mut bool, request: &Request, acl: Option<
     let done = operations::run(work, request);
     *valid &= !work.editor.beyond_status;
     if let Some(acl) = acl {
-        judge_creations(&mut work.editor, acl);
+        judge(&mut work.editor, acl);
     }
     done?;
     if work.editor.oversized {
@@ -93,9 +111,12 @@ fn change(work: &mut Work<'_>, valid: &mut bool, request: &Request, acl: Option<
     Ok(())
 }
 
-/// Removes what the user has created without the right to.
-fn judge_creations(editor: &mut Editor<'_>, acl: &Acl) {
-    for n in Permissions::of(acl, editor.doc).refused_creations(editor.doc, &editor.changes, true) {
+/// Applies the rules to the changed document, for what was replaced or created. Refused creations are removed.
+fn judge(editor: &mut Editor<'_>, acl: &Acl) {
+    let permissions = Permissions::of(acl, editor.doc);
+    editor.denied |=
+        editor.rewritten.iter().flatten().any(|&n| !permissions.allow(editor.doc, n, Mode::Write, |_| false));
+    for n in permissions.refused_creations(editor.doc, &editor.changes, true) {
         editor.denied = true;
         editor.remove(n);
     }

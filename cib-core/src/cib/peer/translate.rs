@@ -13,7 +13,7 @@ const NEWER_OPTIONS: CallOptions = CallOptions::TRANSACTION.and(CallOptions::SCO
 
 pub(super) fn translate(cib: &Cib, mut request: Request) -> Result<Request, Code> {
     if request.operation.modifies() {
-        // Peers let everybody erase, and keep half of a change of the status that they refuse.
+        // Peers keep half of a change of the status that they refuse.
         if Acl::for_user(cib, request.user.as_deref(), &request.groups).is_some()
             && result_of(cib, &request).is_err_and(|code| code == Code::Eacces)
         {

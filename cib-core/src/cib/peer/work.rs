@@ -51,9 +51,15 @@ impl Work<'_> {
         }
     }
 
-    /// Appends an empty element, which alone counts as no change.
-    pub(super) fn append(&mut self, parent: XmlNode, name: &str) -> XmlNode {
-        self.editor.append(parent, name)
+    /// Appends an element without content. Only its id counts as a change, and is judged even after a refusal.
+    pub(super) fn append(&mut self, parent: XmlNode, name: &str, id: Option<&str>) -> XmlNode {
+        let n = self.editor.append(parent, name);
+        if let Some(id) = id {
+            let was_denied = core::mem::take(&mut self.editor.denied);
+            self.set(n, "id", id);
+            self.editor.denied |= was_denied;
+        }
+        n
     }
 
     /// Appends a copy, which alone never raises the epoch [PP-6.8].
