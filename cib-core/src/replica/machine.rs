@@ -3,6 +3,7 @@
 mod acknowledge;
 mod held;
 mod numbers;
+mod pacemaker;
 
 use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
@@ -10,6 +11,7 @@ use std::sync::Arc;
 
 use self::acknowledge::Unconfirmed;
 use self::held::Held;
+use self::pacemaker::Company;
 use super::choice::{self, Choice};
 use super::message::{Message, MessageError, Offer};
 use super::progress::Progress;
@@ -26,6 +28,7 @@ pub struct Replica {
     config: Config,
     /// Copied only if it changes while a reader has it.
     cib: Arc<Cib>,
+    company: Company,
     phase: Phase,
     peers: Vec<MemberId>,
     quorate: bool,
@@ -76,10 +79,12 @@ impl Replica {
     pub fn recover(config: Config, files: &[Stored], _now: Duration) -> (Replica, Vec<Finding>) {
         let store::Recovered { cib, findings, next } = store::recover(files);
         let usable = !findings.contains(&Finding::Invalid);
+        let of_peers = files.iter().any(|file| file.name == store::PEERS);
         let replica = Replica {
             next_number: (u64::from(config.incarnation) << 32) + 1,
             config,
             cib: Arc::new(cib),
+            company: if of_peers { Company::Peer } else { Company::Own },
             phase: Phase::Alone,
             peers: Vec::new(),
             quorate: false,
@@ -150,7 +155,8 @@ impl Replica {
         if self.outputs.is_empty() {
             // Everything that was handled since the last drain is written to disk together.
             if core::mem::take(&mut self.unsaved) {
-                self.outputs.extend(store::write(&self.cib, self.next_backup).into_iter().map(Output::Persist));
+                let steps = store::write(&self.cib, self.next_backup).into_iter().chain(self.company.steps());
+                self.outputs.extend(steps.map(Output::Persist));
                 self.last_backup = self.next_backup;
                 self.next_backup = store::following(self.next_backup);
             }
@@ -231,7 +237,7 @@ impl Replica {
         if !request.operation.modifies() {
             return Ok(request);
         }
-        if self.phase == Phase::Alone {
+        if self.phase == Phase::Alone && !self.is_beside_pacemaker() {
             return Err(Code::Ecomm);
         }
         if !self.parting && !self.may_change(&request) {
@@ -239,6 +245,9 @@ impl Replica {
         }
         if request.options.has(crate::cib::CallOptions::TRANSACTION) {
             return Err(Code::Eopnotsupp);
+        }
+        if self.is_beside_pacemaker() {
+            return self.admit_for_pacemaker(request);
         }
         if request.operation == Operation::Upgrade && request.schema_max.is_none() {
             // All members upgrade to the schema that this one reached [CB-14.6].

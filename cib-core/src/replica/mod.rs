@@ -62,7 +62,7 @@ pub use progress::Progress;
 use core::fmt;
 use core::time::Duration;
 
-use crate::cib::{Code, Operation, Version};
+use crate::cib::{Code, Operation, Request, Version};
 use crate::patch::Patch;
 use crate::xml::Document;
 use store::Step;
@@ -157,6 +157,9 @@ impl Config {
 pub enum Output {
     /// Send to all members, oneself included, in the total order.
     Broadcast(Vec<u8>),
+    /// Beside Pacemaker: send this request to the group of its managers. When it comes back, call [`Replica::handle_shared`] and
+    /// [`Replica::answer_shared`].
+    Share(Box<Request>),
     /// One step of writing the document to disk; carried out before anything that follows.
     Persist(Step),
     /// The copy changed.

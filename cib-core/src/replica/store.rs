@@ -12,6 +12,8 @@ pub const FILE: &str = "cib.xml";
 pub const SIGNATURE: &str = "cib.xml.sig";
 /// The number of the next backup.
 pub const LAST: &str = "cib.last";
+/// If this file exists, the document is a copy of a cluster whose managers speak Pacemaker's protocol.
+pub const PEERS: &str = "peers";
 /// Number of backups kept.
 pub const BACKUPS: u32 = 100;
 /// The temporary file of a new document, before it replaces the old one.

@@ -3,7 +3,7 @@
 use super::Services;
 use super::stored::Stored;
 use super::{upgrade, wire};
-use policy_core::coordinator::controller::{FEATURE_SET, FeatureSet};
+use policy_core::coordinator::controller::{self, FEATURE_SET, FeatureSet};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
@@ -51,7 +51,8 @@ pub struct NodeConfig {
     pub release: String,
     /// Features of the program that embeds the engine: [`upgrade::Status::lacks`] tells which nodes do not have one yet.
     pub features: Vec<String>,
-    /// Message formats that it speaks. Only tests change this, to play another release; `1..=1` is the first one.
+    /// Message formats that it speaks. Only tests change this, to play another release; `1..=1` is the first one, and `0..=0` a node of Pacemaker: it speaks
+    /// that protocol from its start, and is in no other group.
     pub formats: RangeInclusive<u32>,
     /// Reports every message and change of the ring as [`super::Event::Order`].
     pub observed: bool,
@@ -149,11 +150,18 @@ impl NodeConfig {
 
     /// The message formats this node speaks, and the one that its cluster was confirmed for.
     pub(super) fn releases(&self, stored: &Stored) -> Result<upgrade::Members, NodeError> {
+        if self.plays_pacemaker() {
+            return Ok(upgrade::Members::new(self.id, &self.release, &[], &(1..=1), 1));
+        }
         let (confirmed, newest) = (stored.format(), *self.formats.end());
         if confirmed > newest {
             return Err(NodeError::TooOld { confirmed, newest });
         }
         Ok(upgrade::Members::new(self.id, &self.release, &self.features, &self.formats, confirmed))
+    }
+
+    pub(super) fn plays_pacemaker(&self) -> bool {
+        *self.formats.end() == upgrade::PACEMAKERS
     }
 
     /// The options of votequorum, if that is the quorum provider.
@@ -191,6 +199,19 @@ impl NodeConfig {
         let equal = self.totem.nodes.iter().all(|node| node.votes == 1);
         let expected = quorum.expected_votes == 0 || quorum.expected_votes as usize == nodes;
         (nodes > 0 && equal && expected && !fewer && quorum.device.is_none()).then_some(nodes)
+    }
+
+    /// The identity of its controller.
+    pub(super) fn identity(&self) -> controller::Identity {
+        controller::Identity {
+            epoch: self.epoch,
+            feature_set: self.feature_set.clone(),
+            uuid: self.uuid(),
+            cluster_name: Some(self.cluster_name.clone()),
+            start_state: self.start_state,
+            watchdog: self.watchdog.is_some(),
+            ..controller::Identity::new(self.id, &self.name)
+        }
     }
 
     /// An id for this process that is unique in the cluster.

@@ -1,6 +1,7 @@
 //! Changes that administrators make to the histories of resources: simulated failures and clean-ups ([CT-6.7], [CT-6.8]).
 
 use super::{RequestError, Services};
+use cib_core::xml::Document;
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, CibWrite};
 use policy_core::scheduler::graph::{Place, Primitive};
@@ -16,25 +17,11 @@ impl Services {
             Some(host) => (host, Some(node.to_owned())),
             None => (self.node_id(node)?, None),
         };
-        let agent = Some(self.agent_of(resource)?);
+        let unknown = || RequestError::Command(format!("no resource '{resource}'"));
+        let agent = Some(agent_in(self.cib(), resource).ok_or_else(unknown)?);
         let message = controller::Message::FailResource { resource: resource.to_owned(), remote, agent };
         self.tell_controller(to, message);
         Ok(())
-    }
-
-    /// The agent of a resource, from its configuration or else its history.
-    fn agent_of(&self, resource: &str) -> Result<Primitive, RequestError> {
-        let doc = self.cib();
-        let find = |elements: &[&str], id: &str| {
-            doc.descendants(doc.root()).find(|&n| doc.id(n) == Some(id) && elements.contains(&doc.name(n)))
-        };
-        let unknown = || RequestError::Command(format!("no resource '{resource}'"));
-        let known = find(&["primitive", "lrm_resource"], resource).ok_or_else(unknown)?;
-        let template = doc.attr(known, "template").and_then(|id| find(&["template"], id));
-        let text = |name| doc.attr(template.unwrap_or(known), name).map(str::to_owned);
-        let (class, provider, agent) = (text("class"), text("provider"), text("type"));
-        let (element, id) = ("primitive".to_owned(), resource.to_owned());
-        Ok(Primitive { element, id, long_id: None, class, provider, agent })
     }
 
     pub(super) fn clean_up(&mut self, resource: Option<String>, node: Option<String>) -> Result<(), RequestError> {
@@ -77,4 +64,16 @@ impl Services {
         names.dedup();
         names
     }
+}
+
+/// The agent of a resource, from its configuration or else its history.
+pub(super) fn agent_in(doc: &Document, resource: &str) -> Option<Primitive> {
+    let find = |elements: &[&str], id: &str| {
+        doc.descendants(doc.root()).find(|&n| doc.id(n) == Some(id) && elements.contains(&doc.name(n)))
+    };
+    let known = find(&["primitive", "lrm_resource"], resource)?;
+    let template = doc.attr(known, "template").and_then(|id| find(&["template"], id));
+    let text = |name| doc.attr(template.unwrap_or(known), name).map(str::to_owned);
+    let (class, provider, agent) = (text("class"), text("provider"), text("type"));
+    Some(Primitive { element: "primitive".to_owned(), id: resource.to_owned(), long_id: None, class, provider, agent })
 }

@@ -43,6 +43,8 @@ pub mod journal;
 mod mutation;
 mod names;
 mod own_runs;
+#[doc(hidden)]
+pub mod peers;
 mod pump;
 mod records;
 mod remote;
@@ -445,6 +447,11 @@ impl Node {
         let result = ask(&mut self.ring.member);
         self.pump(now);
         result
+    }
+
+    /// Whether it speaks Pacemaker's tongue: [`Services::is_beside_pacemaker`].
+    pub fn is_beside_pacemaker(&self) -> bool {
+        self.services.is_beside_pacemaker()
     }
 
     /// Its name.

@@ -1,6 +1,7 @@
 //! Passes the outputs of each part of a node to the others until there are none left.
 
 use super::event::Order;
+use super::peers::tongue::Group;
 use super::remote::ToRemote;
 use super::ring::Parcel;
 use super::services::{OWN_CLIENT, Writer};
@@ -141,6 +142,9 @@ impl Services {
 
     /// Sends to the group. Changes of the CIB are delivered only when every member has them, so that no member acknowledges one that could be lost with it.
     pub(super) fn broadcast(&mut self, envelope: Envelope) {
+        if self.is_beside_pacemaker() {
+            return self.tell_peers(self.durable.now, &envelope);
+        }
         self.say(&Message::First(envelope));
     }
 
@@ -150,7 +154,7 @@ impl Services {
         let format = self.releases.in_use(&self.in_group);
         let stamp = Stamp { life: self.config.life, count: self.sent, safe };
         self.sent += 1;
-        self.wishes.push_back(Wish::Send(Parcel { stamp, payload: Bytes::from(message.encode(stamp, format)) }));
+        self.wishes.push_back(Wish::Send(Parcel::new(stamp, Bytes::from(message.encode(stamp, format)))));
     }
 
     pub(super) fn tell_controller(&mut self, to: NodeId, message: controller::Message) {
@@ -170,6 +174,7 @@ impl Services {
                 self.returned(now);
                 self.quorum_of_cib(now);
                 self.show_view(now);
+                self.warn_of_pacemaker();
             }
             member::Output::PersistTracking(votes) => self.store_votes(votes),
             member::Output::Stop => self.ending = Some(1),
@@ -177,10 +182,14 @@ impl Services {
                 self.coming = self.coming.filter(|ring| *ring != change.ring);
                 self.quorum(now, change.quorate);
             }
-            member::Output::Message { from, ring, seq, payload, .. } => {
-                self.ordered(now, from.0, ring, seq, &payload);
-            }
-            member::Output::Group(change) => self.group_changed(now, &change),
+            member::Output::Message { group, from, ring, seq, payload, .. } => match Group::named(&group) {
+                Some(group) => self.hear_peer(now, group, from.0, &payload),
+                None => self.ordered(now, from.0, ring, seq, &payload),
+            },
+            member::Output::Group(change) => match Group::named(&change.group) {
+                Some(group) => self.peers_changed(now, group, &change),
+                None => self.group_changed(now, &change),
+            },
             member::Output::Key(key, Value::Str(text)) if key == DIFFERENCES => {
                 self.note_differences(now, &text);
                 self.outputs.push_back(Output::Member(member::Output::Key(key, Value::Str(text))));
@@ -194,12 +203,12 @@ impl Services {
         if let Some(Stamp { life, count, safe }) = stamp.filter(|_| self.config.observed) {
             self.tell(Event::Order(Order::Delivered { from, life, count, ring, seq, safe }));
         }
-        if let Some(envelope) = self.read(from, stamp, message) {
+        if let Some(envelope) = self.read(now, from, stamp, message) {
             self.receive(now, from, envelope);
         }
     }
 
-    fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
+    pub(super) fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
         self.stays.heard(from);
         match envelope {
             Envelope::Controller(to, message) => self.controller.handle_message(now, from, to, message),
@@ -291,6 +300,9 @@ impl Services {
     fn group_changed(&mut self, now: Duration, change: &member::GroupChange) {
         let ids = |of: &[totem_core::groups::Address]| of.iter().map(|m| m.node.0).collect::<Vec<NodeId>>();
         let (members, away, back) = (ids(&change.members), ids(&change.left), ids(&change.joined));
+        if self.is_beside_pacemaker() {
+            return self.neighbours_changed(members, &back);
+        }
         let left: Vec<NodeId> = self
             .in_group
             .iter()
@@ -313,6 +325,10 @@ impl Services {
     /// sides have received different messages in between, and the other side may have seen this node leave. So such a node leaves and joins again.
     fn returned(&mut self, now: Duration) {
         let departed = std::mem::take(&mut self.departed);
+        if self.is_beside_pacemaker() {
+            // Its nodes notice nothing, and their coordinator repairs the copies.
+            return;
+        }
         let all = self.in_group.clone();
         let (back, rest): (Vec<NodeId>, Vec<NodeId>) = all.iter().partition(|m| departed.contains(m));
         if !back.is_empty() {
@@ -337,6 +353,10 @@ impl Services {
         if !joined.is_empty() {
             self.introduce(joined);
         }
+        self.tell_parts(now, joined, left);
+    }
+
+    pub(super) fn note_stays(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
         let missed = self.notices_within();
         for &node in left {
             if let Some(outcome) = self.stays.reset_of(now, node, missed) {
@@ -344,6 +364,11 @@ impl Services {
             }
         }
         self.stays.note(now, joined, left);
+    }
+
+    /// Tells all parts of a change of the group.
+    pub(super) fn tell_parts(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
+        self.note_stays(now, joined, left);
         self.compare_copies(now);
         let named: Vec<(NodeId, String)> = joined.iter().map(|&id| (id, self.name_of(id))).collect();
         self.attributes.handle_group(now, &named, left);
@@ -353,13 +378,19 @@ impl Services {
     }
 
     pub(super) fn tell_fencer_of_peers(&mut self, now: Duration) {
-        let names: Vec<String> = self.in_group.iter().map(|&id| self.name_of(id)).collect();
+        let names: Vec<String> = self.fencers().into_iter().map(|id| self.name_of(id)).collect();
         self.fencer.handle_peers(now, names.iter().map(String::as_str));
     }
 
     // --- the CIB -----------------------------------------------------------------------------------------------------
 
     pub(super) fn write_cib(&mut self, now: Duration, writer: Writer, writes: &[CibWrite]) {
+        // Pacemaker 2.1.5 has no transactions, and its own parts write one thing after the other, too.
+        if writes.len() > 1 && self.is_beside_pacemaker() && !matches!(writer, Writer::Client(_)) {
+            let (others, last) = writes.split_at(writes.len() - 1);
+            others.chunks(1).for_each(|write| self.write_cib(now, Writer::Nobody, write));
+            return self.write_cib(now, writer, last);
+        }
         let Some(request) = CibWrite::to_request(writes) else { return self.written(now, writer, true) };
         self.next_request += 1;
         let id = RequestId(self.next_request);
@@ -375,7 +406,7 @@ impl Services {
         match writer {
             Writer::Controller(call) => self.controller.handle_written(now, call, ok),
             Writer::Attributes(call) => self.attributes.handle_written(now, call, ok),
-            Writer::Client(0) => {}
+            Writer::Nobody | Writer::Client(0) => {}
             Writer::Client(number) => self.tell(Event::Acknowledged { number, ok }),
             Writer::Tool { number, .. } => {
                 let result = if ok { Ok(()) } else { Err(Code::Error) };
@@ -387,6 +418,7 @@ impl Services {
     pub(super) fn take_replica(&mut self, now: Duration, output: replica::Output) {
         match output {
             replica::Output::Broadcast(bytes) => self.broadcast(Envelope::Cib(bytes)),
+            replica::Output::Share(request) => self.share(now, request),
             replica::Output::Persist(step) => self.outputs.push_back(Output::Persist(step)),
             replica::Output::Changed(changed) => self.cib_changed(now, changed),
             replica::Output::Reply { id, result, output } => {
@@ -437,20 +469,25 @@ impl Services {
             }
             None => self.controller.handle_cib(now, doc, &[], None),
         }
-        if matches!(changed.cause, replica::Cause::Synchronization { owner } if owner.0 != self.config.id) {
+        // Beside Pacemaker, copies come in a join. If all take part in it, they confirm their histories anyway.
+        let is_foreign = matches!(changed.cause, replica::Cause::Synchronization { owner } if owner.0 != self.config.id);
+        if is_foreign && !(self.is_beside_pacemaker() && self.controller.status().confirmed.is_empty()) {
             self.controller.handle_foreign_copy(now);
         }
         self.note_change(&changed);
         if changed.configuration {
             self.configure_fencer(now);
             self.quorum_of_cib(now);
+            self.tell_unfit();
         }
+        self.note_service();
         let requested = matches!(changed.cause, replica::Cause::Request { .. });
         self.last_patch = changed.patch.filter(|_| requested && self.config.observed);
     }
 
     /// All copies are equal: parts that waited for that continue.
     fn synchronized(&mut self, now: Duration) {
+        self.forget_pacemaker();
         self.rely_on_watchdogs(now);
         if let Some(call) = self.syncing.take() {
             self.controller.handle_synced(now, call, true);
@@ -463,6 +500,7 @@ impl Services {
         match output {
             controller::Output::Send { to, message } => self.broadcast(Envelope::Controller(to, message)),
             controller::Output::Write { call, writes } => self.write_cib(now, Writer::Controller(call), &writes),
+            controller::Output::SyncCib { call, holder } if self.is_beside_pacemaker() => self.spread_copy(now, call, holder),
             controller::Output::SyncCib { call, .. } => {
                 // The copies of the CIB agree on the newest one by themselves after each change of the membership.
                 if self.replica.phase() == Phase::Synchronized {

@@ -150,6 +150,9 @@ impl Services {
         };
         let cannot = status.lacks(RECORDS).into_iter().find_map(|lack| match lack {
             upgrade::Waits::Absent { node } if node == release.name => Some(format!("{node} is not connected")),
+            upgrade::Waits::Upgrade { node } if node == release.name && release.is_pacemaker() => {
+                Some(format!("{node} runs Pacemaker, which cannot send its history"))
+            }
             upgrade::Waits::Upgrade { node } if node == release.name => {
                 let runs = release.release.as_deref().unwrap_or("0.1.0");
                 Some(format!("{node} runs Metronome {runs}, which cannot send its history"))

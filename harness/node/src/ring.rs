@@ -1,6 +1,7 @@
 //! The ring member of a node, and the requests of its services to it.
 
 use super::event::Order;
+use super::peers::tongue::Group;
 use super::timeline::ATTENTION;
 use super::wire::Stamp;
 use super::{Event, Output};
@@ -8,9 +9,9 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
-use totem_core::groups::GroupName;
+use totem_core::groups::{Address, ConnectionId, GroupName};
 use totem_core::link::Lapse;
-use totem_core::member::{self, Busy, LinkIx, Member, Signs};
+use totem_core::member::{self, Busy, GroupChange, LinkIx, Member, Signs};
 use totem_core::quorum::VoteQuorum;
 use totem_core::ring::Guarantee;
 
@@ -20,8 +21,25 @@ const GROUP: &str = "metronome";
 /// A message of the services to their group.
 #[derive(Clone, Debug)]
 pub struct Parcel {
-    pub(super) stamp: Stamp,
-    pub(super) payload: Bytes,
+    to: Addressee,
+    payload: Bytes,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Addressee {
+    Own(Stamp),
+    Peers(Group),
+}
+
+impl Parcel {
+    pub(super) fn new(stamp: Stamp, payload: Bytes) -> Parcel {
+        Parcel { to: Addressee::Own(stamp), payload }
+    }
+
+    /// A message to one of Pacemaker's groups.
+    pub(super) fn for_peers(group: Group, payload: Bytes) -> Parcel {
+        Parcel { to: Addressee::Peers(group), payload }
+    }
 }
 
 /// A request of a node's services to its ring member.
@@ -38,6 +56,10 @@ pub enum Wish {
     Heed(Signs),
     /// Tell the others that this node is about to leave with its votes, as `allow_downscale` wants it.
     WithdrawVotes,
+    /// Join Pacemaker's groups, too.
+    JoinPacemaker,
+    /// Leave them.
+    LeavePacemaker,
 }
 
 /// What the driver has to do for a ring member that is driven on its own, in order.
@@ -74,11 +96,28 @@ pub struct RingMember {
     outputs: VecDeque<RingOutput>,
     /// Whether its machine was set back to a snapshot [LK-25.2].
     set_back: bool,
+    /// Set while it is in its own group and not in Pacemaker's.
+    watch: Option<Watch>,
+    /// Its connection to its own group.
+    connection: Option<ConnectionId>,
+}
+
+/// Pacemaker's group of controllers, with the members that the services were last told of.
+struct Watch {
+    group: GroupName,
+    members: Vec<Address>,
+}
+
+impl Watch {
+    fn new() -> Watch {
+        Watch { group: Group::Controllers.name(), members: Vec::new() }
+    }
 }
 
 impl RingMember {
     pub(super) fn new(member: Member, sequence: u64, observed: bool) -> Self {
-        RingMember { member, unsent: VecDeque::new(), observed, sequence, outputs: VecDeque::new(), set_back: false }
+        let (unsent, outputs) = (VecDeque::new(), VecDeque::new());
+        RingMember { member, unsent, observed, sequence, outputs, set_back: false, watch: None, connection: None }
     }
 
     /// From here on the driver reports when a sequence is stored, and the member goes on meanwhile.
@@ -129,7 +168,14 @@ impl RingMember {
             if let Some(output) = self.outputs.pop_front() {
                 return Some(output);
             }
-            let output = self.member.poll_output()?;
+            let Some(output) = self.member.poll_output() else { return self.look_for_pacemaker() };
+            // The services decide on their tongue before they hear of new members or of quorum.
+            if matches!(output, member::Output::Group(_) | member::Output::Quorum(_))
+                && let Some(news) = self.look_for_pacemaker()
+            {
+                self.outputs.push_back(RingOutput::Tell(output));
+                return Some(news);
+            }
             if let Some(Lapse::SetBack(_)) = self.member.take_lapse() {
                 self.end_set_back();
             }
@@ -144,6 +190,19 @@ impl RingMember {
                 other => RingOutput::Tell(other),
             });
         }
+    }
+
+    /// Tells the services of a change in Pacemaker's group, as if this member were in it.
+    fn look_for_pacemaker(&mut self) -> Option<RingOutput> {
+        let (watch, to) = (self.watch.as_mut()?, self.connection?);
+        let mut members = self.member.in_group(&watch.group);
+        members.retain(|process| process.node != self.member.node());
+        if members == watch.members {
+            return None;
+        }
+        watch.members.clone_from(&members);
+        let change = GroupChange { to, group: watch.group.clone(), members, left: Vec::new(), joined: Vec::new() };
+        Some(RingOutput::Tell(member::Output::Group(change)))
     }
 
     /// All that the node knows is of the past, and the services that ran then may run elsewhere. It says nothing more and ends, so that its guardian stops them.
@@ -164,7 +223,20 @@ impl RingMember {
     pub(super) fn take_wish(&mut self, now: Duration, wish: Wish, told: &mut VecDeque<Output>) {
         match wish {
             Wish::Join => {
-                self.member.join(GroupName::new(GROUP).expect("short enough")).expect("a member joins once");
+                let own = self.member.join(GroupName::new(GROUP).expect("short enough")).expect("a member joins once");
+                (self.connection, self.watch) = (Some(own), Some(Watch::new()));
+            }
+            Wish::JoinPacemaker => {
+                self.watch = None;
+                for error in Group::ALL.into_iter().filter_map(|group| self.member.join(group.name()).err()) {
+                    let text = format!("{ATTENTION}this node cannot join Pacemaker's groups: {error}");
+                    told.push_back(Output::Event(Event::Warning(text)));
+                }
+            }
+            Wish::LeavePacemaker => {
+                self.watch = Some(Watch::new());
+                // An error says that it is not in that group.
+                Group::ALL.into_iter().for_each(|group| _ = self.member.leave(&group.name()));
             }
             Wish::Send(parcel) => {
                 self.unsent.push_back(parcel);
@@ -183,12 +255,16 @@ impl RingMember {
         if waiting == 0 {
             return false;
         }
-        let group = GroupName::new(GROUP).expect("short enough");
-        while let Some(Parcel { stamp, payload }) = self.unsent.front() {
-            let guarantee = if stamp.safe { Guarantee::Safe } else { Guarantee::Agreed };
-            match self.member.send(&group, payload.clone(), guarantee) {
+        let own = GroupName::new(GROUP).expect("short enough");
+        while let Some(Parcel { to, payload }) = self.unsent.front() {
+            let sent = match to {
+                Addressee::Own(stamp) if stamp.safe => self.member.send(&own, payload.clone(), Guarantee::Safe),
+                Addressee::Own(_) => self.member.send(&own, payload.clone(), Guarantee::Agreed),
+                Addressee::Peers(group) => self.member.send(&group.name(), payload.clone(), Guarantee::Agreed),
+            };
+            match sent {
                 Ok(()) => {
-                    if self.observed {
+                    if let (true, Addressee::Own(stamp)) = (self.observed, to) {
                         let submitted = Order::Submitted { life: stamp.life, count: stamp.count };
                         told.push_back(Output::Event(Event::Order(submitted)));
                     }

@@ -4,6 +4,7 @@ use super::differing::Differing;
 use super::durable::Durable;
 use super::inputs::{Inputs, SavedInput};
 use super::own_runs::OwnRuns;
+use super::peers::{Neighbours, Peers};
 use super::records::Records;
 use super::schedule::Planning;
 use super::timeline::ATTENTION;
@@ -19,7 +20,7 @@ use cib_core::replica::store::Stored as CibFile;
 use cib_core::replica::{self, MemberId, Replica};
 use cib_core::xml::Document;
 use policy_core::coordinator::attributes::{Attribute, Attributes};
-use policy_core::coordinator::controller::{self, AgentKey, Controller, Identity, State};
+use policy_core::coordinator::controller::{self, AgentKey, Controller, State};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use totem_core::wire::RingId;
@@ -32,6 +33,8 @@ pub(super) const OWN_CLIENT: &str = "crmd";
 pub(super) enum Writer {
     Controller(u64),
     Attributes(u64),
+    /// One of the node's own parts, which does not wait for the answer.
+    Nobody,
     Client(u64),
     /// Answered by [`Output::Reply`].
     Tool {
@@ -103,6 +106,9 @@ pub struct Services {
     pub(super) watchdogs: watchdog::Reported,
     /// The releases of the members, and the message formats they understand.
     pub(super) releases: upgrade::Members,
+    /// Set while it is in Pacemaker's groups.
+    pub(super) peers: Option<Box<Peers>>,
+    pub(super) neighbours: Neighbours,
     /// Results of fencing operations that administrators ordered.
     pub(super) fenced: VecDeque<(u64, FencingReply)>,
     /// Questions between nodes about what they keep.
@@ -124,22 +130,16 @@ impl Services {
             .with_incarnation(config.life)
             .with_own_clients(&[OWN_CLIENT])
             .with_quorum_for_configuration();
-        let (replica, findings) = Replica::recover(replica_config, files, now);
+        let (mut replica, findings) = Replica::recover(replica_config, files, now);
+        if config.plays_pacemaker() {
+            replica.handle_copy(MemberId(config.id), None);
+        }
         let epoch = config.epoch;
-        let identity = Identity {
-            epoch,
-            feature_set: config.feature_set.clone(),
-            uuid: config.uuid(),
-            cluster_name: Some(config.cluster_name.clone()),
-            start_state: config.start_state,
-            watchdog: config.watchdog.is_some(),
-            ..Identity::new(config.id, &config.name)
-        };
         let options = executor::Options { epoch_at_origin: epoch.as_secs(), ..executor::Options::default() };
         let fencing =
             fencer::Options { epoch_at_origin: epoch.as_secs(), ..fencer::Options::new(&config.name, config.seed) };
         let mut services = Services {
-            controller: Controller::new(identity, now),
+            controller: Controller::new(config.identity(), now),
             attributes: Attributes::new(config.id, &config.name, Duration::ZERO, now),
             executor: Executor::new(options),
             fencer: Fencer::new(fencing),
@@ -179,10 +179,12 @@ impl Services {
             stays: fence::Stays::of(now),
             watchdogs: watchdog::Reported::default(),
             releases,
+            peers: None,
+            neighbours: Neighbours::default(),
             fenced: VecDeque::new(),
             records: Records::default(),
             outputs: VecDeque::new(),
-            wishes: VecDeque::from([Wish::Join]),
+            wishes: VecDeque::from_iter((!config.plays_pacemaker()).then_some(Wish::Join)),
             durable: Durable::default(),
             differing: Differing::default(),
             lends: false,
@@ -190,6 +192,11 @@ impl Services {
             config,
         };
         services.begin_formats();
+        match (services.is_beside_pacemaker(), services.releases.confirmed()) {
+            (false, _) => {}
+            (true, 1) => services.speak_pacemaker(),
+            (true, _) => services.replica.leave_pacemaker(),
+        }
         services.remember_names(&BTreeMap::new());
         services.fencer.set_node_ids(services.names.clone());
         services.controller.set_nodes(services.config.whole_cluster());
@@ -247,6 +254,7 @@ impl Services {
         if due(self.durable.poll_timeout()) {
             self.take_disk_timeout(now);
         }
+        self.take_peers_timeout(now);
         for (run, agent) in self.runs.late(now) {
             self.outputs.push_back(Output::Kill { run, scope: KillScope::Group });
             self.controller.handle_agent(now, agent, None);
@@ -293,6 +301,7 @@ impl Services {
             self.fencer.poll_timeout(),
             self.runs.poll_timeout(),
             self.durable.poll_timeout(),
+            self.peers.as_deref().and_then(Peers::poll_timeout),
             self.ends_at,
         ]
         .into_iter()

@@ -70,6 +70,9 @@ impl Services {
             }
             _ => None,
         };
+        if self.is_beside_pacemaker() {
+            return self.rely_like_pacemaker(now, setting, refusal);
+        }
         let refusal = refusal.map(|why| {
             format!("stonith-watchdog-timeout={text} has no effect for this node: {why}. If the node is lost, its resources can be recovered only after a fence device has switched it off")
         });
@@ -91,6 +94,27 @@ impl Services {
             promised.into_iter().filter(|(_, promise)| within(*promise)).map(|(name, _)| name).collect();
         self.fencer.set_watchdog_nodes(nodes);
         self.fencer.set_watchdog(now, wait);
+    }
+
+    /// Pacemaker's nodes take every lost node for reset, and promise nothing: one that cannot keep to the setting leaves the cluster. So does this one.
+    fn rely_like_pacemaker(&mut self, now: Duration, setting: Setting, refusal: Option<String>) {
+        // A stored copy may have a setting that the cluster has given up.
+        if let Some(why) = refusal.as_ref().filter(|_| self.cib_is_synchronized() && self.watchdogs.refusal.is_none()) {
+            self.tell(Event::Warning(format!(
+                "{ATTENTION}stonith-watchdog-timeout is set, so Pacemaker's nodes would take this one for reset if it is lost, but {why}. It leaves the cluster"
+            )));
+            self.watchdogs.refusal.clone_from(&refusal);
+            if !self.controller.status().shutting_down {
+                self.controller.shutdown(now);
+            }
+        }
+        let wait = match setting {
+            Setting::Wait(wait) => Some(wait),
+            Setting::Automatic => self.own_promise(),
+            Setting::Off => None,
+        };
+        self.fencer.set_watchdog_nodes(self.names.values().cloned().collect());
+        self.fencer.set_watchdog(now, wait.filter(|_| self.quorate && refusal.is_none()));
     }
 
     /// The nodes that have promised to be reset, with the time each needs.

@@ -139,6 +139,8 @@ pub enum Unread {
     Format,
     /// It was cut, or garbled.
     Cut(String),
+    /// It came in one of Pacemaker's groups; with the reason.
+    Pacemakers(String),
 }
 
 impl fmt::Display for Unread {
@@ -147,6 +149,7 @@ impl fmt::Display for Unread {
             Unread::Kind(kind) => write!(f, "of the kind '{kind}', which this release does not know"),
             Unread::Format => f.write_str("in a format that this release does not know"),
             Unread::Cut(kind) => write!(f, "of the kind '{kind}' that is incomplete or damaged"),
+            Unread::Pacemakers(why) => write!(f, "in Pacemaker's protocol that cannot be used: {why}"),
         }
     }
 }

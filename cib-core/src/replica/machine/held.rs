@@ -17,6 +17,9 @@ pub(super) struct Held {
 impl Replica {
     /// Sends an own request, after those that still have to be sent again, so that the requests of one member keep their order.
     pub(super) fn send(&mut self, number: u64, request: Request) {
+        if self.is_beside_pacemaker() {
+            return self.share(number, request);
+        }
         let origin = self.config.member;
         if self.held.iter().any(|h| h.origin == origin && !h.passed_on && self.may_change(&h.request)) {
             return self.hold(origin, number, request);

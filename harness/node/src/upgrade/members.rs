@@ -85,7 +85,7 @@ impl Members {
         self.formats
     }
 
-    pub(super) fn confirmed(&self) -> u32 {
+    pub(crate) fn confirmed(&self) -> u32 {
         self.formats.confirmed
     }
 

@@ -28,6 +28,7 @@ mod status;
 pub use status::{Refusal, Release, Status, Waits};
 
 pub(super) use members::{Confirmation, Introduction, Members};
+pub(super) use status::PACEMAKERS;
 
 use super::wire::{Envelope, Message, Stamp, Unread};
 use super::{Event, Services};
@@ -35,12 +36,17 @@ use policy_core::coordinator::controller;
 use std::time::Duration;
 
 /// Exit code of a node that ends and stays down, because the cluster was upgraded to a format that it does not speak.
-const STAY_DOWN: u8 = 100;
+pub(super) const STAY_DOWN: u8 = 100;
 
 impl Services {
     /// The releases and message formats of all nodes, and what keeps the upgrade from being confirmed.
     pub fn upgrade(&self) -> Status {
-        self.releases.status(&self.names, &self.in_group, self.quorate)
+        let mut status = self.releases.status(&self.names, &self.in_group, self.quorate);
+        if self.is_beside_pacemaker() {
+            status.in_use = PACEMAKERS;
+            status.nodes.iter_mut().filter(|node| self.runs_pacemaker(node.id)).for_each(Release::make_pacemaker);
+        }
+        status
     }
 
     /// Asks the cluster to give up its old message format, and with it the releases that speak no other. `without` names nodes that are gone for
@@ -83,21 +89,26 @@ impl Services {
     /// Reads a message. Returns its envelope if it is for the other parts of this node.
     pub(super) fn read(
         &mut self,
+        now: Duration,
         from: u32,
         stamp: Option<Stamp>,
         message: Result<Message, Unread>,
     ) -> Option<Envelope> {
         match message {
+            Ok(Message::First(envelope)) if self.is_beside_pacemaker() => {
+                self.overhear(from, &envelope);
+                None
+            }
             Ok(Message::First(envelope)) => self.heeds(from, stamp?, &envelope).then_some(envelope),
             Ok(Message::Introduction(introduction)) => {
                 let confirmed = introduction.confirmed;
                 self.releases.introduced(from, introduction);
                 self.heed_signs();
-                self.learn_format(confirmed, &self.name_of(from));
+                self.learn_format(now, confirmed, &self.name_of(from));
                 None
             }
             Ok(Message::Confirmation(Confirmation { format, .. })) => {
-                self.learn_format(format, &self.name_of(from));
+                self.learn_format(now, format, &self.name_of(from));
                 None
             }
             Ok(Message::Inquiry(inquiry)) => {
@@ -143,7 +154,7 @@ impl Services {
     }
 
     /// A member says that the cluster was confirmed for a format.
-    fn learn_format(&mut self, format: u32, by: &str) {
+    fn learn_format(&mut self, now: Duration, format: u32, by: &str) {
         if format <= self.releases.confirmed() || !self.releases.speaks_newer() {
             return;
         }
@@ -156,9 +167,17 @@ impl Services {
             self.ending = Some(STAY_DOWN);
             return;
         }
+        if self.in_group.iter().any(|&id| self.runs_pacemaker(id)) {
+            let text = "has confirmed the upgrade, but Pacemaker runs in this cluster: it goes on in Pacemaker's protocol";
+            return self.tell(Event::Warning(format!("{by} {text}")));
+        }
         self.releases.confirm(format);
         self.store_format(format);
-        self.begin_formats();
+        if self.is_beside_pacemaker() {
+            self.leave_pacemaker(now);
+        } else {
+            self.begin_formats();
+        }
         self.tell(Event::Warning(format!(
             "{by} has confirmed the upgrade: members now use message format {format}, and releases that do not support it cannot join any more"
         )));

@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::RangeInclusive;
 
+/// The number of Pacemaker's protocol among the message formats.
+pub(crate) const PACEMAKERS: u32 = 0;
+
 /// One node and what it runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -16,7 +19,7 @@ pub struct Release {
     pub present: bool,
     /// Its release; for a node that is away, the last one known. `None`: it has never introduced itself, as the first release does not.
     pub release: Option<String>,
-    /// Message formats that it speaks.
+    /// Message formats that it speaks; 0 alone if it runs Pacemaker.
     pub formats: RangeInclusive<u32>,
     /// Features of its program, from [`NodeConfig::features`](crate::NodeConfig::features).
     pub features: Vec<String>,
@@ -28,7 +31,7 @@ pub struct Release {
 pub struct Status {
     /// The message format that the cluster was confirmed for; 1 if it never was.
     pub confirmed: u32,
-    /// The message format that members use now.
+    /// The message format that members use now; 0 is Pacemaker's protocol.
     pub in_use: u32,
     /// The newest format of the node that was asked. [`Node::confirm_upgrade`](crate::Node::confirm_upgrade) confirms this one.
     pub newest: u32,
@@ -118,6 +121,15 @@ impl Status {
 }
 
 impl Release {
+    /// Whether it runs Pacemaker instead of a release of this program.
+    pub fn is_pacemaker(&self) -> bool {
+        *self.formats.end() == PACEMAKERS
+    }
+
+    pub(super) fn make_pacemaker(&mut self) {
+        (self.release, self.formats, self.features) = (None, PACEMAKERS..=PACEMAKERS, Vec::new());
+    }
+
     fn lacks(&self, knows: bool) -> Option<Waits> {
         let node = self.name.clone();
         match (self.present, knows) {
@@ -133,6 +145,7 @@ impl fmt::Display for Release {
         let (oldest, newest) = (self.formats.start(), self.formats.end());
         let away = if self.present { "" } else { ", away" };
         match &self.release {
+            _ if self.is_pacemaker() => write!(f, "{}: Pacemaker", self.name),
             None if !self.present => write!(f, "{}: away", self.name),
             None => write!(f, "{}: release 0.1.0, message format 1", self.name),
             Some(release) if oldest == newest => {
@@ -147,6 +160,13 @@ impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for node in &self.nodes {
             writeln!(f, "{node}")?;
+        }
+        if self.in_use == PACEMAKERS {
+            writeln!(f, "Members speak Pacemaker's protocol.")?;
+            return match self.may_confirm(&[]) {
+                Ok(_) => f.write_str("The move can be confirmed; until then each node can go back to Pacemaker."),
+                Err(why) => write!(f, "The move cannot be confirmed yet: {why}."),
+            };
         }
         writeln!(f, "Members use message format {}; the cluster was confirmed for {}.", self.in_use, self.confirmed)?;
         if self.newest <= self.confirmed {

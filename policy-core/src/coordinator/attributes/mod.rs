@@ -162,6 +162,13 @@ impl Attributes {
         self.feature_set = features.ranked(format);
     }
 
+    /// Makes this manager a peer of Pacemaker's, or, with `false`, of Metronome's alone. It votes with `feature_set` from here on, and with an age that
+    /// compares with those of its peers.
+    pub fn set_beside_pacemaker(&mut self, beside: bool, feature_set: FeatureSet) {
+        self.feature_set = feature_set;
+        self.elector.count_like_pacemaker(beside);
+    }
+
     /// Nodes have joined the group, given with their names, or left it.
     pub fn handle_group(&mut self, now: Duration, joined: &[(NodeId, String)], left: &[NodeId]) {
         self.elector.set_age(self.age + (now - self.started));

@@ -88,6 +88,9 @@ impl Controller {
         if whole || changes.iter().any(is_of_node_state) {
             self.note_expectations(doc);
             self.learn_missing(now, doc);
+            if self.beside_pacemaker {
+                self.learn_remotes(doc);
+            }
         }
         if self.is_dc && changes.iter().any(|change| self.is_foreign(change)) {
             self.repair_status(now);

@@ -70,6 +70,8 @@ pub struct Elector {
     wins: usize,
     window_end: Duration,
     age: Duration,
+    /// Whether its age has to compare with those of Pacemaker's processes.
+    like_pacemaker: bool,
     /// Storms seen.
     pub storms: u64,
 }
@@ -88,6 +90,7 @@ impl Elector {
             wins: 0,
             window_end: Duration::ZERO,
             age: Duration::ZERO,
+            like_pacemaker: false,
             storms: 0,
         }
     }
@@ -126,7 +129,13 @@ impl Elector {
 
     /// Takes the age of this process, for all ballots until the group changes again.
     pub fn set_age(&mut self, age: Duration) {
-        self.age = age;
+        self.age = if self.like_pacemaker { Duration::from_micros(age.as_millis() as u64) } else { age };
+    }
+
+    /// Pacemaker's age is the processor time of its process, in whole microseconds ([CT-3.2]). Among such voters a thousandth of the age counts, about
+    /// what one of them uses. So a newcomer does not take the office from a node that has had it for long.
+    pub(crate) fn count_like_pacemaker(&mut self, like: bool) {
+        self.like_pacemaker = like;
     }
 
     /// Votes: the message to broadcast ([CT-3.3]). Only for an active node.

@@ -261,6 +261,9 @@ impl Controller {
         if !self.is_dc || !forced {
             return;
         }
+        if self.beside_pacemaker && self.quorate && self.cib_consistent() && self.state == State::PolicyEngine {
+            self.write_office();
+        }
         let quorate = u8::from(self.quorate).to_string();
         let write = CibWrite::root(&[("have-quorum", quorate), ("dc-uuid", self.me.id.to_string())]);
         self.write(vec![write], WriteEnd::Nothing);

@@ -136,7 +136,9 @@ impl Controller {
             self.note_last_result(remote.as_deref(), operation.call, &expected);
             self.reply(&operation, expected);
         }
-        if operation.is_connection() {
+        if operation.is_connection() && self.beside_pacemaker {
+            self.refuse_connection(now, &operation);
+        } else if operation.is_connection() {
             self.run_connection(now, &operation);
         } else {
             self.execute(operation);

@@ -50,6 +50,7 @@ mod matching;
 mod message;
 mod options;
 mod output;
+mod pacemaker;
 mod peers;
 mod perform;
 mod probes;
@@ -128,6 +129,8 @@ pub struct Controller {
     /// Local time against UTC, in seconds, positive to the east.
     utc_offset: i32,
     formats: Formats,
+    /// Whether its peers are Pacemaker's controllers.
+    beside_pacemaker: bool,
     started: Duration,
     state: State,
     acts: Acts,
@@ -204,6 +207,7 @@ impl Controller {
         let mut controller = Controller {
             utc_offset: 0,
             formats: Formats::default(),
+            beside_pacemaker: false,
             started: now,
             state: State::Starting,
             acts: Acts::NONE,

@@ -149,6 +149,14 @@ impl Controller {
         for (target, name) in std::mem::take(&mut self.fencing.cleanup) {
             self.mark_fenced(target, &name);
         }
+        if !self.beside_pacemaker {
+            self.write_office();
+        }
+    }
+
+    /// Writes which release coordinates. That raises the epoch if it was another one before. Beside Pacemaker it therefore waits for quorum and the end
+    /// of the join: otherwise an outdated copy could become the newest one.
+    pub(super) fn write_office(&mut self) {
         let mut writes = vec![CibWrite::root(&[("crm_feature_set", self.me.feature_set.to_string())])];
         let watchdog = self.me.watchdog.to_string();
         // In the order in which a coordinator of the released programs writes them.

@@ -145,7 +145,7 @@ impl Report {
     }
 }
 
-fn is_below(feature_set: &str, limit: &str) -> bool {
+pub(super) fn is_below(feature_set: &str, limit: &str) -> bool {
     let set = |text: &str| text.parse::<FeatureSet>().expect("infallible");
     set(feature_set) < set(limit)
 }

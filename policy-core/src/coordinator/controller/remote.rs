@@ -103,7 +103,7 @@ impl Controller {
                 ],
                 false => vec![CibWrite::Delete { xpath: lrm }],
             };
-            writes.push(remote_state(name, &[("in_ccm", epoch), ("node_fenced", 0)], "remote_node_up"));
+            writes.push(self.remote_state(name, &[("in_ccm", epoch), ("node_fenced", 0)], "remote_node_up"));
             self.write(writes, WriteEnd::Nothing);
         }
         let since = before.filter(|r| r.member && !fresh).map_or(epoch, |r| r.since);
@@ -125,7 +125,7 @@ impl Controller {
     /// The connection to a remote node was stopped, or its guest was fenced with its container.
     pub(super) fn remote_down(&mut self, name: &str, with_history: bool) {
         self.purge_attributes(name);
-        let mut writes = vec![remote_state(name, &[("in_ccm", 0)], "remote_node_down")];
+        let mut writes = vec![self.remote_state(name, &[("in_ccm", 0)], "remote_node_down")];
         if with_history {
             writes.push(CibWrite::Delete { xpath: format!("/cib/status/node_state[@id='{name}']/lrm") });
         }
@@ -151,7 +151,7 @@ impl Controller {
         if !self.is_dc {
             return;
         }
-        let write = remote_state(&name, &[("in_ccm", since)], "peer_update_callback");
+        let write = self.remote_state(&name, &[("in_ccm", since)], "peer_update_callback");
         self.write(vec![write], WriteEnd::Nothing);
         if member {
             self.abort(now, Abort::for_remote("Pacemaker Remote node integrated"));
@@ -169,7 +169,7 @@ impl Controller {
     /// Records that a remote node was fenced ([CT-9.12]).
     pub(super) fn mark_remote_fenced(&mut self, now: Duration, name: &str) {
         let epoch = self.epoch_seconds(now);
-        let state = remote_state(name, &[("node_fenced", epoch)], "send_stonith_update");
+        let state = self.remote_state(name, &[("node_fenced", epoch)], "send_stonith_update");
         let history = CibWrite::Delete { xpath: format!("/cib/status/node_state[@id='{name}']/lrm") };
         self.write(vec![state, history], WriteEnd::Fenced);
         self.purge_attributes(name);
@@ -181,22 +181,23 @@ impl Controller {
         for (name, on) in nodes {
             let Some(connection) = self.connections.get_mut(name).filter(|c| c.up) else { continue };
             connection.in_maintenance = *on;
-            let write = remote_state(name, &[("node_in_maintenance", u64::from(*on))], "maintenance_nodes");
+            let write = self.remote_state(name, &[("node_in_maintenance", u64::from(*on))], "maintenance_nodes");
             self.write(vec![write], WriteEnd::Nothing);
         }
     }
-}
 
-/// A write of attributes of a remote node's state.
-fn remote_state(name: &str, attributes: &[(&str, u64)], origin: &str) -> CibWrite {
-    CibWrite::merge("status", |doc, root| {
-        let state = doc.append(root, "node_state");
-        doc.set_attr(state, "id", name);
-        doc.set_attr(state, "uname", name);
-        doc.set_attr(state, "remote_node", "true");
-        for (attribute, value) in attributes {
-            doc.set_attr(state, attribute, &value.to_string());
-        }
-        doc.set_attr(state, "crm-debug-origin", origin);
-    })
+    /// A write of attributes of a remote node's state.
+    fn remote_state(&self, name: &str, attributes: &[(&str, u64)], origin: &str) -> CibWrite {
+        CibWrite::merge("status", |doc, root| {
+            let state = doc.append(root, "node_state");
+            doc.set_attr(state, "id", name);
+            doc.set_attr(state, "uname", name);
+            doc.set_attr(state, "remote_node", "true");
+            for &(attribute, value) in attributes {
+                let text = if attribute == "in_ccm" { self.presence(value, ["false", "true"]) } else { value.to_string() };
+                doc.set_attr(state, attribute, &text);
+            }
+            doc.set_attr(state, "crm-debug-origin", origin);
+        })
+    }
 }

@@ -184,10 +184,10 @@ impl Controller {
         doc.set_attr(element, "uname", &peer.name);
         if fields.in_ccm {
             let value = if peer.state == Some(Membership::Member) { peer.when_member } else { 0 };
-            doc.set_attr(element, "in_ccm", &value.to_string());
+            doc.set_attr(element, "in_ccm", &self.presence(value, ["false", "true"]));
         }
         if fields.crmd {
-            doc.set_attr(element, "crmd", &peer.when_online.to_string());
+            doc.set_attr(element, "crmd", &self.presence(peer.when_online, ["offline", "online"]));
         }
         if fields.join {
             doc.set_attr(element, "join", if peer.phase <= JoinPhase::None { "down" } else { "member" });

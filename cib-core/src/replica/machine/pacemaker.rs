@@ -1,0 +1,135 @@
+//! A copy among those of Pacemaker's managers ([PP-6]).
+//!
+//! These have no rounds of comparison: each carries out every request as it arrives, and the coordinator has a whole document sent to those that join
+//! or differ. The driver speaks that protocol. The replica keeps the document by their rules, stores it, and answers its own clients.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use super::Replica;
+use crate::cib::{Cib, Code, Request};
+use crate::patch::{Ordered, patch_set};
+use crate::replica::store::{self, Step};
+use crate::replica::{Cause, Changed, MemberId, Output, Phase};
+use crate::xml::Document;
+
+/// Whose protocol a replica follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Company {
+    /// That of other replicas.
+    Own,
+    /// The same, after it has left Pacemaker's managers since its start.
+    Returned,
+    /// Pacemaker's, but it has no copy of their document yet. Its version stays 0.0.0, so that it never wins a join ([PP-10.4]).
+    Newcomer,
+    /// Pacemaker's, with a copy of their document.
+    Peer,
+}
+
+impl Company {
+    /// The steps that follow those of a document. The note comes after the document that it is true of.
+    pub(super) fn steps(self) -> Vec<Step> {
+        match self {
+            Company::Own | Company::Newcomer => Vec::new(),
+            Company::Returned => vec![Step::Remove(store::PEERS.into())],
+            Company::Peer => {
+                vec![Step::Write { name: store::PEERS.into(), content: "pacemaker\n".into() }, Step::SyncDirectory]
+            }
+        }
+    }
+}
+
+impl Replica {
+    /// Whether its peers are Pacemaker's managers: after [`Replica::join_pacemaker`], or if the files that it started with say so.
+    pub fn is_beside_pacemaker(&self) -> bool {
+        matches!(self.company, Company::Newcomer | Company::Peer)
+    }
+
+    /// Whether it holds a copy of their document, however old.
+    pub fn has_pacemakers_copy(&self) -> bool {
+        self.company == Company::Peer
+    }
+
+    /// Becomes a peer of Pacemaker's managers. Its document is an empty one until [`Replica::handle_copy`], and nothing is stored before that. Requests
+    /// that are on their way fail with `ECOMM`. From here on, requests come out as [`Output::Share`].
+    pub fn join_pacemaker(&mut self) {
+        let unanswered = core::mem::take(&mut self.unanswered).into_values();
+        for id in unanswered.chain(self.postponed.drain(..).filter_map(|(id, _)| id)) {
+            self.replies.push(Output::Reply { id, result: Err(Code::Ecomm), output: None });
+        }
+        self.sent.clear();
+        self.held.clear();
+        self.waiting.clear();
+        self.unconfirmed.clear();
+        (self.company, self.phase) = (Company::Newcomer, Phase::Exchanging);
+        (self.cib, self.usable) = (Arc::new(Cib::empty_as_peer()), true);
+        (self.unsaved, self.check_at, self.authority) = (false, None, 0);
+    }
+
+    /// Returns to the protocol of replicas, with the document that it has. Call [`Replica::handle_view`] next.
+    pub fn leave_pacemaker(&mut self) {
+        (self.company, self.unsaved) = (Company::Returned, true);
+    }
+
+    /// Refuses what Pacemaker's managers cannot carry out, and gives the rest their form.
+    pub(super) fn admit_for_pacemaker(&self, mut request: Request) -> Result<Request, Code> {
+        request.origin.get_or_insert_with(|| self.config.node_name.clone());
+        if self.company == Company::Newcomer && self.needs_quorum(&request) {
+            return Err(Code::Ecomm);
+        }
+        self.cib.request_for_peers(request)
+    }
+
+    /// Hands out an own request. Its call number is the lower half of its number.
+    pub(super) fn share(&mut self, number: u64, request: Request) {
+        self.outputs.push_back(Output::Share(Box::new(Request { call_id: number as i32, ..request })));
+    }
+
+    /// Answers the own request with this call number, which was handed out as [`Output::Share`]: it has come back, or cannot be sent.
+    pub fn answer_shared(&mut self, call_id: i32, result: Result<(), Code>) {
+        let number = self.unanswered.keys().copied().find(|&number| number as i32 == call_id);
+        number.into_iter().for_each(|number| self.reply(number, result, None));
+    }
+
+    /// Carries out a request of the managers' group, at its place in their order.
+    ///
+    /// # Errors
+    /// The request has failed, as it has for all of them.
+    pub fn handle_shared(&mut self, _now: Duration, origin: MemberId, request: &Request) -> Result<(), Code> {
+        if self.company == Company::Newcomer {
+            return Ok(());
+        }
+        let (before, operation) = (self.cib.version(), request.operation);
+        let outcome = Arc::make_mut(&mut self.cib).perform_as_peer(request).map_err(|why| {
+            self.outputs.push_back(Output::Failed { origin, operation, why });
+            Code::Error
+        })?;
+        let version = self.cib.version();
+        let rose = (before.admin_epoch, before.epoch) != (version.admin_epoch, version.epoch);
+        self.unsaved |= rose || (outcome.changed && outcome.configuration);
+        if outcome.changed || outcome.patch.is_some() {
+            let (patch, configuration) = (outcome.patch, outcome.configuration);
+            let cause = Cause::Request { origin, operation };
+            self.outputs.push_back(Output::Changed(Changed { patch, version, cause, configuration }));
+        }
+        outcome.result
+    }
+
+    /// Takes the whole document of a manager as it is ([PP-6.6]), or with `None` keeps its own as the cluster's.
+    pub fn handle_copy(&mut self, owner: MemberId, document: Option<Document>) {
+        let first = core::mem::replace(&mut self.company, Company::Peer) == Company::Newcomer;
+        self.unsaved |= first;
+        if let Some(fresh) = document.map(Cib::from_document) {
+            let patch = patch_set(&self.cib, &fresh, Ordered::Yes);
+            // Also without a patch: the order of attributes counts for the digest.
+            (self.cib, self.usable) = (Arc::new(fresh), true);
+            if patch.is_some() {
+                self.unsaved = true;
+                let (version, cause) = (self.cib.version(), Cause::Synchronization { owner });
+                self.outputs.push_back(Output::Changed(Changed { patch, version, cause, configuration: true }));
+            }
+        }
+        self.phase = Phase::Synchronized;
+        self.outputs.push_back(Output::Synchronized { version: self.cib.version(), owner: Some(owner) });
+    }
+}

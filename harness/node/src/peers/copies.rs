@@ -1,0 +1,205 @@
+//! This node's part among the managers of the CIB ([PP-6]): requests, the whole document in a join, and the comparison of digests.
+
+use super::tongue::{Client, Group, Manager};
+use crate::{Event, Services};
+use cib_core::cib::{Code, Operation, Request, Version};
+use cib_core::replica::MemberId;
+use cib_core::xml::Document;
+use policy_core::coordinator::controller::NodeId;
+use std::time::Duration;
+
+/// How long after the last change the coordinator compares digests ([PP-6.5]).
+const QUIET: Duration = Duration::from_secs(5);
+/// How often a copy is sent in one join, if each is outdated when it arrives. After that, the comparison of digests repairs the rest.
+const ATTEMPTS: u8 = 4;
+
+/// What the coordinator's manager keeps.
+#[derive(Debug, Default)]
+pub(super) struct Copies {
+    spreading: Option<Spreading>,
+    ping_at: Option<Duration>,
+    /// The number of the last ping.
+    pings: u64,
+    /// Nothing has changed since then.
+    unchanged: bool,
+}
+
+/// A copy that is on its way to all nodes.
+#[derive(Clone, Copy, Debug)]
+struct Spreading {
+    /// The controller's number for it.
+    call: u64,
+    holder: NodeId,
+    attempts: u8,
+    /// Something has changed that it may lack.
+    outdated: bool,
+}
+
+impl Copies {
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        self.ping_at
+    }
+}
+
+impl Services {
+    fn copies(&mut self) -> Option<&mut Copies> {
+        self.peers.as_mut().map(|peers| &mut peers.copies)
+    }
+
+    fn own_client(&self, call: i32) -> Client {
+        self.peers.as_ref().map(|peers| peers.codec.client(call)).unwrap_or_default()
+    }
+
+    fn tell_managers(&mut self, now: Duration, message: &Manager) -> Result<(), Code> {
+        let payload = self.with_codec(now, |codec, scene| codec.encode_manager(message, scene)).ok_or(Code::Ecomm)??;
+        self.send_to(Group::Cib, payload);
+        Ok(())
+    }
+
+    /// Sends something else than a tool's request. That is never refused.
+    fn answer_managers(&mut self, now: Duration, message: &Manager) {
+        let _ = self.tell_managers(now, message);
+    }
+
+    /// Sends a request of this node.
+    pub(crate) fn share(&mut self, now: Duration, request: Box<Request>) {
+        let call = request.call_id;
+        if let Err(code) = self.tell_managers(now, &Manager::Request(self.own_client(call), request)) {
+            self.tell(Event::Warning("a change of more than 1 MiB was refused: Pacemaker's nodes cannot take it".to_owned()));
+            self.replica.answer_shared(call, Err(code));
+        }
+    }
+
+    pub(super) fn hear_manager(&mut self, now: Duration, from: NodeId, message: Manager) {
+        match message {
+            Manager::Request(client, request) => self.carry_out(now, from, client, &request),
+            _ if !self.is_beside_pacemaker() => {}
+            Manager::Copy { client, repairs, document } => self.take_copy(now, from, &client, repairs.is_some(), *document),
+            Manager::Ping { number } => {
+                let (to, digest) = (self.name_of(from), self.replica.cib().digest_as_peer());
+                self.answer_managers(now, &Manager::Pong { to, number, digest });
+            }
+            Manager::Pong { number, digest, .. } => self.compare(now, from, number, &digest),
+            Manager::Farewell => {
+                let mut client = Client::default();
+                client.node = self.name_of(from);
+                self.answer_managers(now, &Manager::Reply(client, Operation::ShutdownRequest, Ok(None)));
+            }
+            Manager::Reply(..) | Manager::NoUpgrade(..) => {}
+        }
+    }
+
+    fn carry_out(&mut self, now: Duration, from: NodeId, client: Client, request: &Request) {
+        let is_own = self.peers.as_ref().is_some_and(|peers| peers.codec.is_client(&client));
+        let result = match request.operation {
+            Operation::Sync => return self.send_copy(now, client, None),
+            Operation::Upgrade if request.schema_max.is_none() => return self.upgrade_schema(now, client, request),
+            Operation::Primary | Operation::Secondary => Ok(None),
+            operation if operation.modifies() => {
+                let before = self.replica.cib().version();
+                let result = self.replica.handle_shared(now, MemberId(from), request);
+                let changed = self.replica.cib().version() != before || !self.replica.has_pacemakers_copy();
+                if let Some(copies) = self.copies().filter(|_| changed) {
+                    (copies.ping_at, copies.unchanged) = (Some(now + QUIET), false);
+                    copies.spreading.iter_mut().for_each(|spreading| spreading.outdated = true);
+                }
+                result.map(|()| None)
+            }
+            _ if request.host.is_none() => return,
+            _ => {
+                let outcome = self.replica.cib().look(request);
+                outcome.result.map(|()| outcome.output)
+            }
+        };
+        if is_own {
+            self.replica.answer_shared(client.call, result.map(drop));
+        } else if request.host.is_some() {
+            self.answer_managers(now, &Manager::Reply(client, request.operation, result));
+        }
+    }
+
+    /// The coordinator's manager decides to which schema all upgrade ([CB-14.6]).
+    fn upgrade_schema(&mut self, now: Duration, client: Client, request: &Request) {
+        if self.is_dc() {
+            let message = match self.replica.cib().request_for_peers(request.clone()) {
+                Ok(request) => Manager::Request(client, Box::new(request)),
+                Err(code) => Manager::NoUpgrade(client, code),
+            };
+            self.answer_managers(now, &message);
+        }
+    }
+
+    fn send_copy(&mut self, now: Duration, client: Client, repairs: Option<String>) {
+        let document = Box::new(self.cib().clone());
+        self.answer_managers(now, &Manager::Copy { client, repairs, document });
+    }
+
+    // --- the join ----------------------------------------------------------------------------------------------------
+
+    /// Has the copy of `holder` sent to all ([PP-6.6]).
+    pub(crate) fn spread_copy(&mut self, now: Duration, call: u64, holder: NodeId) {
+        self.ask_for_copy(now, Spreading { call, holder, attempts: 1, outdated: false });
+    }
+
+    fn ask_for_copy(&mut self, now: Duration, spreading: Spreading) {
+        self.copies().into_iter().for_each(|copies| copies.spreading = Some(spreading));
+        let client = self.own_client(0);
+        if spreading.holder == self.config.id {
+            return self.send_copy(now, client, None);
+        }
+        let mut request = Request::new(Operation::Sync).from(&self.config.name, crate::services::OWN_CLIENT);
+        request.host = Some(self.name_of(spreading.holder));
+        self.answer_managers(now, &Manager::Request(client, Box::new(request)));
+    }
+
+    /// Takes a whole document unless its own is newer, as all managers do. A repair is taken in any case, so that a copy that has gone wrong does not
+    /// become everybody's at the next join ([PP-6.7]).
+    fn take_copy(&mut self, now: Duration, from: NodeId, client: &Client, repairs: bool, document: Document) {
+        let is_newer = Version::of(&document, document.root(), 0) >= self.replica.cib().version();
+        let is_taken = from != self.config.id && (is_newer || repairs);
+        self.replica.handle_copy(MemberId(from), is_taken.then_some(document));
+        if is_taken {
+            self.rewrite_attributes(now);
+        }
+        let is_asked = *client == self.own_client(0);
+        let Some(copies) = self.copies() else { return };
+        (copies.ping_at, copies.unchanged) = (Some(now + QUIET), false);
+        let Some(spreading) = copies.spreading.take_if(|spreading| is_asked && spreading.holder == from) else { return };
+        if spreading.outdated && spreading.attempts < ATTEMPTS {
+            return self.ask_for_copy(now, Spreading { attempts: spreading.attempts + 1, outdated: false, ..spreading });
+        }
+        // The controller reads the new document before it goes on.
+        while self.pass(now) {}
+        self.controller.handle_synced(now, spreading.call, true);
+    }
+
+    /// A holder that has left will not send its copy.
+    pub(super) fn holders_left(&mut self, now: Duration, left: &[NodeId]) {
+        let lost = self.copies().and_then(|copies| copies.spreading.take_if(|s| left.contains(&s.holder)));
+        if let Some(spreading) = lost {
+            self.controller.handle_synced(now, spreading.call, false);
+        }
+    }
+
+    // --- digests -----------------------------------------------------------------------------------------------------
+
+    pub(crate) fn take_peers_timeout(&mut self, now: Duration) {
+        let asks = self.is_dc() && self.is_beside_pacemaker();
+        let Some(copies) = self.copies() else { return };
+        if copies.ping_at.take_if(|at| *at <= now).is_some() && asks {
+            copies.pings += 1;
+            copies.unchanged = true;
+            let number = copies.pings;
+            self.answer_managers(now, &Manager::Ping { number });
+        }
+    }
+
+    fn compare(&mut self, now: Duration, from: NodeId, number: u64, theirs: &str) {
+        let counts = self.is_dc() && self.copies().is_some_and(|copies| copies.unchanged && copies.pings == number);
+        if counts && theirs != self.replica.cib().digest_as_peer() {
+            let (node, version) = (self.name_of(from), self.replica.cib().version());
+            self.tell(Event::Warning(format!("the CIB of {node} differs at version {version}, and is replaced")));
+            self.send_copy(now, self.own_client(0), Some(node));
+        }
+    }
+}

@@ -1,0 +1,249 @@
+//! Pacemaker's tongue: the messages of this node's parts in the form that Pacemaker 2.1 has on the wire, and back. No I/O.
+//!
+//! A [`Codec`] keeps only what that form needs beyond a message itself: counters, and the fields of a fencing request that its answers repeat.
+
+mod action;
+mod attributes;
+mod controller;
+mod element;
+mod fencer;
+mod frame;
+mod manager;
+#[cfg(test)]
+mod tests;
+
+pub use controller::{Asked, Tool};
+pub use manager::{Client, Manager};
+
+use crate::wire::Envelope;
+use bytes::Bytes;
+use cib_core::cib::peer;
+use cib_core::xml::{Document, Limits, XmlError};
+use element::{Draft, Element};
+use frame::{Frame, Party};
+use policy_core::coordinator::controller::FeatureSet;
+use std::collections::BTreeMap;
+use totem_core::groups::GroupName;
+
+/// One of the process groups in which Pacemaker's nodes talk ([PP-1]).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Group {
+    /// The managers of the CIB.
+    Cib,
+    /// The fencers.
+    Fencers,
+    /// The attribute managers.
+    Attributes,
+    /// The controllers. A node is online when it is in this one.
+    Controllers,
+}
+
+impl Group {
+    /// All of them, in the order in which a node joins them.
+    pub const ALL: [Group; 4] = [Group::Cib, Group::Fencers, Group::Attributes, Group::Controllers];
+
+    fn bytes(self) -> &'static [u8] {
+        match self {
+            Group::Cib => b"cib\0",
+            Group::Fencers => b"stonith-ng\0",
+            Group::Attributes => b"attrd\0",
+            Group::Controllers => b"crmd\0",
+        }
+    }
+
+    /// Its name for Corosync.
+    pub fn name(self) -> GroupName {
+        GroupName::new(self.bytes()).expect("short enough")
+    }
+
+    /// The group of this name.
+    pub fn named(name: &GroupName) -> Option<Group> {
+        Group::ALL.into_iter().find(|group| group.bytes() == name.as_bytes())
+    }
+
+    /// The number of its members in a frame.
+    fn kind(self) -> u32 {
+        match self {
+            Group::Cib => 3,
+            Group::Fencers => 9,
+            Group::Attributes => 5,
+            Group::Controllers => 4,
+        }
+    }
+}
+
+/// Why a message cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Unreadable {
+    /// The bytes around the text are wrong.
+    #[error("its frame is cut or damaged")]
+    Frame,
+    /// The text is too long.
+    #[error("it has {length} bytes, and the limit is {limit}")]
+    TooLong {
+        /// The length that the frame gives, in bytes.
+        length: usize,
+        /// The longest text that is read.
+        limit: usize,
+    },
+    /// The text is no XML element.
+    #[error("it is not XML: {0}")]
+    Xml(#[from] XmlError),
+    /// An attribute or element is missing or has no usable value.
+    #[error("it has no usable '{0}'")]
+    Lacks(&'static str),
+    /// Its task or operation is unknown.
+    #[error("'{0}' is not known here")]
+    Task(String),
+}
+
+impl Unreadable {
+    fn task(name: &str) -> Unreadable {
+        Unreadable::Task(name.escape_debug().take(40).collect())
+    }
+}
+
+/// What a codec has to know of its node.
+#[derive(Clone, Copy)]
+pub struct Scene<'a> {
+    /// Ids and names of the members.
+    pub names: &'a BTreeMap<u32, String>,
+    /// Its copy of the CIB.
+    pub cib: &'a Document,
+    /// The time, in seconds since 1970.
+    pub clock: u64,
+    /// Whether it writes the attributes.
+    pub is_writer: bool,
+}
+
+impl Scene<'_> {
+    fn id_of(&self, name: &str) -> Option<u32> {
+        self.names.iter().find(|(_, known)| known.eq_ignore_ascii_case(name)).map(|(&id, _)| id)
+    }
+}
+
+/// A message that has arrived.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+#[expect(clippy::large_enum_variant, reason = "one at a time, and most are of the largest kind")]
+pub enum Heard {
+    /// One for the controller, the attribute manager or the fencer.
+    Part(Envelope),
+    /// One between managers of the CIB.
+    Manager(Manager),
+    /// A tool on another node asks this node's controller, and waits for [`Codec::answer_tool`].
+    Tool(Tool),
+    /// A request that the fencer does not know, with the refusal to send.
+    Refused(Unreadable, Bytes),
+    /// It is for another node, or needs no reaction.
+    Nothing,
+}
+
+/// A message before it is framed.
+struct Said {
+    /// The name of the receiving node; `None`: all.
+    to: Option<String>,
+    /// The kind of receiver, unless it is that of the group.
+    kind: Option<u32>,
+    text: Draft,
+}
+
+impl Said {
+    fn to(to: Option<&str>, text: Draft) -> Said {
+        Said { to: to.map(str::to_owned), kind: None, text }
+    }
+}
+
+/// Writes and reads the messages of one node.
+#[derive(Debug)]
+pub struct Codec {
+    name: String,
+    process: u32,
+    /// Stands for this start of the node wherever Pacemaker has the id of a client.
+    client: String,
+    /// The feature set that it claims.
+    pub feature_set: FeatureSet,
+    /// The feature set in the last message between controllers or voters.
+    heard_feature_set: Option<FeatureSet>,
+    /// Number of messages sent, by group.
+    sent: [u32; 4],
+    references: u32,
+    fencings: fencer::Fencings,
+}
+
+impl Codec {
+    /// For the node of this name, whose process has this id. `client` is a UUID that no other start of any node has.
+    pub fn new(name: &str, process: u32, client: String, feature_set: FeatureSet) -> Codec {
+        Codec {
+            name: name.to_owned(),
+            process,
+            client,
+            feature_set,
+            heard_feature_set: None,
+            sent: [0; 4],
+            references: 0,
+            fencings: fencer::Fencings::default(),
+        }
+    }
+
+    /// The messages that say the same as `envelope`, and their group. There are none if Pacemaker says nothing in that case.
+    pub fn encode(&mut self, envelope: &Envelope, scene: Scene<'_>) -> (Group, Vec<Bytes>) {
+        let (group, said) = match envelope {
+            Envelope::Controller(to, message) => {
+                (Group::Controllers, Vec::from_iter(self.say_controller(*to, message, scene)))
+            }
+            Envelope::Attributes(message) => (Group::Attributes, self.say_attributes(message, scene)),
+            Envelope::Fencer(to, message) => (Group::Fencers, vec![self.say_fencer(to.as_deref(), message)]),
+            Envelope::Cib(_) => (Group::Cib, Vec::new()),
+        };
+        (group, said.into_iter().map(|said| self.frame(group, said, scene)).collect())
+    }
+
+    /// Reads a message of a group, which the node `from` has sent.
+    ///
+    /// # Errors
+    /// It cannot be read, and is to be ignored.
+    pub fn decode(&mut self, group: Group, from: u32, bytes: &[u8], scene: Scene<'_>) -> Result<Heard, Unreadable> {
+        let frame = Frame::decode(bytes)?;
+        let named = Some(frame.to.name.as_str()).filter(|name| !name.is_empty());
+        let to = named.or_else(|| scene.names.get(&frame.to.id).map(String::as_str));
+        // Controllers learn from all messages who is online, and who coordinates.
+        if group != Group::Controllers && !to.is_none_or(|to| self.is_me(to)) {
+            return Ok(Heard::Nothing);
+        }
+        let limits = Limits::file().with_bytes(frame::LONGEST_TEXT).with_depth(512);
+        let doc = Document::parse_bytes(&frame.text, &limits)?;
+        let (root, sender) = (Element::root(&doc), frame.from.name.as_str());
+        if root.attr("t") == Some("crmd") {
+            self.heard_feature_set = root.attr("version").and_then(|text| text.parse().ok());
+        }
+        match group {
+            Group::Cib => manager::hear(root, &self.name).map(|heard| heard.map_or(Heard::Nothing, Heard::Manager)),
+            Group::Fencers => self.hear_fencer(root, sender, to, scene),
+            Group::Attributes => attributes::hear(root, to, scene).map(|m| Heard::Part(Envelope::Attributes(m))),
+            Group::Controllers => self.hear_controller(root, (from, sender), to, scene),
+        }
+    }
+
+    /// The feature set of the sender of the message that was read last, if that has told it.
+    pub fn take_feature_set(&mut self) -> Option<FeatureSet> {
+        self.heard_feature_set.take()
+    }
+
+    fn is_me(&self, node: &str) -> bool {
+        self.name.eq_ignore_ascii_case(node)
+    }
+
+    fn frame(&mut self, group: Group, said: Said, scene: Scene<'_>) -> Bytes {
+        let text = peer::write(&said.text.0, said.text.0.root());
+        let number = &mut self.sent[group as usize];
+        *number = number.wrapping_add(1);
+        let name = said.to.unwrap_or_default();
+        let id = scene.id_of(&name).unwrap_or(0);
+        let to = Party { id, process: 0, kind: said.kind.unwrap_or(group.kind()), name };
+        let from = Party { id: 0, process: self.process, kind: group.kind(), name: self.name.clone() };
+        Frame { number: *number, to, from, text: text.as_bytes().into() }.encode()
+    }
+}

@@ -1,0 +1,62 @@
+//! What a controller does differently while Pacemaker's controllers are its peers ([PP-10]).
+
+use super::record::{is_below, op_status};
+use super::{Controller, FeatureSet, NodeId, Operation, RemoteNode, Report, State};
+use cib_core::rules::is_true;
+use cib_core::xml::{Document, XmlNode};
+use std::time::Duration;
+
+/// The first feature set in which `in_ccm` and `crmd` are times ([CT-4.7]).
+const TIMES_SINCE: &str = "3.18.0";
+
+impl Controller {
+    /// Makes this controller a peer of Pacemaker's, or, with `false`, of Metronome's alone. It announces `feature_set` from here on.
+    ///
+    /// Beside Pacemaker it writes the states of nodes in the form of that feature set, and votes with an age that compares with theirs. It writes the
+    /// coordinator's options only into the cluster's own document, and holds no connections to remote nodes.
+    pub fn set_beside_pacemaker(&mut self, beside: bool, feature_set: FeatureSet) {
+        self.beside_pacemaker = beside;
+        self.me.feature_set = feature_set;
+        self.elector.count_like_pacemaker(beside);
+    }
+
+    /// The value of `in_ccm` or `crmd` for a node that is there since this second, or 0 if it is not. `words` are those of older releases for no and yes.
+    pub(super) fn presence(&self, since: u64, words: [&str; 2]) -> String {
+        if self.beside_pacemaker && is_below(&self.me.feature_set.to_string(), TIMES_SINCE) {
+            words[usize::from(since > 0)].to_owned()
+        } else {
+            since.to_string()
+        }
+    }
+
+    /// Ends an operation on a connection. Pacemaker Remote has a protocol of its own, so the agent counts as not installed, and another node takes it.
+    pub(super) fn refuse_connection(&mut self, now: Duration, operation: &Operation) {
+        let report = match operation.task.as_str() {
+            "stop" => self.failed_now(now, 0, op_status::DONE, ""),
+            _ => self.failed_now(now, 5, op_status::NOT_INSTALLED, "Metronome cannot connect to Pacemaker Remote"),
+        };
+        self.take_report(None, operation.call, Report { changed: report.started, ..report });
+    }
+
+    /// Learns of remote nodes from the CIB, until this node coordinates: Pacemaker 2.1.5 tells only the coordinator when they come and go.
+    pub(super) fn learn_remotes(&mut self, doc: &Document) {
+        if self.is_dc && !matches!(self.state, State::Integration | State::FinalizeJoin) {
+            return;
+        }
+        let Some(status) = doc.child(doc.root(), "status") else { return };
+        for state in doc.children_named(status, "node_state").filter(|&n| is_true(doc.attr(n, "remote_node"))) {
+            let Some(name) = doc.id(state) else { continue };
+            let member = doc.attr(state, "in_ccm").is_some_and(|value| !matches!(value, "0" | "false"));
+            let host = host_of(doc, status, name);
+            self.remotes.insert(name.to_owned(), RemoteNode { name: name.to_owned(), member, host, since: member.into() });
+        }
+    }
+}
+
+/// The member on which the connection to a remote node was started.
+fn host_of(doc: &Document, status: XmlNode, remote: &str) -> Option<NodeId> {
+    let last = format!("{remote}_last_0");
+    let started = |entry| matches!(doc.attr(entry, "operation"), Some("start" | "migrate_from"));
+    let holds = |&state: &XmlNode| doc.find_id(state, &last).is_some_and(|n| started(n) && doc.attr(n, "rc-code") == Some("0"));
+    doc.children_named(status, "node_state").filter(holds).find_map(|state| doc.id(state)?.parse().ok())
+}
