@@ -14,9 +14,10 @@ use super::replicated::{Command, Copies, StateMaker};
 use super::rules::{Rule, Verdict, World};
 use super::scenario::{At, Event, NetworkSetting, Step};
 use super::tampering::Tampering;
-use super::{Clock, Disk, Faults, Happening, Network, NodeIx, Simulation, check, observe, releases};
+use super::{Clock, Disk, Faults, Happening, Network, NodeIx, Simulation, check, observe, pacemaker, releases};
 use agents::native::Agent;
 use bytes::Bytes;
+use cib_core::cib::Cib;
 use cib_core::xml::Document;
 #[cfg(feature = "programs")]
 use harness_fleet::Fleet;
@@ -345,6 +346,12 @@ impl Builder {
         self
     }
 
+    /// Lets a node begin as one of Pacemaker 2.1.5. Only these nodes then have the configuration at first; the others join them with empty disks.
+    #[must_use]
+    pub fn pacemaker(self, node: &str) -> Self {
+        self.format(node, pacemaker::FORMAT)
+    }
+
     /// At this time, installs another release on a node, or confirms the upgrade.
     #[must_use]
     pub fn step(mut self, time: Duration, step: Step) -> Self {
@@ -432,7 +439,18 @@ impl Builder {
 
     /// The configuration as a CIB, in the form in which the crm shell writes it to a running cluster.
     fn stored_form(configuration: &str) -> Result<Document, BuildError> {
-        let mut doc = harness_node::empty_cib();
+        Self::configured(harness_node::empty_cib(), configuration)
+    }
+
+    /// The same in a cluster of Pacemakers.
+    fn pacemakers_form(configuration: &str) -> Result<Document, BuildError> {
+        let mut doc = Self::configured(Cib::empty_as_peer().into_document(), configuration)?;
+        doc.set_attr(doc.root(), "epoch", "1");
+        cib_core::schema::validate(&doc).map_err(|e| BuildError::Configuration(e.to_string()))?;
+        Ok(doc)
+    }
+
+    fn configured(mut doc: Document, configuration: &str) -> Result<Document, BuildError> {
         cib_core::crmsh::configure(&mut doc, configuration).map_err(|e| BuildError::Configuration(e.to_string()))?;
         Ok(doc)
     }
@@ -508,7 +526,8 @@ impl Builder {
         if usize::from(self.links) > MAX_LINKS {
             return Err(BuildError::Links(self.links));
         }
-        let doc = Self::stored_form(&self.configuration)?;
+        let mixed = self.formats.iter().any(|&(_, newest)| newest == pacemaker::FORMAT);
+        let doc = if mixed { Self::pacemakers_form } else { Self::stored_form }(&self.configuration)?;
         policy_core::prepare(doc.clone()).map_err(|e| BuildError::Configuration(e.to_string()))?;
         let known = self.known(&doc)?;
         #[cfg(feature = "programs")]
@@ -531,13 +550,14 @@ impl Builder {
             config.seed = rng.random();
             config.links = (self.links > 0).then(|| knet(&config.totem));
             let own = |all: &[(String, String)]| all.iter().find(|(n, _)| n == name).map(|(_, value)| value.clone());
-            config.initial_cib = own(&self.stored).or_else(|| Some(doc.write()));
             if let Some(version) = own(&self.feature_sets) {
                 config.feature_set = version.parse().expect("infallible");
             }
             if let Some((_, newest)) = self.formats.iter().find(|(n, _)| n == name) {
                 releases::install(&mut config, *newest);
             }
+            let is_pacemaker = pacemaker::is_installed(&config);
+            config.initial_cib = own(&self.stored).or_else(|| (is_pacemaker || !mixed).then(|| doc.write()));
             config.observed = true;
             let lies = self.mutation == Some(check::Mutation::AcknowledgeEarly);
             hosts.push(Host {
@@ -545,6 +565,8 @@ impl Builder {
                 config,
                 node: None,
                 disk: Disk::new(lies),
+                is_pacemaker,
+                other_files: Disk::default(),
                 waiting: Waiting::default(),
                 tampering: match self.mutation {
                     Some(check::Mutation::Node(rule)) => Some(Tampering::new(rule, i as u32 + 1, &self.nodes)),
@@ -573,6 +595,7 @@ impl Builder {
             network.set(setting, link);
         }
         let mut check = check::Checker::new(&doc, &self.nodes);
+        check.mixed = mixed;
         if let Some((from, spared)) = &self.spared {
             check.spare(*from, &self.nodes, spared);
         }

@@ -5,16 +5,18 @@ use super::equal_copies::EqualCopies;
 use super::flight::Flights;
 use super::host::Host;
 use super::joins::Joins;
+use super::pacemaker::Strictness;
 use super::plans::Plans;
 use super::starts::Starts;
 use super::steady::Steady;
 use super::total_order::TotalOrder;
 use agents::model::Role;
 use cib_core::xml::{Document, XmlNode};
-use harness_node::Order;
+use harness_node::{Node, Order};
 use policy_core::coordinator::controller::{Event, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use totem_core::member;
 
 /// The number for rules of the test itself.
 pub(super) const OWN_RULE: u8 = 0;
@@ -100,6 +102,9 @@ pub(super) struct Checker {
     joins: Joins,
     plans: Plans,
     steady: Steady,
+    strictness: Strictness,
+    /// Whether the cluster began with Pacemakers.
+    pub(super) mixed: bool,
     /// When a node last woke by a timer, and how many did at that instant.
     woken: (Duration, u32),
 }
@@ -121,6 +126,8 @@ impl Checker {
             joins: Joins::new(nodes.len()),
             plans: Plans::new(nodes.len()),
             steady: Steady::default(),
+            strictness: Strictness::default(),
+            mixed: false,
             woken: (Duration::ZERO, 0),
         }
     }
@@ -169,6 +176,7 @@ impl Checker {
 
     pub(super) fn down(&mut self, now: Duration, node: NodeIx, name: &str) {
         self.copies.down(node);
+        self.strictness.down(node);
         self.flights.down(now, node, name);
         self.starts.down(node, name);
     }
@@ -241,6 +249,27 @@ impl Checker {
         }
     }
 
+    /// Invariant 12: the ring member of a Pacemaker tells it something.
+    pub(super) fn pacemaker_hears(&mut self, now: Duration, hosts: &[Host], at: NodeIx, output: &member::Output) {
+        let names: Vec<(u32, &str)> = hosts.iter().map(|host| (host.config.id, host.name.as_str())).collect();
+        if let Some(text) = self.strictness.hear(now, at, &names, output) {
+            self.broken(now, 12, text);
+        }
+    }
+
+    /// Invariant 12: a Pacemaker does not wait for ever.
+    pub(super) fn pacemaker_waits(&mut self, now: Duration, hosts: &[Host], at: NodeIx) {
+        if let Some((question, id)) = self.strictness.overdue(now, at) {
+            let silent = hosts.iter().find(|host| host.config.id == id).map_or("", |host| &host.name);
+            self.broken(now, 12, format!("{silent} leaves a {question} of Pacemaker on {} unanswered", hosts[at].name));
+        }
+    }
+
+    /// Whether Metronome's promises about versions and acknowledged changes hold for a node. Pacemaker's protocol does not make them.
+    pub(super) fn keeps_copies(&self, node: &Node) -> bool {
+        !self.mixed || node.upgrade().confirmed > 1
+    }
+
     /// Invariant 4: a stable ring has one coordinator.
     pub(super) fn coordinators(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
         let works = |h: &Host| {
@@ -274,7 +303,9 @@ impl Checker {
 
     /// Invariant 2: on a node that stays up, the version never goes back, and two copies of the same version are equal.
     pub(super) fn copies(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
-        if let Some(text) = check.copies.look(hosts, at) {
+        if hosts[at].node().is_some_and(|node| check.keeps_copies(node))
+            && let Some(text) = check.copies.look(hosts, at)
+        {
             check.broken(now, 2, text);
         }
     }

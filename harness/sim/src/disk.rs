@@ -128,6 +128,16 @@ impl Disk {
             self.durable.iter().map(|(name, content)| (name.clone(), (content.clone(), self.moment))).collect();
     }
 
+    /// Exchanges the files for those of other cluster software. The sequence of the last ring is common to both.
+    pub(super) fn exchange(&mut self, other: &mut Disk) {
+        fn but_ring<T>(ours: &mut BTreeMap<String, T>, theirs: &mut BTreeMap<String, T>) {
+            std::mem::swap(ours, theirs);
+            ours.extend(theirs.remove_entry("ringid"));
+        }
+        but_ring(&mut self.files, &mut other.files);
+        but_ring(&mut self.durable, &mut other.durable);
+    }
+
     /// Deletes everything.
     pub fn erase(&mut self) {
         self.files.clear();

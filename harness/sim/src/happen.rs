@@ -359,6 +359,7 @@ impl Simulation {
             Event::Die(name) => self.on_node(&name, &text, |s, at| s.end_software(at)),
             Event::Erase(name) => self.on_node(&name, &text, |s, at| {
                 s.hosts[at].disk.erase();
+                s.hosts[at].other_files.erase();
                 #[cfg(feature = "programs")]
                 s.programs.erase(at);
                 s.hosts[at].config.initial_cib = None;

@@ -4,7 +4,7 @@ use super::own::OwnAgents;
 use super::parts::Waiting;
 use super::replicated::Copies;
 use super::tampering::Tampering;
-use super::{Clock, Disk};
+use super::{Clock, Disk, pacemaker};
 use harness_node::{Node, NodeConfig, Stored};
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -27,6 +27,10 @@ pub(super) struct Host {
     pub(super) config: NodeConfig,
     pub(super) node: Option<Box<Node>>,
     pub(super) disk: Disk,
+    /// Whether the software that was started last stands for Pacemaker.
+    pub(super) is_pacemaker: bool,
+    /// The files of Pacemaker while Metronome runs, and the reverse.
+    pub(super) other_files: Disk,
     /// What is on its way between the node's parts.
     pub(super) waiting: Waiting,
     /// Changes the node's inputs and outputs, to break a rule on purpose.
@@ -80,6 +84,12 @@ impl Host {
     pub(super) fn start(&mut self, now: Duration) -> Result<(), harness_node::NodeError> {
         self.boot += 1;
         let mut config = self.config.clone();
+        if std::mem::replace(&mut self.is_pacemaker, pacemaker::is_installed(&config)) != self.is_pacemaker {
+            self.disk.exchange(&mut self.other_files);
+        }
+        if self.is_pacemaker {
+            pacemaker::equip(&mut config);
+        }
         config.seed = config.seed.wrapping_add(u64::from(self.boot) << 32);
         if let Some(links) = &mut config.links {
             links.seed[..8].copy_from_slice(&config.seed.to_le_bytes());

@@ -152,6 +152,7 @@ mod network;
 mod observe;
 mod ordinary;
 mod own;
+mod pacemaker;
 mod parts;
 mod plans;
 #[cfg(feature = "programs")]

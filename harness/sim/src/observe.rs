@@ -41,6 +41,8 @@ impl Simulation {
             self.check.hear(self.now, at, &self.hosts[at].name, event);
         }
         match event {
+            // The order is checked in Metronome's own group, of which Pacemakers are no members.
+            Event::Order(_) if self.hosts[at].is_pacemaker => return,
             Event::Order(order) => return self.check.ordered(self.now, at, order),
             // Changes that no majority of disks holds can be lost: where a minority may continue, or the disk of a member is full.
             Event::Acknowledged { number, ok: true } if self.majority_stores(at) => self.check.acknowledged(*number),
@@ -62,6 +64,9 @@ impl Simulation {
     /// Whether most nodes are in the group of this one, and have not told it that they cannot store.
     fn majority_stores(&self, at: NodeIx) -> bool {
         let Some(node) = self.hosts[at].node() else { return false };
+        if !self.check.keeps_copies(node) {
+            return false;
+        }
         let failures = node.attributes().get(DISK_FAILURE).map(|attribute| &attribute.values);
         let fails =
             |name: &str| failures.and_then(|of| of.get(&name.to_lowercase())).is_some_and(|v| v.value.is_some());
@@ -75,6 +80,9 @@ impl Simulation {
 
     /// Runs the checkers. Called after every input to a node.
     pub(super) fn observe(&mut self, at: NodeIx) {
+        if self.hosts[at].is_pacemaker {
+            self.check.pacemaker_waits(self.now, &self.hosts, at);
+        }
         let host = &mut self.hosts[at];
         // Most inputs are tokens, which change nothing above the ring. Checks that depend only on time concern coordinators.
         let turn = host.node.as_ref().filter(|node| !node.is_dc()).map(|node| (host.boot, node.turns()));
@@ -270,6 +278,7 @@ impl Simulation {
             return Some((5, text));
         }
         let alive = (0..self.hosts.len()).filter(|&i| self.hosts[i].node.is_some() && self.hosts[i].paused.is_none());
+        let alive = alive.filter(|&i| !self.hosts[i].is_pacemaker);
         self.check.order.finish(alive).err().map(|violation| (1, violation.to_string()))
     }
 

@@ -173,7 +173,12 @@ impl Simulation {
         while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.parts().0.poll_output()) {
             match output {
                 RingOutput::Transmit { link, to, datagram } => self.transmit(at, link.0.into(), to, &datagram),
-                RingOutput::Tell(output) => self.say(at, Said::Output(output)),
+                RingOutput::Tell(output) => {
+                    if self.hosts[at].is_pacemaker {
+                        self.check.pacemaker_hears(self.now, &self.hosts, at, &output);
+                    }
+                    self.say(at, Said::Output(output));
+                }
                 RingOutput::Store(sequence) => self.say(at, Said::Store(sequence)),
                 // The checkers learn at once what was submitted, because another node may deliver it at any time.
                 RingOutput::Event(event) => self.note_event(at, &event),

@@ -4,7 +4,7 @@ use super::host::Power;
 use super::parts::Input;
 use super::scenario::{Event, Step};
 use super::snapshots::Ordered;
-use super::{Happening, Kind, NodeIx, Simulation};
+use super::{Happening, Kind, NodeIx, Simulation, pacemaker};
 use harness_node::NodeConfig;
 use std::time::Duration;
 
@@ -14,7 +14,11 @@ const INSTALL: Duration = Duration::from_secs(5);
 /// Gives a node a release whose newest message format is `newest`.
 pub(super) fn install(config: &mut NodeConfig, newest: u32) {
     let this = NodeConfig::of(config.totem.clone(), &config.name, config.epoch);
-    config.formats = *this.formats.start()..=newest.min(*this.formats.end());
+    let was_pacemaker = pacemaker::is_installed(config);
+    config.formats = newest.min(*this.formats.start())..=newest.min(*this.formats.end());
+    if pacemaker::is_installed(config) != was_pacemaker {
+        config.initial_cib = None;
+    }
 }
 
 impl Simulation {
@@ -40,6 +44,7 @@ impl Simulation {
         match step {
             Step::Upgrade(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, u32::MAX)),
             Step::Downgrade(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, 1)),
+            Step::Pacemaker(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, pacemaker::FORMAT)),
             Step::Confirm(without) => {
                 // The first release does not know how to confirm.
                 let knows = |at: &NodeIx| *self.hosts[*at].config.formats.end() > 1;

@@ -25,6 +25,7 @@
 //! | `totem KEY VALUE`, `quorum KEY VALUE` | as in `corosync.conf` (`totem link_mode active`) |
 //! | `link L KEY VALUE` | of that link's `interface` section (`link 1 knet_link_priority 2`) |
 //! | `network loss P%`, `network delay D..D`, `network duplicate P%`, `network spikes P% D`, each with or without `on link L` | the network from the start |
+//! | `pacemaker NODE...` | these nodes begin as Pacemaker 2.1.5, with the configuration; the others join them with empty disks |
 //! | `format N NODE...` | these nodes begin with an older release, which speaks message format N at most |
 //! | `configure {` ... `}` | `crm` configuration text, loaded before the nodes start |
 //! | `settles` | an operator writes a mark every 10 s until the last event; at the end the cluster must be stable, its status true, and no mark lost |

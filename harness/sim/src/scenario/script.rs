@@ -4,12 +4,13 @@ use super::parse::{node, statement};
 use super::words::Words;
 use super::write::span;
 use super::{At, Scenario, ScenarioError};
+use crate::pacemaker;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 /// The words that begin a [`Step`].
-pub(super) const VERBS: [&str; 9] =
-    ["upgrade", "downgrade", "confirm", "unreachable", "list", "suspend", "revert", "remove", "add"];
+pub(super) const VERBS: [&str; 10] =
+    ["upgrade", "downgrade", "pacemaker", "confirm", "unreachable", "list", "suspend", "revert", "remove", "add"];
 
 /// Everything that a scenario file can say: a [`Scenario`], which can get no new fields, and the statements that came later.
 #[derive(Clone, Debug, PartialEq, Default)]
@@ -17,7 +18,7 @@ pub(super) const VERBS: [&str; 9] =
 pub struct Script {
     /// Nodes, configuration, events and expectations.
     pub scenario: Scenario,
-    /// Nodes that begin with an older release, each with the newest message format of that release.
+    /// Nodes that begin with an older release, each with the newest message format of that release; 0 for Pacemaker.
     pub formats: Vec<(String, u32)>,
     /// Changes of releases, and the small things of an ordinary day.
     pub steps: Vec<At<Step>>,
@@ -50,6 +51,8 @@ pub enum Step {
     Remove(String),
     /// `add NODE`: a new machine with this name, an empty disk and a new id is listed by all, and boots. The old one is switched off.
     Add(String),
+    /// `pacemaker NODE`: it leaves the cluster if it runs, and starts again as a Pacemaker, with the files that it last had as one. `upgrade` is the reverse.
+    Pacemaker(String),
 }
 
 impl fmt::Display for Step {
@@ -57,6 +60,7 @@ impl fmt::Display for Step {
         match self {
             Step::Upgrade(node) => write!(f, "upgrade {node}"),
             Step::Downgrade(node) => write!(f, "downgrade {node}"),
+            Step::Pacemaker(node) => write!(f, "pacemaker {node}"),
             Step::Confirm(without) if without.is_empty() => f.write_str("confirm upgrade"),
             Step::Confirm(without) => write!(f, "confirm upgrade without {}", without.join(" ")),
             Step::Unreachable(node) => write!(f, "unreachable {node}"),
@@ -111,6 +115,10 @@ impl Script {
                     self.formats.push((name, format.into()));
                 }
             }
+            (Some("pacemaker"), _) => {
+                words.next("")?;
+                self.formats.extend(nodes(&self.scenario, words)?.into_iter().map(|name| (name, pacemaker::FORMAT)));
+            }
             (Some("by"), Some("format")) => {
                 words.next("")?;
                 let time = words.duration()?;
@@ -134,6 +142,7 @@ impl Script {
                 let what = match verb {
                     "upgrade" => Step::Upgrade(node(&self.scenario, words)?),
                     "downgrade" => Step::Downgrade(node(&self.scenario, words)?),
+                    "pacemaker" => Step::Pacemaker(node(&self.scenario, words)?),
                     "unreachable" => Step::Unreachable(node(&self.scenario, words)?),
                     "remove" => Step::Remove(node(&self.scenario, words)?),
                     "add" => Step::Add(node(&self.scenario, words)?),
@@ -168,7 +177,10 @@ impl Script {
         let mut out = super::write(&self.scenario);
         // Writing to a string cannot fail.
         for (name, format) in &self.formats {
-            let _ = writeln!(out, "format {format} {name}");
+            let _ = match *format {
+                pacemaker::FORMAT => writeln!(out, "pacemaker {name}"),
+                format => writeln!(out, "format {format} {name}"),
+            };
         }
         for step in &self.steps {
             let _ = writeln!(out, "at {} {}", span(step.time), step.what);
@@ -211,6 +223,13 @@ mod tests {
         assert_eq!(script.steps[2].what, Step::Suspend(vec!["a".into(), "b".into()], Duration::from_secs(20)));
         assert_eq!(script.spared.as_ref().map(|s| (s.time.as_secs(), s.what.len())), Some((60, 2)));
         assert_eq!(Script::read(&script.write()).unwrap().write(), script.write());
+    }
+
+    #[test]
+    fn pacemakers_are_read_and_written() {
+        let script = Script::read("nodes a b c\npacemaker a b\nat 5s pacemaker c\n").unwrap();
+        assert_eq!(script.formats, [("a".to_owned(), 0), ("b".to_owned(), 0)]);
+        assert!(script.write().ends_with("pacemaker a\npacemaker b\nat 5s pacemaker c\n"));
     }
 
     #[test]
