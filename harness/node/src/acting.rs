@@ -24,8 +24,11 @@ impl Services {
             executor::Output::Device(call) => self.fencer.handle_device_call(now, call),
             executor::Output::Kill { run, scope } => self.outputs.push_back(Output::Kill { run, scope }),
             executor::Output::Finished(report) => {
-                if let Some((call, report)) = translate::report(&report) {
-                    self.controller.handle_report(now, call, report);
+                if let Some((call, mut result)) = translate::report(&report) {
+                    if report.action == "monitor" && report.interval_ms == 0 {
+                        self.keep_guests_away(&report.resource, &mut result);
+                    }
+                    self.controller.handle_report(now, call, result);
                 }
             }
             executor::Output::WillNotDie { key, .. } => self.tell(Event::Warning(format!("{key} will not die"))),

@@ -470,7 +470,8 @@ impl Services {
             None => self.controller.handle_cib(now, doc, &[], None),
         }
         // Beside Pacemaker, copies come in a join. If all take part in it, they confirm their histories anyway.
-        let is_foreign = matches!(changed.cause, replica::Cause::Synchronization { owner } if owner.0 != self.config.id);
+        let is_foreign =
+            matches!(changed.cause, replica::Cause::Synchronization { owner } if owner.0 != self.config.id);
         if is_foreign && !(self.is_beside_pacemaker() && self.controller.status().confirmed.is_empty()) {
             self.controller.handle_foreign_copy(now);
         }
@@ -500,7 +501,9 @@ impl Services {
         match output {
             controller::Output::Send { to, message } => self.broadcast(Envelope::Controller(to, message)),
             controller::Output::Write { call, writes } => self.write_cib(now, Writer::Controller(call), &writes),
-            controller::Output::SyncCib { call, holder } if self.is_beside_pacemaker() => self.spread_copy(now, call, holder),
+            controller::Output::SyncCib { call, holder } if self.is_beside_pacemaker() => {
+                self.spread_copy(now, call, holder)
+            }
             controller::Output::SyncCib { call, .. } => {
                 // The copies of the CIB agree on the newest one by themselves after each change of the membership.
                 if self.replica.phase() == Phase::Synchronized {

@@ -40,6 +40,12 @@ impl Parcel {
     pub(super) fn for_peers(group: Group, payload: Bytes) -> Parcel {
         Parcel { to: Addressee::Peers(group), payload }
     }
+
+    #[cfg(test)]
+    pub(super) fn opened(self) -> (GroupName, Bytes) {
+        let Addressee::Peers(group) = self.to else { return (GroupName::new(GROUP).unwrap(), self.payload) };
+        (group.name(), self.payload)
+    }
 }
 
 /// A request of a node's services to its ring member.

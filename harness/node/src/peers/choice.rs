@@ -16,7 +16,7 @@ use crate::timeline::ATTENTION;
 use crate::upgrade::STAY_DOWN;
 use crate::wire::Envelope;
 use crate::{Event, Services, Wish};
-use policy_core::coordinator::attributes::Attributes;
+use policy_core::coordinator::attributes::{self, Attributes};
 use policy_core::coordinator::controller::{self, Controller, NodeId, Receiver};
 use std::time::Duration;
 use totem_core::groups::Address;
@@ -57,12 +57,14 @@ impl Services {
 
     /// These processes are in Pacemaker's group of controllers, and this node is not.
     pub(super) fn notice_pacemaker(&mut self, now: Duration, processes: &[Address]) {
+        self.note_service();
         self.neighbours.theirs = processes.iter().map(|process| process.node.0).collect();
         if processes.is_empty() || self.neighbours.in_service || self.releases.confirmed() > 1 {
             return self.warn_of_pacemaker();
         }
         if self.executor.may_hold_something() {
-            let text = "Pacemaker has appeared in the ring. This node ends, and joins that cluster when it is started again";
+            let text =
+                "Pacemaker has appeared in the ring. This node ends, and joins that cluster when it is started again";
             self.tell(Event::Warning(format!("{ATTENTION}{text}")));
             self.ending = Some(1);
             return;
@@ -103,13 +105,16 @@ impl Services {
         if self.coming.is_some() || self.peers.is_some() {
             return;
         }
-        let real: Vec<NodeId> = self.neighbours.theirs.iter().copied().filter(|id| !self.in_group.contains(id)).collect();
+        let real: Vec<NodeId> =
+            self.neighbours.theirs.iter().copied().filter(|id| !self.in_group.contains(id)).collect();
         if std::mem::replace(&mut self.neighbours.warned, real.clone()) == real || real.is_empty() {
             return;
         }
         let names = real.iter().map(|&id| self.name_of(id)).collect::<Vec<_>>().join(", ");
         let text = if self.neighbours.in_service || real.len() < self.in_group.len() {
-            format!("Pacemaker runs on {names}, but this cluster does not speak its protocol: stop it there, or both will start the services")
+            format!(
+                "Pacemaker runs on {names}, but this cluster does not speak its protocol: stop it there, or both will start the services"
+            )
         } else {
             self.ending = Some(STAY_DOWN);
             format!(
@@ -137,7 +142,9 @@ impl Services {
     /// Takes a message in Metronome's own tongue while this node speaks Pacemaker's. Nodes send some before they notice Pacemaker, but no offers to join.
     pub(crate) fn overhear(&mut self, from: NodeId, envelope: &Envelope) {
         let me = Receiver::Node(self.config.id);
-        if from != self.config.id && matches!(envelope, Envelope::Controller(to, controller::Message::JoinOffer { .. }) if *to == me) {
+        if from != self.config.id
+            && matches!(envelope, Envelope::Controller(to, controller::Message::JoinOffer { .. }) if *to == me)
+        {
             self.tell(Event::Warning(format!(
                 "{ATTENTION}{} coordinates a cluster that does not speak Pacemaker's protocol, but this node's state directory is of one that does. \
                  This node ends and stays down: move the directory away to join",
@@ -159,6 +166,10 @@ impl Services {
         let left: Vec<NodeId> = before.iter().copied().filter(|id| !self.in_group.contains(id)).collect();
         let joined: Vec<NodeId> = self.in_group.iter().copied().filter(|id| !before.contains(id)).collect();
         self.tell_parts(now, &joined, &left);
+        // As in a join ([PP-4.5]). Otherwise the next node that starts would make the cluster one of mixed versions.
+        let feature_set = self.config.feature_set.to_string();
+        let _ =
+            self.attributes.request(attributes::Request::update("#feature-set", Some(&feature_set), &self.config.name));
         self.heed_signs();
     }
 

@@ -51,7 +51,8 @@ impl Services {
     }
 
     fn tell_managers(&mut self, now: Duration, message: &Manager) -> Result<(), Code> {
-        let payload = self.with_codec(now, |codec, scene| codec.encode_manager(message, scene)).ok_or(Code::Ecomm)??;
+        let payload =
+            self.with_codec(now, |codec, scene| codec.encode_manager(message, scene)).ok_or(Code::Ecomm)??;
         self.send_to(Group::Cib, payload);
         Ok(())
     }
@@ -65,7 +66,9 @@ impl Services {
     pub(crate) fn share(&mut self, now: Duration, request: Box<Request>) {
         let call = request.call_id;
         if let Err(code) = self.tell_managers(now, &Manager::Request(self.own_client(call), request)) {
-            self.tell(Event::Warning("a change of more than 1 MiB was refused: Pacemaker's nodes cannot take it".to_owned()));
+            self.tell(Event::Warning(
+                "a change of more than 1 MiB was refused: Pacemaker's nodes cannot take it".to_owned(),
+            ));
             self.replica.answer_shared(call, Err(code));
         }
     }
@@ -74,7 +77,9 @@ impl Services {
         match message {
             Manager::Request(client, request) => self.carry_out(now, from, client, &request),
             _ if !self.is_beside_pacemaker() => {}
-            Manager::Copy { client, repairs, document } => self.take_copy(now, from, &client, repairs.is_some(), *document),
+            Manager::Copy { client, repairs, document } => {
+                self.take_copy(now, from, &client, repairs.is_some(), *document)
+            }
             Manager::Ping { number } => {
                 let (to, digest) = (self.name_of(from), self.replica.cib().digest_as_peer());
                 self.answer_managers(now, &Manager::Pong { to, number, digest });
@@ -164,9 +169,12 @@ impl Services {
         let is_asked = *client == self.own_client(0);
         let Some(copies) = self.copies() else { return };
         (copies.ping_at, copies.unchanged) = (Some(now + QUIET), false);
-        let Some(spreading) = copies.spreading.take_if(|spreading| is_asked && spreading.holder == from) else { return };
+        let Some(spreading) = copies.spreading.take_if(|spreading| is_asked && spreading.holder == from) else {
+            return;
+        };
         if spreading.outdated && spreading.attempts < ATTEMPTS {
-            return self.ask_for_copy(now, Spreading { attempts: spreading.attempts + 1, outdated: false, ..spreading });
+            return self
+                .ask_for_copy(now, Spreading { attempts: spreading.attempts + 1, outdated: false, ..spreading });
         }
         // The controller reads the new document before it goes on.
         while self.pass(now) {}

@@ -9,6 +9,7 @@ mod copies;
 #[cfg(test)]
 mod tests;
 pub mod tongue;
+mod unfit;
 
 pub(crate) use choice::Neighbours;
 
@@ -30,10 +31,10 @@ pub(crate) struct Peers {
     codec: Codec,
     /// The processes in each group.
     processes: [Vec<Address>; 4],
-    /// Whether the feature set that it claims is a coordinator's. Until then it is the lowest one heard.
+    /// Whether the feature set that it claims is another coordinator's. Until then it is the lowest one heard.
     offered: bool,
     copies: copies::Copies,
-    /// The resources that it was last said not to run.
+    /// What it has said last about the configuration.
     unfit: Vec<String>,
 }
 
@@ -47,7 +48,8 @@ impl Peers {
 
     /// Takes a change of a group, and returns the nodes that have left and those that have come. A node stays if one of its processes does.
     fn regroup(&mut self, group: Group, change: &GroupChange) -> (Vec<NodeId>, Vec<NodeId>) {
-        let among = |list: &[Address], process: &Address| list.iter().any(|p| (p.node, p.pid) == (process.node, process.pid));
+        let among =
+            |list: &[Address], process: &Address| list.iter().any(|p| (p.node, p.pid) == (process.node, process.pid));
         let before = self.nodes(group);
         let processes = std::mem::replace(&mut self.processes[group as usize], change.members.clone());
         let stays = |p: &&Address| among(&change.members, p) && !among(&change.left, p) && !among(&change.joined, p);
@@ -89,7 +91,9 @@ impl Services {
             Envelope::Attributes(attributes::Message::Request(attributes::Request::PeerRemove { node, .. })) => {
                 self.erase_attributes(now, node);
             }
-            Envelope::Attributes(attributes::Message::Request(attributes::Request::Refresh)) => self.rewrite_attributes(now),
+            Envelope::Attributes(attributes::Message::Request(attributes::Request::Refresh)) => {
+                self.rewrite_attributes(now)
+            }
             _ => {}
         }
         if let Some((group, messages)) = self.with_codec(now, |codec, scene| codec.encode(envelope, scene)) {
@@ -109,12 +113,13 @@ impl Services {
 
     /// Takes a message of one of Pacemaker's groups.
     pub(crate) fn hear_peer(&mut self, now: Duration, group: Group, from: NodeId, payload: &[u8]) {
-        let read = |codec: &mut Codec, scene: Scene<'_>| (codec.decode(group, from, payload, scene), codec.take_feature_set());
+        let read =
+            |codec: &mut Codec, scene: Scene<'_>| (codec.decode(group, from, payload, scene), codec.take_feature_set());
         let Some((heard, feature_set)) = self.with_codec(now, read) else { return };
         if let Some(feature_set) = feature_set {
             let offer = |message: &_| matches!(message, controller::Message::JoinOffer { .. });
             let is_offer = matches!(&heard, Ok(Heard::Part(Envelope::Controller(_, message))) if offer(message));
-            self.hear_feature_set(feature_set, is_offer);
+            self.hear_feature_set(feature_set, is_offer && from != self.config.id);
         }
         let unreadable = match heard {
             Ok(Heard::Part(envelope)) => return self.receive(now, from, envelope),
@@ -157,9 +162,13 @@ impl Services {
             Asked::State { .. } => (None, true),
             Asked::Deletion(deletion) => {
                 let node = deletion.place.as_ref().map_or_else(|| me.to_string(), |place| place.uuid.clone());
-                let of = deletion.resource.as_ref().map_or_else(String::new, |id| format!("//lrm_resource[@id='{id}']"));
+                let of =
+                    deletion.resource.as_ref().map_or_else(String::new, |id| format!("//lrm_resource[@id='{id}']"));
                 let xpath = format!("/cib/status/node_state[@id='{node}']/lrm{of}");
-                (Some(controller::Message::DeleteHistory(deletion)), self.permit_writes(&[CibWrite::Delete { xpath }]).is_ok())
+                (
+                    Some(controller::Message::DeleteHistory(deletion)),
+                    self.permit_writes(&[CibWrite::Delete { xpath }]).is_ok(),
+                )
             }
             Asked::Failure { resource, remote } => {
                 let (resource, agent) = (resource.id.clone(), Some(resource));
@@ -220,26 +229,5 @@ impl Services {
     pub(crate) fn fencers(&self) -> Vec<NodeId> {
         let peers = self.peers.as_ref().filter(|_| self.is_beside_pacemaker());
         peers.map_or_else(|| self.in_group.clone(), |peers| peers.nodes(Group::Fencers))
-    }
-
-    /// Says which resources cannot run on this node as long as it speaks Pacemaker's tongue, whenever they change.
-    pub(crate) fn tell_unfit(&mut self) {
-        let Some(peers) = self.peers.as_mut().filter(|_| self.replica.is_beside_pacemaker()) else { return };
-        let doc = self.replica.cib().document();
-        let connects = [
-            "//resources//primitive[@provider='pacemaker' and @type='remote']",
-            "//resources//primitive[meta_attributes/nvpair[@name='remote-node']]",
-            "//resources/bundle[primitive]",
-        ];
-        let found = connects.into_iter().flat_map(|xpath| doc.select(xpath));
-        let unfit: Vec<String> = found.filter_map(|found| doc.id(found.element()?)).map(str::to_owned).collect();
-        if std::mem::replace(&mut peers.unfit, unfit) != peers.unfit && !peers.unfit.is_empty() {
-            let text = format!(
-                "{}this node cannot connect to Pacemaker Remote, so these must run on nodes with Pacemaker: {}",
-                super::timeline::ATTENTION,
-                peers.unfit.join(", ")
-            );
-            self.tell(Event::Warning(text));
-        }
     }
 }

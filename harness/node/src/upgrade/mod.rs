@@ -168,7 +168,8 @@ impl Services {
             return;
         }
         if self.in_group.iter().any(|&id| self.runs_pacemaker(id)) {
-            let text = "has confirmed the upgrade, but Pacemaker runs in this cluster: it goes on in Pacemaker's protocol";
+            let text =
+                "has confirmed the upgrade, but Pacemaker runs in this cluster: it goes on in Pacemaker's protocol";
             return self.tell(Event::Warning(format!("{by} {text}")));
         }
         self.releases.confirm(format);

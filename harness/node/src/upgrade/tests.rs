@@ -73,13 +73,13 @@ fn what_was_passed_over_is_told_once_for_each_sender_and_kind() {
     for (from, unread) in
         [(2, kind("lease")), (2, kind("lease")), (3, kind("lease")), (2, Err(Unread::Cut("cib".into())))]
     {
-        assert_eq!(node.services.read(from, stamp(1), unread), None);
+        assert_eq!(node.services.read(Duration::ZERO, from, stamp(1), unread), None);
     }
     let told = warnings(&mut node);
     assert_eq!(told.len(), 3, "{told:?}");
     assert_eq!(told[0], "n2 sent a message of the kind 'lease', which this release does not know. It was ignored");
     for number in 0..1000 {
-        node.services.read(2, stamp(1), kind(&number.to_string()));
+        node.services.read(Duration::ZERO, 2, stamp(1), kind(&number.to_string()));
     }
     assert!(warnings(&mut node).len() < 20);
 }
@@ -87,7 +87,7 @@ fn what_was_passed_over_is_told_once_for_each_sender_and_kind() {
 #[test]
 fn a_confirmation_is_kept_on_disk_and_known_after_a_start() {
     let mut node = node(config());
-    node.services.read(2, stamp(1), Ok(Message::Introduction(introduction(2, 2))));
+    node.services.read(Duration::ZERO, 2, stamp(1), Ok(Message::Introduction(introduction(2, 2))));
     let mut files = std::collections::BTreeMap::new();
     while let Some(output) = node.poll_output() {
         match output {
@@ -112,7 +112,7 @@ fn a_confirmation_is_kept_on_disk_and_known_after_a_start() {
 #[test]
 fn a_node_that_is_too_old_says_so_and_ends() {
     let mut node = node(config());
-    node.services.read(2, stamp(1), Ok(Message::Introduction(introduction(3, 3))));
+    node.services.read(Duration::ZERO, 2, stamp(1), Ok(Message::Introduction(introduction(3, 3))));
     node.pump(Duration::ZERO);
     let outputs: Vec<Output> = std::iter::from_fn(|| node.poll_output()).collect();
     assert!(outputs.iter().any(|o| matches!(o, Output::Exit { code: 100 })));
@@ -126,10 +126,10 @@ fn orders_count_from_those_who_know_the_confirmed_format() {
     use controller::{Message::DoShutdown, Receiver};
     let order = || Ok(Message::First(Envelope::Controller(Receiver::Node(1), DoShutdown)));
     let mut node = node(config());
-    assert!(node.services.read(2, stamp(1), order()).is_some(), "not confirmed");
-    node.services.read(3, stamp(1), Ok(Message::Introduction(introduction(2, 2))));
-    assert!(node.services.read(2, stamp(1), order()).is_none());
-    node.services.read(2, stamp(1), Ok(Message::Introduction(introduction(2, 1))));
-    assert!(node.services.read(2, stamp(1), order()).is_some());
-    assert!(node.services.read(2, stamp(2), order()).is_none(), "it has started again");
+    assert!(node.services.read(Duration::ZERO, 2, stamp(1), order()).is_some(), "not confirmed");
+    node.services.read(Duration::ZERO, 3, stamp(1), Ok(Message::Introduction(introduction(2, 2))));
+    assert!(node.services.read(Duration::ZERO, 2, stamp(1), order()).is_none());
+    node.services.read(Duration::ZERO, 2, stamp(1), Ok(Message::Introduction(introduction(2, 1))));
+    assert!(node.services.read(Duration::ZERO, 2, stamp(1), order()).is_some());
+    assert!(node.services.read(Duration::ZERO, 2, stamp(2), order()).is_none(), "it has started again");
 }

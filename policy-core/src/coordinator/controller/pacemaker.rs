@@ -48,7 +48,8 @@ impl Controller {
             let Some(name) = doc.id(state) else { continue };
             let member = doc.attr(state, "in_ccm").is_some_and(|value| !matches!(value, "0" | "false"));
             let host = host_of(doc, status, name);
-            self.remotes.insert(name.to_owned(), RemoteNode { name: name.to_owned(), member, host, since: member.into() });
+            self.remotes
+                .insert(name.to_owned(), RemoteNode { name: name.to_owned(), member, host, since: member.into() });
         }
     }
 }
@@ -57,6 +58,7 @@ impl Controller {
 fn host_of(doc: &Document, status: XmlNode, remote: &str) -> Option<NodeId> {
     let last = format!("{remote}_last_0");
     let started = |entry| matches!(doc.attr(entry, "operation"), Some("start" | "migrate_from"));
-    let holds = |&state: &XmlNode| doc.find_id(state, &last).is_some_and(|n| started(n) && doc.attr(n, "rc-code") == Some("0"));
+    let holds =
+        |&state: &XmlNode| doc.find_id(state, &last).is_some_and(|n| started(n) && doc.attr(n, "rc-code") == Some("0"));
     doc.children_named(status, "node_state").filter(holds).find_map(|state| doc.id(state)?.parse().ok())
 }

@@ -194,7 +194,8 @@ impl Controller {
             doc.set_attr(state, "uname", name);
             doc.set_attr(state, "remote_node", "true");
             for &(attribute, value) in attributes {
-                let text = if attribute == "in_ccm" { self.presence(value, ["false", "true"]) } else { value.to_string() };
+                let text =
+                    if attribute == "in_ccm" { self.presence(value, ["false", "true"]) } else { value.to_string() };
                 doc.set_attr(state, attribute, &text);
             }
             doc.set_attr(state, "crm-debug-origin", origin);

@@ -38,12 +38,13 @@ fn write_primitive(primitive: &Primitive) -> Draft {
 
 /// A parameter whose name no XML attribute can have becomes a child.
 fn write_attributes(action: &Action) -> Draft {
-    action.attributes.iter().chain(&action.params).fold(Draft::new("attributes"), |mut draft, (name, value)| {
-        match draft.0.try_set_attr(draft.0.root(), name, value) {
+    action.attributes.iter().chain(&action.params).fold(
+        Draft::new("attributes"),
+        |mut draft, (name, value)| match draft.0.try_set_attr(draft.0.root(), name, value) {
             Ok(()) => draft,
             Err(_) => draft.child(Draft::new("param").with("name", name).with("value", value)),
-        }
-    })
+        },
+    )
 }
 
 /// Reads an action. Those of tools have neither number nor operation.
@@ -69,7 +70,8 @@ pub(super) fn read(element: Element<'_>) -> Result<Action, Unreadable> {
     }
     let nodes = |list| element.child(list).into_iter().flat_map(Element::children);
     action.downed = nodes("downed").filter_map(|node| node.owned("id")).collect();
-    action.maintenance = nodes("maintenance").filter_map(|n| Some((n.owned("id")?, n.is("node_in_maintenance")))).collect();
+    action.maintenance =
+        nodes("maintenance").filter_map(|n| Some((n.owned("id")?, n.is("node_in_maintenance")))).collect();
     Ok(action)
 }
 

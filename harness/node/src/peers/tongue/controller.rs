@@ -146,7 +146,9 @@ impl Codec {
                 let envelope = request("lrm_invoke", "lrmd", "tengine");
                 envelope.payload("crm_xml", &self.result(place, resource, key, operation_key, report).0)
             }
-            Message::Invoke { action, key, feature_set } => return Some(self.say_action(to, action, key, feature_set, scene)),
+            Message::Invoke { action, key, feature_set } => {
+                return Some(self.say_action(to, action, key, feature_set, scene));
+            }
             Message::DoShutdown
             | Message::ClearFailures(_)
             | Message::MaintenanceNodes(_)
@@ -157,7 +159,14 @@ impl Codec {
     }
 
     /// An action of a graph ([CT-5.6]). Only the operations of resources go to the executor.
-    fn say_action(&mut self, to: Option<&str>, action: &Action, key: &str, feature_set: &str, scene: Scene<'_>) -> Said {
+    fn say_action(
+        &mut self,
+        to: Option<&str>,
+        action: &Action,
+        key: &str,
+        feature_set: &str,
+        scene: Scene<'_>,
+    ) -> Said {
         if action.element.kind == ElementKind::Resource {
             let payload = action::write(action, Some(key), feature_set);
             let text = self.envelope("lrm_invoke", ("tengine", "lrmd"), to, scene).payload("crm_xml", &payload.0);
@@ -173,7 +182,8 @@ impl Codec {
         let feature_set = self.feature_set.to_string();
         let order = |kind, task: &str, place: Option<&Place>, resource: Option<Primitive>, key: &str| {
             let name = resource.as_ref().map_or_else(|| task.to_owned(), |r| format!("{}_{task}_0", r.id));
-            let mut action = Action::new(key.split(':').next().and_then(|id| id.parse().ok()).unwrap_or(0), kind, task, &name);
+            let mut action =
+                Action::new(key.split(':').next().and_then(|id| id.parse().ok()).unwrap_or(0), kind, task, &name);
             let receiver = to.map(|name| place_of(name, scene));
             action.element.node = place.cloned().or(receiver);
             action.element.router = to.filter(|to| place.is_some_and(|place| place.name != *to)).map(str::to_owned);
@@ -183,7 +193,9 @@ impl Codec {
             }
             Action { primitive: resource, ..action }
         };
-        let known = |id: &str| agent_in(scene.cib, id).unwrap_or_else(|| Primitive { id: id.to_owned(), ..Primitive::default() });
+        let known = |id: &str| {
+            agent_in(scene.cib, id).unwrap_or_else(|| Primitive { id: id.to_owned(), ..Primitive::default() })
+        };
         let (action, key) = match message {
             Message::DoShutdown => (order(ElementKind::Cluster, "do_shutdown", None, None, ""), ""),
             Message::MaintenanceNodes(nodes) => {
@@ -191,7 +203,8 @@ impl Codec {
                 (Action { maintenance: nodes.clone(), ..action }, "")
             }
             Message::ClearFailures(Clearing { resource, operation, place, key }) => {
-                let mut action = order(ElementKind::Cluster, "clear_failcount", Some(place), Some(known(resource)), key);
+                let mut action =
+                    order(ElementKind::Cluster, "clear_failcount", Some(place), Some(known(resource)), key);
                 if let Some((task, interval)) = operation {
                     set_meta(&mut action, "clear_failure_op", task);
                     set_meta(&mut action, "clear_failure_interval", &interval.to_string());
@@ -199,7 +212,8 @@ impl Codec {
                 (action, key.as_str())
             }
             Message::DeleteHistory(Deletion { resource, place, cib_only, key: Some(key) }) => {
-                let mut action = order(ElementKind::Resource, "delete", place.as_ref(), resource.as_deref().map(known), key);
+                let mut action =
+                    order(ElementKind::Resource, "delete", place.as_ref(), resource.as_deref().map(known), key);
                 action.element.on_cib = *cib_only;
                 set_meta(&mut action, "timeout", "20000");
                 (action, key.as_str())
@@ -312,11 +326,19 @@ impl Codec {
             "throttle" => {
                 let number: u32 = root.number("crm-limit-mode")?;
                 let mode = LOADS.into_iter().rev().find(|&(_, known)| known <= number);
-                Message::Throttle { mode: mode.map_or(LoadMode::Negligible, |(mode, _)| mode), max: root.number("crm-limit-max")? }
+                Message::Throttle {
+                    mode: mode.map_or(LoadMode::Negligible, |(mode, _)| mode),
+                    max: root.number("crm-limit-max")?,
+                }
             }
             "remote_state" => {
                 let (name, member) = (root.text("id")?, root.is("in_ccm"));
-                Message::RemoteState(RemoteNode { name, member, host: Some(from), since: if member { scene.clock } else { 0 } })
+                Message::RemoteState(RemoteNode {
+                    name,
+                    member,
+                    host: Some(from),
+                    since: if member { scene.clock } else { 0 },
+                })
             }
             "rm_node_cache" => {
                 Message::ForgetNode { id: root.number("id").ok().filter(|&id| id > 0), name: root.owned("uname") }
@@ -403,7 +425,12 @@ fn hear_result(state: Element<'_>) -> Result<Message, Unreadable> {
         resource: state.find("lrm_resource")?.text("id")?,
         key: entry.text("transition-key")?,
         operation_key: entry.text("operation_key")?,
-        report: Report { rc, op_status, exit_reason: entry.owned("exit-reason").unwrap_or_default(), ..Report::default() },
+        report: Report {
+            rc,
+            op_status,
+            exit_reason: entry.owned("exit-reason").unwrap_or_default(),
+            ..Report::default()
+        },
     })
 }
 

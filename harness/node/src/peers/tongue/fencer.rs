@@ -4,7 +4,8 @@ use super::element::{Draft, Element};
 use super::{Codec, Group, Heard, Said, Scene, Unreadable};
 use crate::wire::Envelope;
 use agents::fencer::{
-    ActionOffer, DeviceOffer, FenceResult, Message, OperationId, OperationState, Order, Record, Request, WATCHDOG_DEVICE,
+    ActionOffer, DeviceOffer, FenceResult, Message, OperationId, OperationState, Order, Record, Request,
+    WATCHDOG_DEVICE,
 };
 use agents::standard::{ExecutionStatus, ExitStatus};
 use std::collections::VecDeque;
@@ -143,14 +144,17 @@ impl Codec {
             }
             Message::Finished { record, merged } => {
                 let end = say_record("st_notify_fence", record).with("state", record.state.code());
-                let text = Draft::new("st-reply").with("t", "st_notify").with("subt", "broadcast").with("st_op", "st_notify");
+                let text =
+                    Draft::new("st-reply").with("t", "st_notify").with("subt", "broadcast").with("st_op", "st_notify");
                 let end = end.with("st_clientid", self.fencing(&record.id).client_id);
                 text.with("count", 1).maybe("st_op_merged", merged.then_some(true)).payload("st_calldata", &end.0)
             }
             Message::Relay { request, placeholder } => {
                 let client = request.client.clone();
                 let fencing = Fencing { client, options: option(request.allow_self), ..self.fencing(placeholder) };
-                let timed = |text: Draft| text.with("st_timeout", request.timeout_s).with("st_delay", say_delay(request.delay_s));
+                let timed = |text: Draft| {
+                    text.with("st_timeout", request.timeout_s).with("st_delay", say_delay(request.delay_s))
+                };
                 let about = timed(Draft::new("stonith_api_fence_with_delay"))
                     .with("st_target", &request.target)
                     .with("st_device_action", &request.action)
@@ -163,7 +167,8 @@ impl Codec {
                     let entry = say_record("st_execute", record).with("st_state", record.state.code());
                     entry.with("st_date", date).with("st_date_nsec", nanoseconds)
                 });
-                let list = Draft::new("st_history").maybe("st_differential", differential.then_some(true)).children(entries);
+                let list =
+                    Draft::new("st_history").maybe("st_differential", differential.then_some(true)).children(entries);
                 history(BROADCAST, |payload| payload.children((!records.is_empty()).then_some(list)))
             }
             Message::Cleanup { target } => history(CLEAN_UP, |payload| payload.maybe("st_target", target.as_ref())),
@@ -222,7 +227,8 @@ impl Codec {
             "st_query" => {
                 let state = OperationState::Query;
                 let (delegate, completed, result) = (None, None, None);
-                let record = Record { id, target, action, origin, delegate, client, state, completed, result, timeout_ms };
+                let record =
+                    Record { id, target, action, origin, delegate, client, state, completed, result, timeout_ms };
                 Message::Query { record, relayed_from: root.owned("st_remote_op_relay").map(OperationId), allow_self }
             }
             "st_fence" => {
@@ -230,7 +236,8 @@ impl Codec {
                 Message::Execute(Order { id, target, action, device, client, timeout_ms, delay_ms, allow_self })
             }
             _ => {
-                let request = Request { delay_s, allow_self, ..Request::new(&client, &target, &action, timeout_ms / 1000) };
+                let request =
+                    Request { delay_s, allow_self, ..Request::new(&client, &target, &action, timeout_ms / 1000) };
                 Message::Relay { request, placeholder: id }
             }
         })

@@ -89,7 +89,9 @@ impl Codec {
                     .with("cib_user", user)
                     .with("src", &self.name)
                     .with("cib_delegated_from", &client.node);
-                if request.section.as_deref() != Some("status") && peer::write(&text.0, text.0.root()).len() > LONGEST_REQUEST {
+                if request.section.as_deref() != Some("status")
+                    && peer::write(&text.0, text.0.root()).len() > LONGEST_REQUEST
+                {
                     return Err(Code::Einval);
                 }
                 Said::to(request.host.as_deref(), text)
@@ -155,10 +157,13 @@ pub(super) fn hear(root: Element<'_>, me: &str) -> Result<Option<Manager>, Unrea
         options: root.number("cib_callopt").unwrap_or(0),
     };
     Ok(Some(match (operation, root.attr("cib_isreplyto")) {
-        _ if root.attr("cib_host").is_some_and(|host| !host.is_empty() && !host.eq_ignore_ascii_case(me)) => return Ok(None),
+        _ if root.attr("cib_host").is_some_and(|host| !host.is_empty() && !host.eq_ignore_ascii_case(me)) => {
+            return Ok(None);
+        }
         ("cib_replace", _) if root.is("cib_update") => {
             let payload = root.payload("cib_calldata").ok().filter(|payload| payload.name() == "cib");
-            let document = payload.map(|payload| Box::new(payload.doc.fragment(payload.node))).ok_or(Unreadable::Lacks("cib"))?;
+            let document =
+                payload.map(|payload| Box::new(payload.doc.fragment(payload.node))).ok_or(Unreadable::Lacks("cib"))?;
             let repairs = (root.attr("original_cib_op") == Some("ping")).then(|| me.to_owned());
             Manager::Copy { client: client("cib_isreplyto"), repairs, document }
         }

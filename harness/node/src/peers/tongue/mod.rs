@@ -247,3 +247,14 @@ impl Codec {
         Frame { number: *number, to, from, text: text.as_bytes().into() }.encode()
     }
 }
+
+/// A text as the node `from` would send it, for tests that play a Pacemaker.
+pub fn framed(group: Group, from: &str, to: Option<&str>, text: &[u8]) -> Bytes {
+    let party = |name: &str| Party { id: 0, process: 1, kind: group.kind(), name: name.to_owned() };
+    Frame { number: 1, to: party(to.unwrap_or_default()), from: party(from), text: text.into() }.encode()
+}
+
+#[cfg(test)]
+pub(super) fn unframed(bytes: &[u8]) -> Vec<u8> {
+    Frame::decode(bytes).expect("a frame").text.into()
+}

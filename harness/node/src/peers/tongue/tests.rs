@@ -1,0 +1,159 @@
+use super::*;
+use cib_core::cib::Cib;
+use std::path::PathBuf;
+
+/// Attributes that are free text, count messages, or that Metronome sets to its own values.
+const FREE: [&str; 27] = [
+    "origin",
+    "reference",
+    "__name__",
+    "src",
+    "count",
+    "crm-debug-origin",
+    "acl_target",
+    "attr_user",
+    "attr_writer",
+    "attr_host_id",
+    "attr_is_remote",
+    "attr_is_private",
+    "st_async_id",
+    "st_origin",
+    "st_output",
+    "st_device_support_flags",
+    "cib_async_id",
+    "cib_clientname",
+    "cib_user",
+    "digest",
+    "operation_key",
+    "id",
+    "CRM_meta_op_no_wait",
+    "call-id",
+    "st_clientnode",
+    "update-client",
+    "cib-last-written",
+];
+
+/// What one node hears, and what it would say in the place of the sender.
+struct Echo {
+    names: BTreeMap<u32, String>,
+    cib: Document,
+    codec: Codec,
+}
+
+impl Echo {
+    fn new(names: [&str; 3]) -> Echo {
+        let codec = Codec::new(names[0], 7, "5ba414e6".into(), peer::FEATURE_SET.parse().unwrap());
+        Echo { names: (1..).zip(names.map(str::to_owned)).collect(), cib: Cib::empty_as_peer().into_document(), codec }
+    }
+
+    /// Reads a message, writes it again, and checks that this means the same. Returns the texts written.
+    fn again(&mut self, group: Group, from: &str, to: Option<&str>, text: &str) -> Vec<Document> {
+        let scene = Scene { names: &self.names, cib: &self.cib, clock: 1_700_000_000, is_writer: false };
+        let id = scene.id_of(from).unwrap();
+        self.codec.name = to.unwrap_or("listener").to_owned();
+        let heard = self.codec.decode(group, id, &framed(group, from, to, text.as_bytes()), scene);
+        let heard = heard.unwrap_or_else(|why| panic!("{why}: {text}"));
+        let frames = match &heard {
+            Heard::Part(envelope) => self.codec.encode(envelope, scene).1,
+            Heard::Manager(message) => vec![self.codec.encode_manager(message, scene).unwrap()],
+            Heard::Tool(_) | Heard::Nothing => Vec::new(),
+            Heard::Refused(why, _) => panic!("{why}: {text}"),
+        };
+        let texts: Vec<Vec<u8>> = frames.iter().map(|frame| Frame::decode(frame).unwrap().text.into()).collect();
+        if let (Heard::Part(first), [text]) = (&heard, &texts[..]) {
+            let second = self.codec.decode(group, id, &framed(group, from, to, text), scene);
+            assert!(matches!(&second, Ok(Heard::Part(second)) if second == first), "{first:?} became {second:?}");
+        }
+        texts.iter().map(|text| Document::parse_bytes(text, &Limits::file()).unwrap()).collect()
+    }
+}
+
+/// The attributes of a message that none of the others has, on any element.
+fn lost(text: &str, others: &[Document]) -> Vec<String> {
+    let pairs = |doc: &Document| -> Vec<String> {
+        let elements = std::iter::once(doc.root()).chain(doc.descendants(doc.root()));
+        let kept = elements.flat_map(|n| doc.attrs(n)).filter(|(name, _)| !FREE.contains(name));
+        kept.map(|(name, value)| format!("{name}={value}")).collect()
+    };
+    let said: Vec<String> = others.iter().flat_map(pairs).collect();
+    pairs(&Document::parse(text).unwrap()).into_iter().filter(|pair| !said.contains(pair)).collect()
+}
+
+fn group_of(name: &str) -> Group {
+    Group::named(&GroupName::new(format!("{name}\0")).unwrap()).unwrap()
+}
+
+#[test]
+fn every_sample_is_said_again_with_all_its_fields() {
+    let mut echo = Echo::new(["ash", "birch", "cedar"]);
+    for (group, text) in include_str!("samples.txt").lines().filter_map(|line| line.split_once(' ')) {
+        let to = (text.contains("_host_to=") || text.contains("cib_host=")).then_some("ash");
+        let said = echo.again(group_of(group), "birch", to, text);
+        let is_of_tool = text.contains(r#"crm_task="lrm_fail""#) || text.contains(r#"crm_task="ping""#);
+        assert_eq!(said.is_empty(), is_of_tool, "{text}");
+        assert!(is_of_tool || lost(text, &said).is_empty(), "{:?} of {text}", lost(text, &said));
+    }
+}
+
+#[test]
+fn a_recorded_life_is_understood_and_said_again() {
+    let corpus = std::env::var_os("METRONOME_CORPUS")
+        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/corpus")), PathBuf::from);
+    let file = corpus.join("pacemaker-talk/life.txt");
+    let Ok(life) = std::fs::read_to_string(&file) else {
+        return println!("skipped: no recording at {}", file.display());
+    };
+    let (mut echo, lines) = (Echo::new(["rec1", "rec2", "rec3"]), life.lines().map(str::trim).collect::<Vec<_>>());
+    let (mut repeated, mut lacking) = (0, BTreeMap::<String, usize>::new());
+    for pair in lines.windows(2).filter(|pair| pair[1].starts_with('<')) {
+        // `TIME GROUP SENDER(..) -> RECEIVER(..) #NUMBER`
+        let node = |part: &'_ str| part.split('(').next().unwrap().rsplit(' ').next().unwrap().to_owned();
+        let (sender, receiver) = pair[0].split_once(" -> ").unwrap();
+        let (group, to) = (group_of(sender.split(' ').nth(1).unwrap()), node(receiver));
+        let said = echo.again(group, &node(sender), Some(to.as_str()).filter(|&to| to != "all"), pair[1]);
+        // These two have the sender's own document in them.
+        if !said.is_empty() && !pair[1].contains("<generation_tuple") && !pair[1].contains("<ping_response") {
+            repeated += 1;
+            lost(pair[1], &said).into_iter().for_each(|pair| *lacking.entry(pair).or_default() += 1);
+        }
+    }
+    println!("{repeated} messages were said again");
+    assert!(repeated > 300);
+    // Nobody reads these: two fields in the answer to an order that has named no device, and the key of a shutdown, which has no answer.
+    let names: Vec<&str> = lacking.keys().filter_map(|pair| pair.split('=').next()).collect();
+    assert_eq!(names, ["st_device_action", "st_device_id", "transition-key"], "{lacking:?}");
+}
+
+#[test]
+fn what_cannot_be_read_says_why() {
+    let Echo { names, cib, mut codec } = Echo::new(["ash", "birch", "cedar"]);
+    let scene = Scene { names: &names, cib: &cib, clock: 0, is_writer: false };
+    let mut why = |group, text: &str| {
+        codec.decode(group, 2, &framed(group, "birch", None, text.as_bytes()), scene).unwrap_err().to_string()
+    };
+    assert!(why(Group::Cib, "<cib_command").starts_with("it is not XML: "));
+    assert_eq!(why(Group::Cib, r#"<m cib_op="cib_dance"/>"#), "'cib_dance' is not known here");
+    assert_eq!(why(Group::Attributes, r#"<m task="update" attr_name="a"/>"#), "it has no usable 'attr_host'");
+    assert_eq!(
+        why(Group::Controllers, r#"<m crm_task="join_offer" crm_sys_to="crmd"/>"#),
+        "it has no usable 'join_id'"
+    );
+}
+
+#[test]
+fn a_fencing_without_a_result_has_not_succeeded() {
+    let Echo { names, cib, mut codec } = Echo::new(["ash", "birch", "cedar"]);
+    let scene = Scene { names: &names, cib: &cib, clock: 0, is_writer: false };
+    let mut succeeded = |result: &str| {
+        let about = r#"st_remote_op="1" st_target="cedar" st_device_action="off""#;
+        let text = format!(r#"<st-reply subt="broadcast" st_op="st_notify" {about} {result}/>"#);
+        match codec.decode(Group::Fencers, 3, &framed(Group::Fencers, "cedar", None, text.as_bytes()), scene) {
+            Ok(Heard::Part(Envelope::Fencer(None, agents::fencer::Message::Finished { record, .. }))) => {
+                record.state == agents::fencer::OperationState::Done
+            }
+            other => panic!("{other:?}"),
+        }
+    };
+    assert!(succeeded(r#"st_rc="0""#) && succeeded(r#"op-status="0" rc-code="0""#));
+    assert!(!succeeded("") && !succeeded(r#"st_rc="-62""#) && !succeeded(r#"op-status="99" rc-code="0""#));
+}
