@@ -115,8 +115,7 @@ impl Controller {
         }
         let ignored = action.meta("on_fail") == Some("ignore");
         let failure = rc != key.target_rc && !ignored;
-        // It runs, or is promoted.
-        let is_found = action.is_probe() && matches!(rc, 0 | 8);
+        let is_probe = action.is_probe();
         let priority = self.transition.priority(id);
         self.end_action(id, ActionEnd::Confirmed, failure);
         if countable {
@@ -124,7 +123,7 @@ impl Controller {
         }
         if failure {
             let abort = Abort::new(priority.saturating_add(1), Completion::Restart, "Event failed");
-            self.abort(now, if is_found { abort.but_probe() } else { abort });
+            self.abort(now, if is_probe { abort.but_probe() } else { abort });
         } else {
             self.pass_wanted = true;
         }

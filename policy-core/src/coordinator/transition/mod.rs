@@ -52,7 +52,7 @@ pub enum Completion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Spared {
     Nothing,
-    /// The actions that connect remote nodes.
+    /// The actions that connect remote nodes, and all that only wait for room: without limits they would have begun.
     Connections,
     ConnectionsAndProbes,
 }
@@ -462,13 +462,13 @@ impl Transition {
             Spared::Connections => (0, priority),
             Spared::ConnectionsAndProbes => (0, 0),
         };
-        if priority > self.abort_priority
+        let rises = priority > self.abort_priority
             || of_connections > self.connection_priority
-            || of_probes > self.probe_priority
-        {
-            self.probe_priority = self.probe_priority.max(of_probes);
-            self.abort_priority = self.abort_priority.max(priority);
-            self.connection_priority = self.connection_priority.max(of_connections);
+            || of_probes > self.probe_priority;
+        self.probe_priority = self.probe_priority.max(of_probes);
+        self.abort_priority = self.abort_priority.max(priority);
+        self.connection_priority = self.connection_priority.max(of_connections);
+        if rises && spared != Spared::Connections {
             let held_back: Vec<usize> = self.queue.iter().filter(|&i| self.is_held_back(i)).collect();
             for i in held_back {
                 self.queue.withdraw(i);

@@ -63,24 +63,23 @@ pub(super) struct Queue {
 impl Queue {
     /// An empty queue for the steps of a graph.
     pub(super) fn new(steps: &[Step], migration_limit: usize) -> Self {
-        let mut names = BTreeMap::new();
-        let mut number = |name: &str| match names.get(name) {
-            Some(&known) => known,
-            None => {
-                let next = names.len();
-                names.insert(name.to_owned(), next);
-                next
-            }
+        // A node has as much room again for connections to remote nodes, which run no agent. So hundreds of them keep none of its services waiting.
+        let mut rooms = BTreeMap::new();
+        let mut number = |name, for_connections: bool| {
+            let next = rooms.len();
+            *rooms.entry((name, for_connections)).or_insert(next)
         };
-        let mut demand = |step: &Step| Demand {
-            need: Need::of(&step.action),
-            loads: step.action.loaded_nodes().into_iter().map(&mut number).collect(),
-            receiver: number(step.action.receiver().unwrap_or("")),
-        };
-        let demands = steps.iter().map(&mut demand).collect();
-        let mut nodes = vec![Node::default(); names.len()];
-        for (name, at) in names {
-            nodes[at].name = name;
+        let mut demands = Vec::with_capacity(steps.len());
+        for Step { action, .. } in steps {
+            demands.push(Demand {
+                need: Need::of(action),
+                loads: action.loaded_nodes().into_iter().map(|name| number(name, action.connects())).collect(),
+                receiver: number(action.receiver().unwrap_or(""), false),
+            });
+        }
+        let mut nodes = vec![Node::default(); rooms.len()];
+        for ((name, _), at) in rooms {
+            name.clone_into(&mut nodes[at].name);
         }
         Queue { demands, nodes, next: BTreeSet::new(), migration_limit, limits: None }
     }

@@ -488,3 +488,17 @@ fn probes_that_find_resources_running_cause_one_new_plan_for_all() {
     assert_eq!(aborts, [aborts[0]; 20], "all in one transition");
     assert!(cluster.executed.iter().all(|(.., task)| task == "monitor"), "{:?}", cluster.executed);
 }
+
+#[test]
+fn probes_that_find_no_agent_cause_one_new_plan_for_all() {
+    let dummy = |n| format!(r#"<primitive id="d{n}" class="ocf" provider="pacemaker" type="Dummy"/>"#);
+    let mut cluster = Cluster::configured(&[NO_FENCING, ("batch-limit", "1")], "", "").up(1);
+    cluster.pass(30);
+    cluster.failing.extend((0..20).map(|n| ((format!("d{n}"), "monitor".to_owned()), 5)));
+    cluster
+        .change(CibWrite::Merge { xml: format!("<resources>{}</resources>", (0..20).map(dummy).collect::<String>()) });
+    cluster.pass(60);
+    let aborts: Vec<_> = cluster.log.iter().filter(|(_, line)| line.ends_with("aborted: Event failed")).collect();
+    assert_eq!(aborts, [aborts[0]; 20], "all in one transition");
+    assert!(cluster.executed.iter().all(|(.., task)| task != "start"), "{:?}", cluster.executed);
+}

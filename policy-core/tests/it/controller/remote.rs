@@ -195,3 +195,36 @@ fn probing_again_takes_the_remote_nodes_along() {
     assert_eq!(cluster.runs_on("d"), ["rem"]);
     assert_eq!(cluster.remotes["rem"].serving, Some(1), "the connection stays");
 }
+
+#[test]
+fn services_of_a_lost_node_do_not_wait_for_its_connections() {
+    let all = |one: &dyn Fn(u32) -> String| (0..20).map(one).collect::<String>();
+    let connections = all(&|n| format!(r#"<primitive id="h{n}" class="ocf" provider="pacemaker" type="remote"/>"#));
+    let services = all(&|n| format!(r#"<primitive id="s{n}" class="ocf" provider="pacemaker" type="Dummy"/>"#));
+    let likes = |node, score| {
+        format!(
+            r#"<rsc_location id="l-{node}" rsc-pattern="^[hs]" node="{node}" score="{score}" resource-discovery="exclusive"/>"#
+        )
+    };
+    let mut cluster = Cluster::configured(NO_FENCING, "", "").up(3);
+    cluster.remotes.extend((0..20).map(|n| (format!("h{n}"), Remote::default())));
+    let behind = all(&|n| format!(r#"<primitive id="d{n}" class="ocf" provider="pacemaker" type="Dummy"/>"#));
+    let there = all(&|n| {
+        format!(r#"<rsc_location id="l{n}" rsc="d{n}" node="h{n}" score="1" resource-discovery="exclusive"/>"#)
+    });
+    let constraints = format!("<constraints>{there}{}{}</constraints>", likes("n3", 100), likes("n2", 50));
+    let xml =
+        format!("<configuration><resources>{connections}{services}{behind}</resources>{constraints}</configuration>");
+    cluster.change(CibWrite::Merge { xml });
+    cluster.pass(120);
+    assert_eq!((cluster.runs_on("s19"), cluster.remotes["h19"].serving), (vec!["n3"], Some(3)));
+    cluster.log.clear();
+    cluster.kill(3);
+    cluster.pass(120);
+    let place = |part: &str| cluster.log.iter().position(|(_, line)| line.contains(part)).unwrap();
+    assert!(place("s0_start_0") < place("h4_start_0"), "each kind has its own room");
+    let between = &cluster.log[place("s4_start_0")..place("s19_start_0")];
+    assert!(between.iter().any(|(_, line)| line.contains("aborted")), "hosts come up meanwhile");
+    assert!(!between.iter().any(|(_, line)| line.contains("S_POLICY_ENGINE")), "and no new plan comes between");
+    assert_eq!(cluster.remotes["h19"].serving, Some(2));
+}
