@@ -59,6 +59,8 @@ pub struct Cib {
     digest: OnceLock<String>,
     /// The same as Pacemaker 2.1 computes it.
     peer_digest: OnceLock<String>,
+    /// Whether no value is left that a peer would take for a sum.
+    summed: bool,
 }
 
 impl Cib {
@@ -79,7 +81,14 @@ impl Cib {
     }
 
     fn of(doc: Document) -> Cib {
-        Cib { doc, valid: false, index: ChildIndex::default(), digest: OnceLock::new(), peer_digest: OnceLock::new() }
+        Cib {
+            doc,
+            valid: false,
+            index: ChildIndex::default(),
+            digest: OnceLock::new(),
+            peer_digest: OnceLock::new(),
+            summed: false,
+        }
     }
 
     /// The document.

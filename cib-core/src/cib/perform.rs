@@ -55,12 +55,13 @@ impl Outcome {
 ///
 /// A document that is known to follow its schema is not validated again as long as only the status changes.
 pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder) -> Outcome {
-    let Cib { doc, valid, index, digest, peer_digest } = cib;
+    let Cib { doc, valid, index, digest, peer_digest, summed } = cib;
     if !request.operation.modifies() {
         return look(doc, request);
     }
     digest.take();
     peer_digest.take();
+    *summed = false;
     let acl = Acl::for_user(doc, request.user.as_deref(), &request.groups);
     let permissions = acl.as_ref().map(|acl| Permissions::of(acl, doc));
     doc.checkpoint();

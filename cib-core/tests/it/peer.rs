@@ -82,6 +82,12 @@ fn sums_need_no_option_and_no_old_value() {
 }
 
 #[test]
+fn a_sum_without_an_old_value_waits_for_the_end() {
+    let twice = "<node_state id='1'><x id='x' n='n++'/><x id='x' n='n++'/></node_state>";
+    assert_eq!(text(&after(&request(Operation::Modify, "status", twice)).1, "//x"), r#"<x id="x" n="1"/>"#);
+}
+
+#[test]
 fn a_merge_deletes_only_with_its_option() {
     let unset = request(Operation::Modify, "status", "<nvpair id='s' value='' __delete__='value'/>");
     assert_eq!(after(&unset).1.select("//nvpair[@__delete__]").len(), 1);

@@ -174,6 +174,9 @@ fn merge(work: &mut Work<'_>, parent: XmlNode, (input, node): Input<'_>, creatin
         };
         let partner = partner.unwrap_or_else(|| work.append(parent, name, id));
         input.attrs(node).for_each(|(name, value)| work.set(partner, name, value));
+        if creating && work.editor.denied {
+            return;
+        }
         open.extend(input.nodes_backwards(node).map(|(_, below)| (partner, below)));
     }
 }

@@ -63,7 +63,7 @@ fn check_version(
 }
 
 fn partner(doc: &Document, parent: XmlNode, (input, node): Input<'_>) -> Option<XmlNode> {
-    doc.children_named(parent, input.name(node)).find(|&n| input.id(node).is_none_or(|id| doc.id(n) == Some(id)))
+    doc.children_named(parent, input.name(node)).find(|&n| doc.id(n) == input.id(node))
 }
 
 /// Removes the marked elements. Attributes are never removed.

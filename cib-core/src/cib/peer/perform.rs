@@ -14,7 +14,7 @@ use crate::schema;
 use crate::xml::{Document, Kind};
 
 pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
-    let Cib { doc, valid, index, digest, peer_digest } = cib;
+    let Cib { doc, valid, index, digest, peer_digest, summed } = cib;
     if !request.operation.modifies() {
         return look(doc, request);
     }
@@ -28,7 +28,7 @@ pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
     let mut work = Work { editor: Editor::new(doc, index, permissions), count: Count::Nothing };
     work.editor.rewritten = acl.is_some().then(Vec::new);
     let mut still_valid = *valid;
-    let (result, output) = match change(&mut work, &mut still_valid, request, acl.as_ref()) {
+    let (result, output) = match change(&mut work, &mut still_valid, *summed, request, acl.as_ref()) {
         Ok(()) => (Ok(()), None),
         Err(failure) => (Err(failure.code), failure.output.filter(|_| acl.is_none()).map(|output| *output)),
     };
@@ -40,7 +40,7 @@ pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
     let patch = if stays { changes.patch(&source, doc) } else { None };
     if stays && !dry {
         doc.commit();
-        *valid = still_valid;
+        (*valid, *summed) = (still_valid, result.is_ok());
     } else {
         doc.rollback();
         index.clear();
@@ -72,7 +72,7 @@ fn is_in_place(request: &Request) -> bool {
         && request.section.as_deref().is_some_and(|section| section.eq_ignore_ascii_case("status"))
 }
 
-fn change(work: &mut Work<'_>, valid: &mut bool, request: &Request, acl: Option<&Acl>) -> Done {
+fn change(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request, acl: Option<&Acl>) -> Done {
     let before = Version::of(work.doc(), work.doc().root(), 0);
     let done = operations::run(work, request);
     *valid &= !work.editor.beyond_status;
@@ -86,6 +86,8 @@ fn change(work: &mut Work<'_>, valid: &mut bool, request: &Request, acl: Option<
     if work.editor.denied {
         return Err(Code::Eacces.into());
     }
+    work.add_up(!summed);
+    *valid &= !work.editor.beyond_status;
     let root = work.doc().root();
     if is_newer(work.doc().attr(root, "crm_feature_set").unwrap_or_default(), FEATURE_SET) {
         return Err(Code::Eprotonosupport.into());

@@ -40,10 +40,10 @@ impl Work<'_> {
         self.count = self.count.max(if configured { Count::Epoch } else { Count::Update });
     }
 
-    /// Sets an attribute, to the sum if the value is one.
+    /// Sets an attribute, to the sum if the value is one and there is an old value.
     pub(super) fn set(&mut self, n: XmlNode, name: &str, value: &str) {
         let old = self.editor.doc.attr(n, name);
-        let sum = sum(name, value, old);
+        let sum = old.and_then(|_| sum(name, value, old));
         let value = sum.as_deref().unwrap_or(value);
         if old != Some(value) && self.may(n, Mode::Create) {
             self.editor.set_attr(n, name, value);
@@ -64,17 +64,18 @@ impl Work<'_> {
 
     /// Appends a copy, which alone never raises the epoch [PP-6.8].
     pub(super) fn append_copy(&mut self, parent: XmlNode, from: &Document, node: XmlNode) {
-        let copy = self.editor.append_copy(parent, from, node);
+        self.editor.append_copy(parent, from, node);
         self.count = self.count.max(Count::Update);
-        self.add_up(copy);
     }
 
-    /// Carries out the sums in new content, each from 0.
-    fn add_up(&mut self, top: XmlNode) {
-        let doc = self.doc();
-        let sums = |n| doc.attrs(n).filter_map(move |(name, value)| Some((n, name, sum(name, value, None)?)));
-        let all = core::iter::once(top).chain(doc.descendants(top)).flat_map(sums);
-        for (n, name, value) in all.map(|(n, name, value)| (n, name.to_owned(), value)).collect::<Vec<_>>() {
+    /// Carries out the sums that had no old value, each from 0: in what has changed, or everywhere.
+    pub(super) fn add_up(&mut self, everywhere: bool) {
+        let (doc, changes) = (self.doc(), &self.editor.changes);
+        let tops = changes.created.keys().copied().chain(everywhere.then(|| doc.root()));
+        let new = tops.flat_map(|top| core::iter::once(top).chain(doc.descendants(top)));
+        let sums =
+            |n| doc.attrs(n).filter_map(move |(name, value)| Some((n, name.to_owned(), sum(name, value, None)?)));
+        for (n, name, value) in new.chain(changes.attrs.keys().copied()).flat_map(sums).collect::<Vec<_>>() {
             self.editor.unchecked(|editor| editor.set_attr(n, &name, &value));
             self.notice(n);
         }
@@ -95,15 +96,10 @@ impl Work<'_> {
     /// Replaces an element other than the root.
     pub(super) fn replace(&mut self, n: XmlNode, from: &Document, node: XmlNode) {
         let doc = self.doc();
-        let Some(parent) = doc.parent(n) else { return };
-        let before = doc.previous_node(n);
         if doc.id(n) == from.id(node) && !is_same(doc, n, from, node) {
             self.notice(n);
         }
         self.editor.replace(n, from, node);
-        if let Some(copy) = before.map_or(self.doc().first_node(parent), |before| self.doc().next_node(before)) {
-            self.add_up(copy);
-        }
     }
 
     /// Replaces the whole document.
@@ -117,7 +113,6 @@ impl Work<'_> {
         };
         self.count = self.count.max(count);
         self.editor.replace_root(from, node);
-        self.add_up(self.doc().root());
     }
 }
 
