@@ -86,8 +86,7 @@ impl Services {
             }
             Manager::Pong { number, digest, .. } => self.compare(now, from, number, &digest),
             Manager::Farewell => {
-                let mut client = Client::default();
-                client.node = self.name_of(from);
+                let client = Client { node: self.name_of(from), ..Client::default() };
                 self.answer_managers(now, &Manager::Reply(client, Operation::ShutdownRequest, Ok(None)));
             }
             Manager::Reply(..) | Manager::NoUpgrade(..) => {}
@@ -104,9 +103,9 @@ impl Services {
                 let before = self.replica.cib().version();
                 let result = self.replica.handle_shared(now, MemberId(from), request);
                 let changed = self.replica.cib().version() != before || !self.replica.has_pacemakers_copy();
-                if let Some(copies) = self.copies().filter(|_| changed) {
+                if let Some(copies) = self.copies() {
                     (copies.ping_at, copies.unchanged) = (Some(now + QUIET), false);
-                    copies.spreading.iter_mut().for_each(|spreading| spreading.outdated = true);
+                    copies.spreading.iter_mut().for_each(|spreading| spreading.outdated |= changed);
                 }
                 result.map(|()| None)
             }

@@ -43,7 +43,7 @@ const STATE: &str = "/var/lib/metronome";
 const JOURNAL: &str = "journal";
 
 /// Run a node of a high-availability cluster on this machine: ring, quorum, configuration, scheduler, resource agents and
-/// fencing in one process.
+/// fencing in one process. If it finds Pacemaker in its ring, it joins that cluster as one of its nodes.
 ///
 /// The cluster is described by corosync.conf, the resources by the configuration that all nodes share: see it and change it
 /// with `metronome crm` while the node runs. SIGTERM, SIGINT or SIGQUIT makes the node leave: its resources move away first. The

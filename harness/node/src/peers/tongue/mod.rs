@@ -127,7 +127,6 @@ impl Scene<'_> {
 /// A message that has arrived.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-#[expect(clippy::large_enum_variant, reason = "one at a time, and most are of the largest kind")]
 pub enum Heard {
     /// One for the controller, the attribute manager or the fencer.
     Part(Envelope),
