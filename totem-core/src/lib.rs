@@ -44,6 +44,8 @@ pub mod behaviour;
 
 pub mod config;
 pub mod control;
+#[doc(hidden)]
+pub mod deadlines;
 pub mod groups;
 #[cfg(feature = "ipc")]
 pub mod ipc;

@@ -26,6 +26,7 @@ pub use signs::Signs;
 pub use stock::STOCK;
 
 use crate::config::{ConfigVersions, Control, CsError};
+use crate::deadlines::earliest;
 use crate::groups::{ConnectionId, GroupName, Groups};
 use crate::link::{Knet, Lapse};
 use crate::quorum::{QuorumView, VoteQuorum};
@@ -490,18 +491,16 @@ impl Member {
 
     /// When to call [`handle_timeout`](Member::handle_timeout) at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let services = [
+        earliest(&[
             self.control.poll_timeout(),
             self.groups.poll_timeout(),
             self.votes.as_ref().and_then(Service::poll_timeout),
             self.links.as_ref().and_then(Knet::poll_timeout),
             self.lead.as_deref().and_then(lead::Lead::poll_timeout),
-        ];
-        services
-            .into_iter()
-            .chain([self.ring.poll_timeout(), self.announce_at, self.silent.values().min().copied()])
-            .flatten()
-            .min()
+            self.ring.poll_timeout(),
+            self.announce_at,
+            if self.silent.is_empty() { None } else { self.silent.values().min().copied() },
+        ])
     }
 
     /// The present state of the member.

@@ -299,7 +299,7 @@ impl Service for VoteQuorum {
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        [self.window_ends, self.device.expires].into_iter().flatten().min()
+        crate::deadlines::earliest(&[self.window_ends, self.device.expires])
     }
 
     fn poll_send(&mut self) -> Option<Outgoing> {

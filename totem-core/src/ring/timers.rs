@@ -67,7 +67,11 @@ impl Timers {
     }
 
     pub(super) fn next(&self) -> Option<Duration> {
-        let first = self.deadlines.iter().fold(NEVER, |first, &deadline| first.min(deadline));
+        // No iterator, for the same reason as in `earliest`.
+        let (mut first, mut rest) = (NEVER, &self.deadlines[..]);
+        while let [deadline, later @ ..] = rest {
+            (first, rest) = (if *deadline < first { *deadline } else { first }, later);
+        }
         (first != NEVER).then(|| Duration::from_nanos(first))
     }
 

@@ -3,12 +3,13 @@
 //! One file holds a copy and the changes since. When these have become many, a new copy takes the file's place; it is laid out a little with each
 //! visit of the token, so that a large state does not keep the token waiting.
 
-use super::message::Message;
+use super::ledger::{Change, Laid};
+use super::message::{Message, Parcel};
 use super::replica::{Record, Records};
 use super::{Output, Position, Services, Write};
+use crate::member::Signal;
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
-use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -16,6 +17,10 @@ use std::time::Duration;
 const AT_ONCE: usize = 1024 * 1024;
 /// A new copy is laid out this many times as fast as changes come, at least.
 const AHEAD: usize = 4;
+/// The first reminder comes after this part of a lease, and each further one twice as late, up to a whole lease.
+const SOON: u32 = 32;
+/// The shortest time between two reminders.
+const LEAST: Duration = Duration::from_millis(1);
 
 /// What was written, and what is known to be.
 #[derive(Default)]
@@ -32,6 +37,25 @@ pub(super) struct Disk {
     announcing: bool,
     /// What others have told in this era.
     voters: BTreeMap<NodeId, Position>,
+    direct: Option<Direct>,
+}
+
+/// In an open term, only the sender of a command hears of the disks that have it. [SV-18.6]
+#[derive(Default)]
+struct Direct {
+    /// How far this member's disk was when it last said so.
+    told: Position,
+    /// The members with commands behind that, each with its last one.
+    waiting: BTreeMap<NodeId, Position>,
+    reminder: Option<Reminder>,
+}
+
+/// An answer of this member waits for the disks.
+struct Reminder {
+    place: Position,
+    /// When to ask the others, and how long that is after the last time.
+    due: Duration,
+    after: Duration,
 }
 
 /// A copy that is being laid out.
@@ -44,12 +68,15 @@ struct Saving {
 
 impl Services {
     /// A change that was just applied.
-    pub(super) fn persist(&mut self, change: &Bytes) {
+    pub(super) fn persist(&mut self, Laid { change, bytes: layout }: &Laid) {
         if !self.config.durable || self.provisional {
             return;
         }
+        if let (Some(direct), Change::Command(command)) = (&mut self.disk.direct, change) {
+            direct.waiting.insert(command.session.node, self.replica.history.at);
+        }
         let mut bytes = Vec::new();
-        Record::Change { bytes: change.clone() }.framed(&mut bytes);
+        Record::Change { bytes: layout.clone() }.framed(&mut bytes);
         if let Some(saving) = &mut self.disk.saving {
             saving.since.extend_from_slice(&bytes);
         }
@@ -108,18 +135,45 @@ impl Services {
             self.disk.tickets.pop_front();
             self.disk.stored = at;
         }
-        self.announce_stored();
+        self.tell_stored();
     }
 
-    /// Tells the others how far this member's disk is, one message at a time.
-    pub(super) fn announce_stored(&mut self) {
-        let Disk { stored, announced, announcing, .. } = &mut self.disk;
-        let opened = self.replica.ledger.ring.seq == stored.ring;
-        if !self.config.durable || !opened || *stored <= *announced || *announcing {
-            return;
+    /// How far this member's disk is, if that means something to the others.
+    fn stored(&self) -> Option<Position> {
+        let opened = self.replica.ledger.ring.seq == self.disk.stored.ring;
+        (self.config.durable && opened && self.is_open()).then_some(self.disk.stored)
+    }
+
+    /// Says how far this member's disk is: in an open term to those whose answers wait for it, and otherwise to all. [SV-18.6]
+    pub(super) fn tell_stored(&mut self) {
+        let stored = self.stored();
+        let (Some(term), Some(direct)) = (self.term, &mut self.disk.direct) else { return self.announce_stored() };
+        let Some(at) = stored.filter(|at| *at > direct.told) else { return };
+        direct.told = at;
+        direct.waiting.retain(|&to, last| {
+            if to != self.me {
+                self.sends.push_back(Parcel::signal(Signal::Stored { term, to, number: at.number }));
+            }
+            *last > at
+        });
+        self.note_stored(self.me, at);
+        self.pour();
+    }
+
+    /// A message has come the short way, so all members know it. Each of them may still wait for an earlier change.
+    pub(super) fn tell_stores_directly(&mut self) {
+        if self.config.durable && self.disk.direct.is_none() {
+            let members = self.agreement.iter().flat_map(|agreement| &agreement.members);
+            let waiting = members.map(|member| (member.node, self.replica.history.at)).collect();
+            self.disk.direct = Some(Direct { waiting, ..Direct::default() });
+            self.tell_stored();
+            self.answer();
         }
-        let at = *stored;
-        if self.is_open() {
+    }
+
+    /// Tells all how far this member's disk is, in the order, one message at a time.
+    pub(super) fn announce_stored(&mut self) {
+        if let Some(at) = self.stored().filter(|at| *at > self.disk.announced && !self.disk.announcing) {
             (self.disk.announced, self.disk.announcing) = (at, true);
             self.send(&Message::Stored { era: self.replica.ledger.era, at }, Guarantee::Agreed);
         }
@@ -129,23 +183,53 @@ impl Services {
         if era != self.replica.ledger.era || !self.is_open() {
             return;
         }
-        self.disk.voters.insert(from, at);
-        self.answer();
+        self.note_stored(from, at);
         if from == self.me {
             self.disk.announcing = false;
-            self.announce_stored();
+            self.tell_stored();
+        }
+    }
+
+    fn note_stored(&mut self, node: NodeId, at: Position) {
+        let known = self.disk.voters.entry(node).or_default();
+        *known = at.max(*known);
+        self.answer();
+    }
+
+    /// The next answer waits for the disks to reach this place, or none does.
+    pub(super) fn await_stores(&mut self, place: Option<Position>) {
+        let Some(Direct { reminder, .. }) = &mut self.disk.direct else { return };
+        if reminder.as_ref().map(|reminder| reminder.place) != place {
+            let after = self.config.timing.length / SOON;
+            *reminder = place.map(|place| Reminder { place, due: self.now.saturating_add(after), after });
+        }
+    }
+
+    /// When to [remind](Self::remind) the others.
+    pub(super) fn next_reminder(&self) -> Option<Duration> {
+        Some(self.disk.direct.as_ref()?.reminder.as_ref()?.due)
+    }
+
+    /// Asks for what the others may have said in vain.
+    pub(super) fn remind(&mut self) {
+        let reminder = self.disk.direct.as_mut().and_then(|direct| direct.reminder.as_mut());
+        if let (Some(term), Some(reminder)) = (self.term, reminder.filter(|reminder| reminder.due <= self.now)) {
+            reminder.after = reminder.after.saturating_mul(2).min(self.config.timing.length).max(LEAST);
+            reminder.due = self.now.saturating_add(reminder.after);
+            self.sends.push_back(Parcel::signal(Signal::Remind(term)));
         }
     }
 
     /// What was told in the last view does not count in the next.
     pub(super) fn forget_stores(&mut self) {
         self.disk.voters.clear();
-        (self.disk.announcing, self.disk.announced) = (false, Position::default());
+        (self.disk.announcing, self.disk.announced, self.disk.direct) = (false, Position::default(), None);
     }
 
     /// Whether what stands here survives: more than half of the voters have it, on disk if that is asked for. What a view does that keeps nothing need not.
     pub(super) fn is_safe(&self, at: Position) -> bool {
-        let having = self.disk.voters.iter().filter(|(_, stored)| **stored >= at).map(|(node, _)| node);
-        !self.config.durable || self.provisional || self.replica.ledger.is_majority(having)
+        let voters = &self.replica.ledger.voters;
+        let having = self.disk.voters.iter().filter(|(node, stored)| **stored >= at && voters.contains(node));
+        !self.config.durable || self.provisional || having.count() * 2 > voters.len()
     }
 }

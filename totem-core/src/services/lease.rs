@@ -196,6 +196,12 @@ impl Services {
     }
 
     pub(super) fn next_end(&self) -> Option<Duration> {
+        let ledger = &self.replica.ledger;
+        let members = self.agreement.as_ref()?.members.len();
+        // In an open state each member has a session, so none is left for an absent one.
+        if !self.is_open() || ledger.past.is_none() && ledger.sessions.len() == members {
+            return None;
+        }
         self.ends().map(|(_, at)| at).min()
     }
 

@@ -14,6 +14,7 @@ use super::transfer::{Inbound, Outbound};
 use super::watch::Watches;
 use super::{Config, ConfigError, Event, Identity, Output, Participant, Position, Primary, Session, State, View};
 use crate::config::CsError;
+use crate::deadlines::earliest;
 use crate::groups::ConnectionId;
 use crate::member::{self, Member, Signal};
 use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee, Visit};
@@ -283,11 +284,12 @@ impl Services {
         self.end_absent();
         self.fire();
         self.lose_patience();
+        self.remind();
     }
 
     /// When to call [`handle_timeout`](Self::handle_timeout) at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        [self.next_end(), self.agenda.next(), self.requests.patience_ends()].into_iter().flatten().min()
+        earliest(&[self.next_end(), self.agenda.next(), self.requests.patience_ends(), self.next_reminder()])
     }
 
     /// The next output, in order.
@@ -536,7 +538,7 @@ impl Services {
         self.replica.apply(next, &mut effects, self.config.recall);
         let at = self.replica.history.at;
         self.remembers = true;
-        self.persist(&next.bytes);
+        self.persist(next);
         if let Change::Due { due } = &next.change {
             self.agenda.forget(due);
         }
@@ -642,7 +644,7 @@ impl Services {
         let Some(fresh) = self.lease.visit(visit) else { return };
         self.pour();
         self.save_more();
-        self.announce_stored();
+        self.tell_stored();
         if !self.is_open() || fresh.ring != self.ring {
             return;
         }

@@ -293,8 +293,8 @@ impl Services {
             && number <= last
         {
             let answer = self.answer_of(number).cloned();
-            if answer.as_ref().is_some_and(|answer| !self.is_safe(answer.at)) {
-                return;
+            if let Some(answer) = answer.as_ref().filter(|answer| !self.is_safe(answer.at)) {
+                return self.await_stores(Some(answer.at));
             }
             self.requests.under_way -= 1;
             let request = self.requests.pending.pop_front().map(|pending| pending.request.what);
@@ -315,6 +315,7 @@ impl Services {
                 self.conclude(id, outcome);
             }
         }
+        self.await_stores(None);
     }
 
     /// Ends requests that could not be carried out for too long.

@@ -1,8 +1,8 @@
 //! The services' side of the short way: when a term begins, and which messages count. The member does the rest. [SV-18]
 
-use super::Services;
 use super::codec::Malformed;
 use super::message::Parcel;
+use super::{Position, Services};
 use crate::member::Signal;
 use crate::wire::NodeId;
 use bytes::Bytes;
@@ -22,10 +22,17 @@ impl Services {
     pub(super) fn on_signal(&mut self, from: NodeId, signal: Signal, rest: &Bytes) -> Result<(), Malformed> {
         match signal {
             Signal::Led(term) if self.term == Some(term) => {
+                self.tell_stores_directly();
                 self.on_messages(from, rest)?;
                 // Answers have made room, and the token may not come for a while.
                 self.pour();
             }
+            Signal::Stored { term, number, .. } if self.term == Some(term) => {
+                let ledger = &self.replica.ledger;
+                self.on_stored(from, ledger.era, Position { ring: ledger.ring.seq, number });
+                self.pour();
+            }
+            Signal::Remind(term) if self.term == Some(term) => self.announce_stored(),
             Signal::Cut(term) if self.term == Some(term) => self.unsettled = true,
             Signal::Quit(_) => self.gather(),
             // [SV-18.3] rule 5

@@ -94,6 +94,10 @@ impl Lead {
         self.term.as_ref().filter(|(_, stage)| matches!(stage, Stage::Open | Stage::Quitting)).map(|(term, _)| term)
     }
 
+    fn named(&mut self, name: u64) -> Option<&mut Term> {
+        self.term.as_mut().map(|(term, _)| term).filter(|term| term.name == name)
+    }
+
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
         self.open()?.poll_timeout()
     }
@@ -166,9 +170,8 @@ impl Member {
                 return Some((connection, payload.slice(Signal::LEN..)));
             }
             // If the term is over, the services send it again in the next.
-            Some(Signal::Led(name)) => {
-                lead.term.as_mut().filter(|(term, _)| term.name == name)?.0.submit(payload, bounds);
-            }
+            Some(Signal::Led(name) | Signal::Remind(name)) => lead.named(name)?.submit(payload, bounds),
+            Some(Signal::Stored { term, to, number }) => lead.named(term)?.tell_stored(to, number),
             Some(Signal::Quit(_) | Signal::Cut(_)) => {}
         }
         None
@@ -310,13 +313,18 @@ impl Member {
 
     fn take_steps(&mut self) {
         while let Some(lead) = self.lead.as_deref_mut()
-            && let Some(step) = lead.term.as_mut().and_then(|(term, _)| term.steps.pop_front())
+            && let Some((term, _)) = &mut lead.term
+            && let Some(step) = term.steps.pop_front()
         {
             match step {
                 Step::Send(to, datagram) => self.unicast(to, datagram),
                 Step::Deliver(from, message) => {
                     lead.counts.delivered += 1;
                     self.tell_services(from, message);
+                }
+                Step::Stored(from, number) => {
+                    let signal = Signal::Stored { term: term.name, to: self.ring.status().node, number };
+                    self.tell_services(from, signal.encoded());
                 }
                 Step::Repeat => lead.counts.repeats += 1,
                 Step::Handover => lead.counts.handovers += 1,

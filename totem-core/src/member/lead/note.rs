@@ -36,6 +36,8 @@ pub(super) enum Says {
     Order { stable: u64 },
     /// The sender holds the order up to `holds`, and the entries are parts that it wants in there. It `asks` to be told what is stable.
     Report { holds: u64, digest: u64, asks: bool },
+    /// The sender's disk has the services' changes up to this number. There are no entries.
+    Stored { number: u64 },
 }
 
 /// One datagram.
@@ -60,10 +62,14 @@ impl Note {
         out.put_slice(&BEGINNING);
         out.put_u32_le(self.from.0);
         out.put_u32_le(to.0);
-        out.put_u8(matches!(self.says, Says::Report { .. }).into());
+        out.put_u8(match self.says {
+            Says::Order { .. } => 0,
+            Says::Report { .. } => 1,
+            Says::Stored { .. } => 2,
+        });
         out.put_u64_le(self.term);
         match self.says {
-            Says::Order { stable } => out.put_u64_le(stable),
+            Says::Order { stable: number } | Says::Stored { number } => out.put_u64_le(number),
             Says::Report { holds, digest, asks } => {
                 out.put_u64_le(holds);
                 out.put_u64_le(digest);
@@ -93,6 +99,7 @@ impl Note {
                 let (holds, digest) = (number(&mut bytes)?, number(&mut bytes)?);
                 Says::Report { holds, digest, asks: bytes.try_get_u8().ok()? != 0 }
             }
+            2 => Says::Stored { number: number(&mut bytes)? },
             _ => return None,
         };
         let (first, mut entries) = (number(&mut bytes)?, Vec::new());
@@ -121,7 +128,9 @@ mod tests {
     #[test]
     fn a_note_is_read_as_it_was_written_and_one_that_is_cut_off_is_not() {
         let entries = vec![Entry { member: NodeId(2), kind: Kind::Last, bytes: "abc".into() }];
-        for says in [Says::Order { stable: 4 }, Says::Report { holds: 5, digest: 6, asks: true }] {
+        for says in
+            [Says::Order { stable: 4 }, Says::Report { holds: 5, digest: 6, asks: true }, Says::Stored { number: 8 }]
+        {
             let note = Note { from: NodeId(1), term: 9, says, first: 7, entries: entries.clone() };
             let bytes = note.encoded(NodeId(3));
             assert!(Note::is_one(&bytes) && bytes.len() <= HEAD + ENTRY + 3);

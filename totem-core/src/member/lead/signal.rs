@@ -1,5 +1,6 @@
 //! What the services and their member say to each other about the short way. It travels where their messages do, so a driver carries it unknowingly.
 
+use crate::wire::NodeId;
 use bytes::{Buf, BufMut, Bytes};
 
 /// The first byte of a signal. That of a message of the services is its format, 1.
@@ -18,10 +19,14 @@ pub(crate) enum Signal {
     Led(u64),
     /// This term is over. Its messages that still follow may be missing at other members.
     Cut(u64),
+    /// The sender's disk has the changes up to this number. It goes straight to one member, beside the order, and may be lost. [SV-18.6]
+    Stored { term: u64, to: NodeId, number: u64 },
+    /// The sender has waited for that in vain: all are to say it in the order.
+    Remind(u64),
 }
 
 impl Signal {
-    /// Bytes of a signal.
+    /// Bytes of a signal that has only one number.
     pub(crate) const LEN: usize = 10;
 
     /// The signal with which these bytes begin.
@@ -35,6 +40,11 @@ impl Signal {
             (2, ring) => Some(Self::Quit(ring)),
             (3, term) => Some(Self::Led(term)),
             (4, term) => Some(Self::Cut(term)),
+            (5, term) => {
+                let (to, number) = (NodeId(bytes.try_get_u32_le().ok()?), bytes.try_get_u64_le().ok()?);
+                Some(Self::Stored { term, to, number })
+            }
+            (6, term) => Some(Self::Remind(term)),
             _ => None,
         }
     }
@@ -46,9 +56,15 @@ impl Signal {
             Self::Quit(ring) => (2, ring),
             Self::Led(term) => (3, term),
             Self::Cut(term) => (4, term),
+            Self::Stored { term, .. } => (5, term),
+            Self::Remind(term) => (6, term),
         };
         out.put_slice(&[MARK, kind]);
         out.put_u64_le(number);
+        if let Self::Stored { to, number, .. } = self {
+            out.put_u32_le(to.0);
+            out.put_u64_le(number);
+        }
     }
 
     pub(crate) fn encoded(self) -> Bytes {

@@ -2,6 +2,7 @@
 
 use super::log::Log;
 use super::note::{ENTRY, Entry, HEAD, Kind, Note, Says};
+use crate::deadlines::earliest;
 use crate::wire::NodeId;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
@@ -40,6 +41,8 @@ pub(super) enum Step {
     Send(NodeId, Bytes),
     /// The next message in the order, and its sender.
     Deliver(NodeId, Bytes),
+    /// How far a member's disk is.
+    Stored(NodeId, u64),
     /// Something is sent again.
     Repeat,
     /// Another member leads.
@@ -153,6 +156,12 @@ impl Term {
         }
     }
 
+    /// Tells one member how far the own disk is.
+    pub(super) fn tell_stored(&mut self, to: NodeId, number: u64) {
+        let note = Note { from: self.me, term: self.name, says: Says::Stored { number }, first: 0, entries: vec![] };
+        self.steps.push_back(Step::Send(to, note.encoded(to)));
+    }
+
     // ---- hearing -----------------------------------------------------------------------------------------------
 
     pub(super) fn handle_note(&mut self, note: Note) {
@@ -181,6 +190,7 @@ impl Term {
                 let own = |entry: &Entry| entry.member == from && entry.kind != Kind::Handover;
                 peer.waiting.extend(numbered.filter(|(number, entry)| near.contains(number) && own(entry)));
             }
+            Says::Stored { number } => self.steps.push_back(Step::Stored(from, number)),
         }
     }
 
@@ -256,7 +266,7 @@ impl Term {
         while let Some(to) = self.peers.iter_mut().find_map(|(node, p)| std::mem::take(&mut p.asks).then_some(*node)) {
             self.send_order(to, self.log.stable(), self.log.end(), 0, bounds);
         }
-        if self.waits() != [None; 2] {
+        if !matches!(self.waits(), [None, None]) {
             self.watch.tick_at.get_or_insert(now + bounds.tick);
         }
     }
@@ -370,7 +380,7 @@ impl Term {
     /// When to call [`handle_timeout`](Self::handle_timeout) and [`speak`](Self::speak).
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
         let announcement = (self.leads() && self.announced < self.log.stable()).then_some(self.announce_at);
-        self.watch.tick_at.into_iter().chain(announcement).min()
+        earliest(&[self.watch.tick_at, announcement])
     }
 
     /// Repeats what has waited from one tick to the next. `visit` is the number of the token's last visit.

@@ -21,7 +21,7 @@ fn talk(from: &mut Term, to: &mut Term) -> Vec<Bytes> {
         match step {
             Step::Send(_, datagram) => to.handle_note(Note::decoded(datagram).unwrap()),
             Step::Deliver(_, message) => delivered.push(message),
-            Step::Repeat | Step::Handover => {}
+            Step::Stored(..) | Step::Repeat | Step::Handover => {}
         }
     }
     delivered
@@ -59,6 +59,7 @@ fn note() -> impl Strategy<Value = Note> {
     let entry = (1..3u32, kind).prop_map(|(node, kind)| Entry { member: NodeId(node), kind, bytes: "x".into() });
     let says = prop_oneof![
         number().prop_map(|stable| Says::Order { stable }),
+        number().prop_map(|number| Says::Stored { number }),
         (number(), any::<bool>()).prop_map(|(holds, asks)| Says::Report { holds, digest: 0, asks }),
     ];
     (0..3u32, says, number(), prop::collection::vec(entry, 0..4)).prop_map(|(from, says, first, entries)| Note {

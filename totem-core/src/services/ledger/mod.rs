@@ -205,11 +205,6 @@ pub(super) struct Ledger {
 wire!(struct Ledger { ring, era, voters, voters_changed, ready, limits, past, sessions, locks, queues, timers, map });
 
 impl Ledger {
-    /// Whether these nodes are more than half of the voters.
-    pub(super) fn is_majority<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> bool {
-        majority(&self.voters, nodes)
-    }
-
     /// The session of a run of a node.
     pub(super) fn session(&self, node: NodeId, run: u64) -> Option<Session> {
         let of = |(session, seat): (&Session, &Seat)| (seat.run == run).then_some(*session);

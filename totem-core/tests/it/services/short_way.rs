@@ -42,6 +42,40 @@ fn a_change_takes_two_hops_at_the_leader_and_the_lead_goes_to_who_sends_alone() 
     assert_eq!(world.short_way()["repeats"], 0);
 }
 
+/// As [`even`], with disks that take no time.
+fn durable(seed: u64, nodes: usize) -> World {
+    let mut world = World::new(seed, nodes, 1000, |config, timers| {
+        (config.timing, config.durable) = (Timing::brief(timers), true);
+    });
+    world.judge.nodes = nodes;
+    (0..nodes).for_each(|i| world.start(i));
+    world.settle(ms(20_000));
+    (world.weather.delay, world.weather.disk) = ((1000, 1000), 0);
+    command(&mut world, 0);
+    world.run(ms(100));
+    world
+}
+
+/// [SV-18.6] rule 1
+#[test]
+fn disks_tell_the_sender_directly() {
+    let mut world = durable(8, 5);
+    let before = world.short_way()["delivered"];
+    assert_eq!((command(&mut world, 0), command(&mut world, 3)), (4, 5));
+    world.run(ms(1000));
+    assert_eq!(world.short_way()["delivered"] - before, 2 * 5, "the order has only the commands");
+}
+
+/// [SV-18.6] rule 2: the fifth hears only the leader, and the fourth, from which it has the token.
+#[test]
+fn a_sender_that_does_not_hear_of_enough_disks_asks_in_the_order() {
+    let mut world = durable(9, 7);
+    [1, 2, 5, 6].into_iter().for_each(|from| world.cut[from][4] = true);
+    let (took, first) = (command(&mut world, 4), world.config.timing.length.as_millis() / 32);
+    assert!((first..first + 20).contains(&took), "{took} ms");
+    assert_eq!((world.leader(4), world.short_way()["given up"]), (Some(0), 0));
+}
+
 /// The others hear of the last change of a series without another one behind it.
 #[test]
 fn a_leader_that_sends_alone_lets_the_others_wait_a_millisecond_at_most() {
