@@ -1,12 +1,17 @@
 //! A member's look at itself, twice a second and after each change of the view: what is new goes to the log, and the numbers to the metrics.
 
-use super::engine::Core;
+use super::engine::{Core, Shared};
+use super::roster::Roster;
 use super::tell::{Level, Reading};
 use super::{Outcome, Refusal, Token, Trouble, Why};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
+use totem_core::member::Difference;
 use totem_core::ring::Visit;
-use totem_core::services::RequestId;
+use totem_core::services::{RequestId, View};
+use totem_core::wire::NodeId;
 
 const EVERY: Duration = Duration::from_millis(500);
 /// A wait that is shorter than this is nothing to write about.
@@ -26,6 +31,33 @@ struct Waiting {
     logged: Option<Token>,
 }
 
+/// What a view was made of.
+struct Sources {
+    voters: BTreeSet<NodeId>,
+    view: watch::Receiver<Option<View>>,
+    roster: watch::Receiver<Arc<Roster>>,
+    differences: watch::Receiver<Vec<Difference>>,
+    troubles: watch::Receiver<Vec<Trouble>>,
+}
+
+impl Sources {
+    fn of(shared: &Shared, voters: BTreeSet<NodeId>) -> Sources {
+        fn seen<T>(receiver: &watch::Receiver<T>) -> watch::Receiver<T> {
+            let mut receiver = receiver.clone();
+            receiver.mark_unchanged();
+            receiver
+        }
+        let (view, roster) = (seen(&shared.view), seen(&shared.roster));
+        Sources { voters, view, roster, differences: seen(&shared.differences), troubles: seen(&shared.troubles) }
+    }
+
+    fn have_changed(&self) -> bool {
+        let Sources { view, roster, differences, troubles, .. } = self;
+        let changed = [view.has_changed(), roster.has_changed(), differences.has_changed(), troubles.has_changed()];
+        !matches!(changed, [Ok(false), Ok(false), Ok(false), Ok(false)])
+    }
+}
+
 /// What has been said.
 #[derive(Default)]
 pub(super) struct Review {
@@ -36,7 +68,9 @@ pub(super) struct Review {
     turns: BTreeMap<RequestId, String>,
     /// Whether the lease had run out.
     lapsed: bool,
+    /// The last view in words, and what it was made of.
     view: String,
+    sources: Option<Sources>,
     complained: BTreeMap<&'static str, Duration>,
 }
 
@@ -52,7 +86,12 @@ impl Core {
     }
 
     fn review_view(&mut self) {
-        self.shared.seen().voters = self.services().voters();
+        let (voters, shared) = (self.services().voters(), &self.shared);
+        if self.review.sources.as_ref().is_some_and(|sources| sources.voters == voters && !sources.have_changed()) {
+            return;
+        }
+        self.review.sources = Some(Sources::of(shared, voters.clone()));
+        shared.seen().voters = voters;
         let view = super::View { waits: Vec::new(), ..self.shared.view() };
         let text = view.to_string();
         if text != self.review.view {

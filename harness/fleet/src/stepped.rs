@@ -9,9 +9,10 @@ use super::{Config, Fleet, JoinError, enter, remember};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::Duration;
+use totem_core::deadlines::earliest;
 use totem_core::link::Settings;
 use totem_core::member::{self, LinkIx, Member, Output};
 use totem_core::services::{self, Services, Write};
@@ -69,7 +70,31 @@ pub struct Stepped {
     /// Until it has left.
     running: Option<Box<Running>>,
     outputs: VecDeque<Told>,
-    lines: Arc<Mutex<Vec<String>>>,
+    lines: Arc<Lines>,
+}
+
+/// Lines of the log that were not taken yet.
+#[derive(Default)]
+struct Lines {
+    all: Mutex<VecDeque<String>>,
+    /// Whether there may be any: it is asked after every step.
+    any: AtomicBool,
+}
+
+impl Lines {
+    fn add(&self, line: &str) {
+        self.all.lock().unwrap_or_else(PoisonError::into_inner).push_back(line.to_owned());
+        self.any.store(true, Ordering::Relaxed);
+    }
+
+    fn take(&self) -> Option<String> {
+        if !self.any.load(Ordering::Relaxed) {
+            return None;
+        }
+        let mut all = self.all.lock().unwrap_or_else(PoisonError::into_inner);
+        self.any.store(all.len() > 1, Ordering::Relaxed);
+        all.pop_front()
+    }
 }
 
 struct Running {
@@ -90,11 +115,9 @@ impl Stepped {
     pub fn new(start: Start, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
         let Start { name, addresses, run, ring_sequence, seed, stored, links } = start;
         let members = addresses.iter().map(|(name, at)| (name.clone(), at.clone()));
-        let lines: Arc<Mutex<Vec<String>>> = Arc::default();
+        let lines: Arc<Lines> = Arc::default();
         let log = lines.clone();
-        let config = Config::new(name.clone())
-            .members(members)
-            .log(move |line| log.lock().unwrap_or_else(PoisonError::into_inner).push(line.to_owned()));
+        let config = Config::new(name.clone()).members(members).log(move |line| log.add(line));
         config.check()?;
         let mut plan = Plan::at(&config, addresses)?;
         let node = NodeId(plan.engine.local_node().id);
@@ -167,10 +190,7 @@ impl Stepped {
 
     #[doc(hidden)]
     pub fn poll_output(&mut self) -> Option<Told> {
-        self.outputs.pop_front().or_else(|| {
-            let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
-            (!lines.is_empty()).then(|| Told::Log(lines.remove(0)))
-        })
+        self.outputs.pop_front().or_else(|| self.lines.take().map(Told::Log))
     }
 
     /// Does what is due, and what handles ask for. Returns whether they may have heard something.
@@ -223,9 +243,9 @@ impl Running {
                     outputs.push_back(Told::Write(ticket, write));
                 }
             }
-            for order in std::mem::take(&mut core.orders) {
+            while !core.orders.is_empty() {
                 any = true;
-                match order {
+                match core.orders.remove(0) {
                     Order::Introduce(list) => member.introduce(list),
                     Order::Configure(mut config, ports) => {
                         config.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
@@ -240,10 +260,7 @@ impl Running {
             }
         }
         let Running { member, core, due, .. } = self;
-        *due = [member.poll_timeout(), core.services().poll_timeout(), core.leaves, core.changing.again]
-            .into_iter()
-            .flatten()
-            .min();
+        *due = earliest(&[member.poll_timeout(), core.services().poll_timeout(), core.leaves, core.changing.again]);
         core.publish(now) || heard
     }
 

@@ -371,6 +371,8 @@ impl Simulation {
             }),
             Event::Jump(name, span) => self.on_node(&name, &text, |s, at| {
                 s.hosts[at].clock.jump(span);
+                #[cfg(feature = "programs")]
+                s.programs_look_again(at);
                 s.check.flights.disturb(s.now, &s.hosts[at].name);
                 s.hosts[at].refresh();
             }),

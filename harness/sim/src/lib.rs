@@ -237,6 +237,16 @@ enum Happening {
     Mark { number: u64 },
 }
 
+/// What a step consists of: the first happening of the queue, or somebody's timers.
+#[derive(Clone, Copy)]
+enum Next {
+    Queued,
+    Node(NodeIx),
+    Remote(remote::RemoteIx),
+    #[cfg(feature = "programs")]
+    Program(NodeIx),
+}
+
 #[derive(Debug)]
 struct Scheduled {
     at: Duration,
@@ -407,34 +417,52 @@ impl Simulation {
 
     /// Lets the next thing happen that is due before `end`; `false` if there is none.
     pub fn step(&mut self, end: Duration) -> bool {
-        let remote = self.remote_wakes_at();
-        let timer = self.hosts.iter().enumerate().filter_map(|(i, h)| h.wakes_at().map(|at| (at, i))).min();
-        let queued = self.queue.peek().map(|s| s.0.at);
-        let due = [timer.map(|t| t.0), queued, remote.map(|r| r.0)].into_iter().flatten().min();
-        let Some(at) = due else { return false };
+        let Some((at, next)) = self.next() else { return false };
         if at > end {
             return false;
         }
         self.now = self.now.max(at);
         self.steps += 1;
-        match (queued, timer) {
-            (Some(q), _) if q == at => {
-                let Reverse(scheduled) = self.queue.pop().expect("peeked above");
+        match next {
+            Next::Queued => {
+                let Reverse(scheduled) = self.queue.pop().expect("it is the next");
                 self.happen(*scheduled.what);
             }
-            (_, Some((due, node))) if due == at => {
-                self.wakes(node);
-            }
-            _ if remote.is_some_and(|(due, _)| due == at) => {
-                let (_, remote) = remote.expect("looked at above");
-                self.with_remote(remote, |r, now| r.handle_timeout(now));
-            }
-            _ => {}
+            Next::Node(node) => self.wakes(node),
+            Next::Remote(remote) => self.with_remote(remote, |r, now| r.handle_timeout(now)),
+            #[cfg(feature = "programs")]
+            Next::Program(node) => self.programs_wake(node, end),
         }
         if !self.always.is_empty() {
             self.look_at_rules();
         }
         true
+    }
+
+    /// What happens next, and when. Of several things at one moment it is the first that is looked at here.
+    fn next(&self) -> Option<(Duration, Next)> {
+        let mut first = self.queue.peek().map(|scheduled| (scheduled.0.at, Next::Queued));
+        let mut consider = |at, next| {
+            if !matches!(first, Some((earlier, _)) if earlier <= at) {
+                first = Some((at, next));
+            }
+        };
+        #[cfg(feature = "programs")]
+        if let Some((at, node)) = self.programs_wake_at() {
+            consider(at, Next::Program(node));
+            if self.programs.alone {
+                return first;
+            }
+        }
+        for (node, host) in self.hosts.iter().enumerate() {
+            if let Some(at) = host.wakes_at() {
+                consider(at, Next::Node(node));
+            }
+        }
+        if let Some((at, remote)) = self.remote_wakes_at() {
+            consider(at, Next::Remote(remote));
+        }
+        first
     }
 
     fn schedule(&mut self, at: Duration, what: Happening) {

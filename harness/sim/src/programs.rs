@@ -57,8 +57,6 @@ impl RefUnwindSafe for Process {}
 pub(super) enum Running {
     /// A datagram arrives.
     Datagram(NodeIx, Bytes),
-    /// Timers may be due.
-    Wakes,
     /// It is asked to end.
     Stops,
     /// It is started again.
@@ -114,7 +112,8 @@ struct OfNode {
     process: Option<Process>,
     ring_sequence: u64,
     directory: Directory,
-    /// The earliest timer that is in the queue.
+    /// When its member or its directory has something to do, and when anything has, in virtual time.
+    works: Duration,
     wakes: Option<Duration>,
 }
 
@@ -129,7 +128,7 @@ struct Process {
 }
 
 impl Process {
-    /// Lets the member and the programs take turns. `news`: the member was told something. Returns when they want to go on.
+    /// Lets the member and the programs take turns. `news`: the member was told something. Returns when the member wants to go on.
     fn go_on(&mut self, now: Duration, news: bool) -> Duration {
         let due = |member: &Stepped| member.poll_timeout().unwrap_or(now + RESTART);
         let Some(tasks) = &mut self.tasks else {
@@ -154,7 +153,7 @@ impl Process {
             Some(until) if until + TIMER > now => until + TIMER,
             _ => Duration::MAX,
         };
-        due(&self.member).min(tasks.due).min(self.lapses)
+        due(&self.member).min(self.lapses)
     }
 }
 
@@ -267,6 +266,13 @@ impl Simulation {
         }
     }
 
+    /// The clock of a node has jumped, so any timer may be due.
+    pub(super) fn programs_look_again(&mut self, at: NodeIx) {
+        if let Some(node) = self.programs.nodes.get_mut(at).filter(|node| node.wakes.is_some()) {
+            (node.works, node.wakes) = (self.now, Some(self.now));
+        }
+    }
+
     /// Something happens to the process of this start.
     pub(super) fn programs_happen(&mut self, at: NodeIx, boot: u32, what: Running) {
         let host = &self.hosts[at];
@@ -278,18 +284,11 @@ impl Simulation {
         }
         let now = host.clock.local(self.now);
         let node = &mut self.programs.nodes[at];
-        let news = match what {
-            // An earlier timer was set meanwhile, which has replaced this one.
-            Running::Wakes if node.wakes.is_none_or(|at| at > self.now) => return,
+        match what {
             Running::Datagram(from, datagram) => {
                 if let Some(process) = &mut node.process {
                     process.member.handle_datagram(now, address(from), datagram);
                 }
-                true
-            }
-            Running::Wakes => {
-                node.wakes = None;
-                false
             }
             Running::Restarts => return self.programs_start(at),
             Running::Stops => {
@@ -298,10 +297,45 @@ impl Simulation {
                 process.member.set(now);
                 process.tasks = None;
                 process.member.leave();
-                true
             }
-        };
-        self.programs_go_on(at, news);
+        }
+        self.programs_go_on(at, true);
+    }
+
+    /// The first process whose timers come due, and when.
+    pub(super) fn programs_wake_at(&self) -> Option<(Duration, NodeIx)> {
+        let (mut first, mut at) = (None, 0);
+        // Users' tests run this unoptimised before each step, and iterators would be a tenth of their time.
+        while at < self.programs.nodes.len() {
+            if let (Some(due), None) = (self.programs.nodes[at].wakes, &self.hosts[at].paused)
+                && !matches!(first, Some((earlier, _)) if earlier <= due)
+            {
+                first = Some((due, at));
+            }
+            at += 1;
+        }
+        first
+    }
+
+    /// Timers of a process may be due. If only those of its programs may, time passes until one is, or until anything else happens, and up to `end` at most.
+    pub(super) fn programs_wake(&mut self, at: NodeIx, end: Duration) {
+        let node = &mut self.programs.nodes[at];
+        node.wakes = None;
+        if self.programs.alone && self.now < node.works {
+            let others = [self.queue.peek().map(|next| next.0.at), self.programs_wake_at().map(|next| next.0)];
+            let (node, clock) = (&mut self.programs.nodes[at], self.hosts[at].clock);
+            let tasks = node.process.as_mut().and_then(|process| process.tasks.as_mut());
+            if let Some(tasks) = tasks.filter(|tasks| tasks.are_asleep()) {
+                let end = others.into_iter().flatten().fold(end.min(node.works), Duration::min);
+                let tried = tasks.doze(clock.local(self.now), clock.local(end));
+                self.now = self.now.max(clock.virtual_time(tried));
+                if tasks.are_asleep() {
+                    node.wakes = Some(clock.virtual_time(tasks.due).min(node.works));
+                    return;
+                }
+            }
+        }
+        self.programs_go_on(at, false);
     }
 
     fn programs_go_on(&mut self, at: NodeIx, news: bool) {
@@ -315,6 +349,7 @@ impl Simulation {
             process.member.handle_stored(now, done);
         }
         let due = process.go_on(now, news);
+        let tasks_due = process.tasks.as_ref().map(|tasks| tasks.due).filter(|tasks| *tasks < due);
         let ended = process.tasks.is_none() && process.member.services().is_none();
         if let Some(text) = process.tasks.as_mut().and_then(|tasks| tasks.panic.take()) {
             self.check.own_rule(self.now, format!("the program of {} panicked: {text}", self.hosts[at].name));
@@ -326,15 +361,10 @@ impl Simulation {
         if ended {
             return self.end_software(at);
         }
-        let due = clock.virtual_time(due).min(self.programs.nodes[at].directory.due().unwrap_or(Duration::MAX));
-        let due = due.max(self.now + Duration::from_micros(1));
-        let wakes = &mut self.programs.nodes[at].wakes;
-        // One that has passed was lost while the process hung, or is about to happen.
-        if wakes.filter(|at| *at > self.now).is_none_or(|at| due < at) {
-            *wakes = Some(due);
-            let boot = self.hosts[at].boot;
-            self.schedule(due, Happening::Program { node: at, boot, what: Running::Wakes });
-        }
+        let node = &mut self.programs.nodes[at];
+        node.works = clock.virtual_time(due).min(node.directory.due().unwrap_or(Duration::MAX));
+        let due = tasks_due.map_or(node.works, |due| clock.virtual_time(due).min(node.works));
+        node.wakes = Some(due.max(self.now + Duration::from_micros(1)));
     }
 
     fn programs_told(&mut self, at: NodeIx, told: Told) {
@@ -550,6 +580,32 @@ mod tests {
         assert_eq!(printed_after("n2", DiskFault::Full), 0);
         assert!(printed_after("n1", DiskFault::Well) > 15);
         assert!(simulation.timeline().iter().any(|line| line.text.contains("/var/lib/billing: No space left")));
+    }
+
+    #[test]
+    fn seeds_that_share_something_run_in_the_callers_thread() {
+        let threads = Arc::new(Mutex::new(Vec::new()));
+        let seen = threads.clone();
+        let test = billing(1).until(SECONDS(2)).seeds(4);
+        assert_eq!(test.parallel, None);
+        test.finally(move |_| seen.lock().unwrap().push(std::thread::current().id())).test();
+        assert_eq!(*threads.lock().unwrap(), [std::thread::current().id(); 4]);
+    }
+
+    /// Also where nothing else happens for a long time.
+    #[test]
+    fn timers_are_as_punctual_as_promised() {
+        let program = |_, _: &Place<'_>| async {
+            for span in [1, 15, 333, 5000, 40, 20_000].map(Duration::from_millis) {
+                let begun = tokio::time::Instant::now();
+                tokio::time::sleep(span).await;
+                let late = begun.elapsed() - span;
+                assert!(late <= TICK.max(span / 100) + TIMER, "{span:?}: {late:?}");
+            }
+            panic!("all have come");
+        };
+        let text = Simulation::builder(1).nodes(&["n1"]).program(program).until(SECONDS(26)).run().unwrap_err();
+        assert!(text.to_string().contains("all have come"), "{text}");
     }
 
     #[test]

@@ -5,7 +5,7 @@
 use super::Task;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Wake, Waker};
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use tokio::runtime::{self, Runtime, RuntimeMetrics};
 use tokio::task::JoinHandle;
@@ -25,6 +25,11 @@ impl Wake for Noting {
         self.0.store(true, Ordering::Relaxed);
         self.1.wake_by_ref();
     }
+}
+
+/// When to try timers again that were set at `stirred` or before.
+fn next_try(now: Duration, stirred: Duration) -> Duration {
+    now + TICK.max(now.saturating_sub(stirred) / PART)
 }
 
 pub(super) struct Tasks {
@@ -52,10 +57,11 @@ impl Tasks {
         let woken = Arc::new(AtomicBool::new(true));
         let spawn = |mut program: Task| {
             let woken = woken.clone();
-            runtime.spawn(std::future::poll_fn(move |context| {
-                let waker = Arc::new(Noting(woken.clone(), context.waker().clone())).into();
-                program.as_mut().poll(&mut Context::from_waker(&waker))
-            }))
+            runtime.spawn(async move {
+                let task = std::future::poll_fn(|context| Poll::Ready(context.waker().clone())).await;
+                let waker = Arc::new(Noting(woken, task)).into();
+                std::future::poll_fn(|_| program.as_mut().poll(&mut Context::from_waker(&waker))).await
+            })
         };
         let programs = {
             // A program may begin tasks before its first await.
@@ -82,7 +88,9 @@ impl Tasks {
         }
         let passed = now.saturating_sub(std::mem::replace(&mut self.time, now));
         let ran = self.runtime.block_on(async {
-            tokio::time::advance(passed).await;
+            if !passed.is_zero() || self.others {
+                tokio::time::advance(passed).await;
+            }
             for look in 0..LOOKS {
                 if !self.woken.swap(false, Ordering::Relaxed) && !self.others {
                     return look > 0;
@@ -95,8 +103,32 @@ impl Tasks {
             self.reap();
             (self.stirred, self.others) = (now, self.metrics.num_alive_tasks() > self.programs.len());
         }
-        self.due = now + TICK.max(now.saturating_sub(self.stirred) / PART);
+        self.due = next_try(now, self.stirred);
         ran
+    }
+
+    /// Whether all that can wake a task is noted, and nothing has.
+    pub(super) fn are_asleep(&self) -> bool {
+        !self.others && !self.woken.load(Ordering::Relaxed)
+    }
+
+    /// Tries the timers of [sleeping](Self::are_asleep) tasks from `now` on, as often as that is due before `end`, until one wakes a task. Returns the time of the last try.
+    pub(super) fn doze(&mut self, now: Duration, end: Duration) -> Duration {
+        self.due = now;
+        self.runtime.block_on(async {
+            loop {
+                let passed = self.due.saturating_sub(std::mem::replace(&mut self.time, self.due));
+                tokio::time::advance(passed).await;
+                if self.woken.load(Ordering::Relaxed) {
+                    break;
+                }
+                self.due = next_try(self.time, self.stirred);
+                if self.due >= end {
+                    break;
+                }
+            }
+        });
+        self.time
     }
 
     fn reap(&mut self) {
