@@ -255,7 +255,7 @@ impl Builder {
     /// Runs the [seeds](Self::seeds) side by side, on all processors. The result is the same, unless the test's runs share more than each gets from
     /// [`shared`](Self::shared): a file, or a `static`.
     ///
-    /// A test that has only [programs](Self::program) does so by itself, unless one of its closures owns something through which runs could meet, such as an `Arc` or a path. If a
+    /// A test that has only programs does so by itself, unless one of its closures owns something through which runs could meet, such as an `Arc` or a path. If a
     /// seed then fails that does not fail alone, they have met all the same, and are repeated [one by one](Self::one_by_one).
     #[must_use]
     pub fn in_parallel(mut self) -> Self {

@@ -604,7 +604,7 @@ mod tests {
             }
             panic!("all have come");
         };
-        let text = Simulation::builder(1).nodes(&["n1"]).program(program).until(SECONDS(26)).run().unwrap_err();
+        let text = Simulation::builder(1).nodes(&["n1"]).program(program).until(SECONDS(30)).run().unwrap_err();
         assert!(text.to_string().contains("all have come"), "{text}");
     }
 

@@ -275,7 +275,10 @@ mod tests {
     fn runs_that_disturb_each_other_are_repeated_one_by_one() {
         let (together, tried) = (std::sync::Barrier::new(2), AtomicUsize::new(0));
         let find = |seed| match tried.fetch_add(1, Ordering::Relaxed) {
-            0 | 1 => Some(together.wait()).map(|_| seed),
+            0 | 1 => {
+                together.wait();
+                Some(seed)
+            }
             _ => (seed == 7).then_some(seed),
         };
         assert_eq!(first_unless_disturbed(1..=9, 2, find), Some(7));
