@@ -41,7 +41,7 @@ async fn number_invoices(fleet: Fleet, printed: Arc<Printed>) {
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let test = Simulation::builder(1).nodes(&["n1", "n2", "n3"]).faults(&Faults::standard());
+    let test = Simulation::builder(1).nodes(&["n1", "n2", "n3"]).faults(&Faults::standard()).in_parallel();
     let test = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [seeds, "turns"] => test
             .seeds(seeds.parse()?)

@@ -121,8 +121,7 @@ pub struct Builder {
     /// The longest limit of [`back_within`](Self::back_within).
     pub(super) allowed_outage: Duration,
     pub(super) seeds: u64,
-    /// Whether seeds run side by side, if that is settled.
-    pub(super) parallel: Option<bool>,
+    pub(super) threads: usize,
     pub(super) until: Option<Duration>,
 }
 
@@ -162,7 +161,7 @@ impl Builder {
             single_losses: false,
             allowed_outage: Duration::ZERO,
             seeds: 1,
-            parallel: None,
+            threads: 1,
             until: None,
         }
     }
@@ -185,7 +184,6 @@ impl Builder {
     /// find it by its type.
     #[must_use]
     pub fn shared<T: Any + Send + Sync>(mut self, make: impl Fn() -> T + Send + Sync + 'static) -> Self {
-        self.note_closure(&make);
         self.shared.push(SharedMaker(Arc::new(move || Arc::new(make()))));
         self
     }
@@ -204,7 +202,6 @@ impl Builder {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.note_closure(&program);
         self.programs.all.push(Program(Arc::new(move |fleet, place| Box::pin(program(fleet, place)))));
         self
     }
@@ -231,7 +228,6 @@ impl Builder {
     #[must_use]
     #[track_caller]
     pub fn always<V: Verdict>(mut self, rule: impl Fn(&World<'_>) -> V + Send + Sync + 'static) -> Self {
-        self.note_closure(&rule);
         self.always.push(Rule::new(Location::caller(), rule));
         self
     }
@@ -240,7 +236,6 @@ impl Builder {
     #[must_use]
     #[track_caller]
     pub fn finally<V: Verdict>(mut self, rule: impl Fn(&World<'_>) -> V + Send + Sync + 'static) -> Self {
-        self.note_closure(&rule);
         self.finally.push(Rule::new(Location::caller(), rule));
         self
     }
@@ -254,26 +249,9 @@ impl Builder {
 
     /// Runs the [seeds](Self::seeds) side by side, on all processors. The result is the same, unless the test's runs share more than each gets from
     /// [`shared`](Self::shared): a file, or a `static`.
-    ///
-    /// A test that has only programs does so by itself, unless one of its closures owns something through which runs could meet, such as an `Arc` or a path. If a
-    /// seed then fails that does not fail alone, they have met all the same, and are repeated [one by one](Self::one_by_one).
     #[must_use]
     pub fn in_parallel(mut self) -> Self {
-        self.parallel = Some(true);
-        self
-    }
-
-    /// All runs share what a closure owns.
-    fn note_closure<F>(&mut self, _: &F) {
-        if std::mem::needs_drop::<F>() {
-            self.parallel.get_or_insert(false);
-        }
-    }
-
-    /// Runs the [seeds](Self::seeds) in their order, in the caller's thread.
-    #[must_use]
-    pub fn one_by_one(mut self) -> Self {
-        self.parallel = Some(false);
+        self.threads = std::thread::available_parallelism().map_or(1, usize::from);
         self
     }
 

@@ -582,16 +582,6 @@ mod tests {
         assert!(simulation.timeline().iter().any(|line| line.text.contains("/var/lib/billing: No space left")));
     }
 
-    #[test]
-    fn seeds_that_share_something_run_in_the_callers_thread() {
-        let threads = Arc::new(Mutex::new(Vec::new()));
-        let seen = threads.clone();
-        let test = billing(1).until(SECONDS(2)).seeds(4);
-        assert_eq!(test.parallel, None);
-        test.finally(move |_| seen.lock().unwrap().push(std::thread::current().id())).test();
-        assert_eq!(*threads.lock().unwrap(), [std::thread::current().id(); 4]);
-    }
-
     /// Also where nothing else happens for a long time.
     #[test]
     fn timers_are_as_punctual_as_promised() {

@@ -121,17 +121,6 @@ fn first<T: Send>(mut seeds: RangeInclusive<u64>, threads: usize, find: impl Fn(
     found.min_by_key(|(seed, _)| *seed).map(|(_, found)| found)
 }
 
-/// The same for runs that may share something: a find or a panic counts only if it comes again without other runs beside it.
-fn first_unless_disturbed<T: Send>(
-    seeds: RangeInclusive<u64>,
-    threads: usize,
-    find: impl Fn(u64) -> Option<T> + Sync,
-) -> Option<T> {
-    let fails = |seed| !matches!(panic::catch_unwind(AssertUnwindSafe(|| find(seed))), Ok(None));
-    let suspect = first(seeds.clone(), threads, |seed| fails(seed).then_some(seed))?;
-    find(suspect).or_else(|| first(seeds, 1, find))
-}
-
 impl Builder {
     /// Runs the test with its seeds until one fails. Then the events that led there are shortened, and [`TestError`] has them together with the command
     /// that repeats the failure. `Ok` means that all rules and the engine's own safety invariants held, and that the cluster came to rest after random
@@ -154,15 +143,7 @@ impl Builder {
             let end = self.end(&drawn);
             Ok::<_, BuildError>(self.once(seed, &drawn, end)?.1.map(|broken| (seed, drawn, end, broken)))
         };
-        let find = |seed| tried(seed).transpose();
-        let processors = thread::available_parallelism().map_or(1, usize::from);
-        let threads = seeds.clone().take(processors).count();
-        let found = match self.parallel {
-            Some(true) => first(seeds, threads, find),
-            None if threads > 1 && self.has_only_programs() => first_unless_disturbed(seeds, threads, find),
-            _ => first(seeds, 1, find),
-        };
-        match found.transpose()? {
+        match first(seeds, self.threads, |seed| tried(seed).transpose()).transpose()? {
             Some((seed, drawn, end, broken)) => {
                 Err(TestError::Failure(Box::new(self.failure(seed, drawn, end, broken)?)))
             }
@@ -269,19 +250,6 @@ mod tests {
         let tried = AtomicUsize::new(0);
         assert_eq!(first(1..=50, 3, |_| (tried.fetch_add(1, Ordering::Relaxed) == 50).then_some(())), None);
         assert_eq!(tried.into_inner(), 50);
-    }
-
-    #[test]
-    fn runs_that_disturb_each_other_are_repeated_one_by_one() {
-        let (together, tried) = (std::sync::Barrier::new(2), AtomicUsize::new(0));
-        let find = |seed| match tried.fetch_add(1, Ordering::Relaxed) {
-            0 | 1 => {
-                together.wait();
-                Some(seed)
-            }
-            _ => (seed == 7).then_some(seed),
-        };
-        assert_eq!(first_unless_disturbed(1..=9, 2, find), Some(7));
     }
 
     /// Counts starts in the whole cluster.
