@@ -7,6 +7,7 @@
 //! | the file `peers` in its state directory | speaks Pacemaker's tongue from its start |
 //! | members in Pacemaker's group of controllers | gives up its own document, and speaks their tongue |
 //! | the same, but its own cluster is in service or was confirmed | goes on as it is, and warns |
+//! | a coordinator of a release that it cannot follow | ends, and says so |
 //! | that the upgrade was confirmed | returns to its own tongue for good, at the same place of the order as all others |
 
 use super::Peers;
@@ -17,9 +18,12 @@ use crate::upgrade::STAY_DOWN;
 use crate::wire::Envelope;
 use crate::{Event, Services, Wish};
 use policy_core::coordinator::attributes::{self, Attributes};
-use policy_core::coordinator::controller::{self, Controller, NodeId, Receiver};
+use policy_core::coordinator::controller::{self, Controller, FeatureSet, NodeId, Receiver};
 use std::time::Duration;
 use totem_core::groups::Address;
+
+/// The first feature set whose nodes write in other forms than Pacemaker 2.1.5 ([CT-4.7]).
+const LATER: &str = "3.18.0";
 
 /// Who else is in the ring, and in which tongue.
 #[derive(Debug, Default)]
@@ -123,6 +127,18 @@ impl Services {
             )
         };
         self.tell(Event::Warning(format!("{ATTENTION}{text}")));
+    }
+
+    /// Ends this node if a coordinator is of a later release than it can follow: its copy of the CIB would go wrong, and with it its decisions.
+    pub(super) fn refuses_release(&mut self, coordinator: NodeId, feature_set: &FeatureSet) -> bool {
+        let is_later = *feature_set >= LATER.parse().expect("infallible");
+        if is_later && self.ending.replace(STAY_DOWN).is_none() {
+            self.tell(Event::Warning(format!(
+                "{ATTENTION}{} runs a Pacemaker of feature set {feature_set}, and this node can join only those below {LATER}. It ends and stays down",
+                self.name_of(coordinator)
+            )));
+        }
+        is_later
     }
 
     /// Takes a change of Metronome's own group while this node speaks Pacemaker's tongue.

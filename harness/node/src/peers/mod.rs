@@ -119,6 +119,9 @@ impl Services {
         if let Some(feature_set) = feature_set {
             let offer = |message: &_| matches!(message, controller::Message::JoinOffer { .. });
             let is_offer = matches!(&heard, Ok(Heard::Part(Envelope::Controller(_, message))) if offer(message));
+            if is_offer && self.runs_pacemaker(from) && self.refuses_release(from, &feature_set) {
+                return;
+            }
             self.hear_feature_set(feature_set, is_offer && from != self.config.id);
         }
         let unreadable = match heard {

@@ -270,6 +270,18 @@ fn a_node_of_a_confirmed_cluster_stays_out_of_pacemakers() {
 }
 
 #[test]
+fn it_claims_the_coordinators_feature_set_if_it_can_keep_to_it() {
+    let offered = |feature_set: &str| {
+        let mut ash = Ash::start(BTreeMap::new());
+        ash.meet();
+        ash.hear((Group::Controllers, &sample("join_offer").1.replace("3.16.1", feature_set)));
+        (ash.has_said("/*[@crm_task='join_request']/@crm_feature_set"), ash.exit)
+    };
+    assert_eq!(offered("3.17.4"), (Some("3.17.4".to_owned()), None));
+    assert_eq!(offered("3.19.0"), (None, Some(100)));
+}
+
+#[test]
 fn the_move_is_confirmed_only_without_pacemakers() {
     let mut ash = Ash::joined();
     ash.group(GroupName::new("metronome").unwrap(), &[1], &[1]);
