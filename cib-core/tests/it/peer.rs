@@ -212,3 +212,14 @@ fn a_recorded_life_has_the_recorded_digests() {
     println!("{requests} changes, {digests} equal digests");
     assert!(requests > 100 && digests > 10);
 }
+
+/// Pacemaker's controller begins the state of a remote node with `remote_node`.
+#[test]
+fn a_new_element_keeps_the_order_of_its_attributes() {
+    let state = r#"<node_state remote_node="true" id="far" uname="far"><lrm z="1" id="far"/></node_state>"#;
+    for (operation, input) in
+        [(Operation::Modify, format!("<status>{state}</status>")), (Operation::Create, state.to_owned())]
+    {
+        assert_eq!(text(&after(&request(operation, "status", &input)).1, "//node_state[@id='far']"), state);
+    }
+}

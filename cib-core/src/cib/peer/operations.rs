@@ -172,8 +172,12 @@ fn merge(work: &mut Work<'_>, parent: XmlNode, (input, node): Input<'_>, creatin
             }
             None => child(work, parent, name, id),
         };
+        let is_new = partner.is_none();
         let partner = partner.unwrap_or_else(|| work.append(parent, name, id));
         input.attrs(node).for_each(|(name, value)| work.set(partner, name, value));
+        if is_new && id.is_some() {
+            work.order_like(partner, input, node);
+        }
         if creating && work.editor.denied {
             return;
         }

@@ -62,6 +62,18 @@ impl Work<'_> {
         n
     }
 
+    /// Gives the attributes of an element that was [appended](Self::append) the order of its model. That counts for digests.
+    pub(super) fn order_like(&mut self, n: XmlNode, from: &Document, model: XmlNode) {
+        if from.attrs(model).next().is_some_and(|(first, _)| first == "id") {
+            return;
+        }
+        let doc = &mut *self.editor.doc;
+        let ordered: Vec<(&str, String)> =
+            from.attrs(model).filter_map(|(name, _)| Some((name, doc.attr(n, name)?.to_owned()))).collect();
+        doc.clear_attrs(n);
+        ordered.iter().for_each(|(name, value)| doc.set_attr(n, name, value));
+    }
+
     /// Appends a copy, which alone never raises the epoch [PP-6.8].
     pub(super) fn append_copy(&mut self, parent: XmlNode, from: &Document, node: XmlNode) {
         self.editor.append_copy(parent, from, node);

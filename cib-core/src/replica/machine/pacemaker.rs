@@ -33,7 +33,9 @@ impl Company {
             Company::Own | Company::Newcomer => Vec::new(),
             Company::Returned => vec![Step::Remove(store::PEERS.into())],
             Company::Peer => {
-                vec![Step::Write { name: store::PEERS.into(), content: "pacemaker\n".into() }, Step::SyncDirectory]
+                let (name, new) = (store::PEERS.to_owned(), format!("{}.new", store::PEERS));
+                let write = Step::Write { name: new.clone(), content: "pacemaker\n".into() };
+                vec![write, Step::Sync(new.clone()), Step::Rename { from: new, to: name }, Step::SyncDirectory]
             }
         }
     }
