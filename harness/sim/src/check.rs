@@ -102,7 +102,7 @@ pub(super) struct Checker {
     joins: Joins,
     plans: Plans,
     steady: Steady,
-    strictness: Strictness,
+    pub(super) strictness: Strictness,
     /// Whether the cluster began with Pacemakers.
     pub(super) mixed: bool,
     /// When a node last woke by a timer, and how many did at that instant.

@@ -129,6 +129,8 @@ pub struct Evs {
     passages: BTreeMap<(RingKey, RingKey), Vec<Passage>>,
     /// The nodes that joined in the middle of a ring.
     joined_late: BTreeSet<(RingKey, NodeId, u32)>,
+    /// The members of a ring that were in no group whose order is checked.
+    outside: BTreeSet<(RingId, NodeId)>,
     submitted_after: FxHashMap<Token, Option<(RingKey, Place)>>,
     /// Safe messages that some node has delivered in the ring's regular configuration, each once, in order.
     stable: Vec<(RingKey, Token)>,
@@ -380,12 +382,18 @@ impl Evs {
         })
     }
 
+    /// A member of this ring takes no part in the group, and is owed no message.
+    pub(crate) fn stands_outside(&mut self, ring: RingId, node: NodeId) {
+        self.outside.insert((ring, node));
+    }
+
     /// Safe delivery: if one node has delivered a safe message in a configuration, every member delivers it, unless it crashes or was not in the group yet.
     fn stable_everywhere(&self) -> Result<(), Violation> {
         for (key, token) in &self.stable {
             let lacks = |m: &&NodeId| {
                 !self.accounted.get(&(*key, **m)).is_some_and(|delivered| delivered.contains(token))
                     && !self.crashed.contains(&(*key, **m))
+                    && !self.outside.contains(&(key.0, **m))
                     && !self.stands_before_joining(*key, **m, token)
             };
             if let Some(&node) = self.members.get(key).into_iter().flatten().find(lacks) {

@@ -77,6 +77,7 @@ impl Simulation {
     fn resume(&mut self, node: NodeIx, told: bool) {
         let waiting = self.hosts[node].paused.take().unwrap_or_default();
         self.check.flights.stands_still(self.now, &self.hosts[node].name, false);
+        self.check.strictness.wait_anew(self.now);
         if told && self.hosts[node].power == Power::On {
             self.note(Some(node), Kind::Fault, "goes on");
         }

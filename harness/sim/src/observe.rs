@@ -42,7 +42,7 @@ impl Simulation {
         }
         match event {
             // The order is checked in Metronome's own group, of which Pacemakers are no members.
-            Event::Order(_) if self.hosts[at].is_pacemaker => return,
+            Event::Order(order) if self.hosts[at].is_pacemaker => return self.check.order.observe_outsider(at, order),
             Event::Order(order) => return self.check.ordered(self.now, at, order),
             // Changes that no majority of disks holds can be lost: where a minority may continue, or the disk of a member is full.
             Event::Acknowledged { number, ok: true } if self.majority_stores(at) => self.check.acknowledged(*number),

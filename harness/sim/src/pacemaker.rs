@@ -101,6 +101,11 @@ impl Strictness {
         Some((question, of))
     }
 
+    /// A machine has stood still, so that time does not count.
+    pub(super) fn wait_anew(&mut self, now: Duration) {
+        self.listeners.values_mut().flat_map(|listener| listener.open.values_mut()).for_each(|since| *since = now);
+    }
+
     /// A node's software has ended.
     pub(super) fn down(&mut self, at: NodeIx) {
         self.listeners.remove(&at);

@@ -42,6 +42,13 @@ impl TotalOrder {
         let _ = self.evs.observe(NodeId(self.id(node)), Event::Joined);
     }
 
+    /// Takes what a Pacemaker has seen. It is in the rings, but not in the group.
+    pub(super) fn observe_outsider(&mut self, node: NodeIx, order: &Order) {
+        if let Order::Changed(change) = order {
+            self.evs.stands_outside(change.ring, NodeId(self.id(node)));
+        }
+    }
+
     fn token(&self, node: u32, life: u32, count: u32) -> Token {
         let life = self.lives.get(&(node, life)).copied().unwrap_or(u32::MAX);
         Token { node: NodeId(node), life, count }
