@@ -150,7 +150,14 @@ impl Packet {
 
     /// The packet in bytes.
     pub fn encode(&self) -> Bytes {
-        let mut out = BytesMut::with_capacity(64);
+        let payload = if let Body::Data(data) = &self.body { data.payload.len() } else { 0 };
+        let mut out = BytesMut::with_capacity(ROOM + payload);
+        self.put(&mut out);
+        out.freeze()
+    }
+
+    /// Appends these bytes.
+    pub(super) fn put(&self, out: &mut BytesMut) {
         let kind = match &self.body {
             Body::Ping(_) => 0x81,
             Body::Pong(_) => 0x82,
@@ -179,9 +186,11 @@ impl Packet {
                 out.put_slice(&d.payload);
             }
         }
-        out.freeze()
     }
 }
+
+/// More than any header takes.
+pub(super) const ROOM: usize = 32;
 
 /// Stands in a time stamp before the port of its sender's [lifelines](super::Knet::offer_lifelines). Corosync's stamps have the upper half of a number of
 /// nanoseconds there, or on big-endian machines the lower, which never begins like this.

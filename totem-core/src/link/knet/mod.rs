@@ -1,5 +1,6 @@
 //! Redundant links: heartbeats on every link, and messages over links that are up [LK-3, LK-5, LK-10, LK-12].
 
+mod block;
 mod ending;
 mod follow;
 mod guest;
@@ -257,6 +258,7 @@ pub struct Knet {
     offered: BTreeMap<u8, u16>,
     /// The token's visits, while hosts are watched closely.
     visits: Option<Visits>,
+    block: block::Block,
     outputs: VecDeque<Output>,
 }
 
@@ -309,6 +311,7 @@ impl Knet {
             refusals: Refusals::default(),
             offered: BTreeMap::new(),
             visits: None,
+            block: block::Block::default(),
             outputs: VecDeque::new(),
         };
         links.list_hosts(now, &config);

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use rand::Rng;
+use smallvec::SmallVec;
 
 use super::listing::number_of;
 use super::{FORCED_PING, Knet, Output, STAMPS, TARGET};
@@ -33,7 +34,7 @@ impl Knet {
             return;
         }
         let wanted = |id: &NodeId| to.is_none_or(|node| node == *id);
-        let targets: Vec<NodeId> =
+        let targets: SmallVec<[NodeId; 8]> =
             self.hosts.iter().filter(|(id, host)| wanted(id) && host.reachable).map(|(id, _)| *id).collect();
         if targets.is_empty() || message.is_empty() || message.len() > MAX_MESSAGE {
             return;
@@ -46,16 +47,21 @@ impl Knet {
         // With Corosync's encryption, all hosts and links get the same bytes. In the own mode, they differ for each link and version.
         let mut sealed: BTreeMap<(u8, Option<u8>), Vec<Bytes>> = BTreeMap::new();
         let own = matches!(self.slots.sending(), Some(Guard::Own(_)));
+        let plain = self.slots.sending().is_none();
         for id in targets {
             let version = self.sentry.version(id);
             for link in self.links_to(now, id) {
                 let Some((socket, remote)) = self.way(id, link) else { continue };
                 let link = number_of(link);
-                let datagrams = sealed.entry(if own { (link, version) } else { (0, None) }).or_insert_with(|| {
-                    let to = to.unwrap_or(ALL);
-                    packets.iter().map(|clear| self.seal(to, link, version, Kind::Packet, clear)).collect()
-                });
-                for datagram in datagrams.iter() {
+                let datagrams: &[Bytes] = if plain {
+                    &packets
+                } else {
+                    sealed.entry(if own { (link, version) } else { (0, None) }).or_insert_with(|| {
+                        let to = to.unwrap_or(ALL);
+                        packets.iter().map(|clear| self.seal(to, link, version, Kind::Packet, clear)).collect()
+                    })
+                };
+                for datagram in datagrams {
                     self.outputs.push_back(Output::Transmit { link: socket, to: remote, datagram: datagram.clone() });
                 }
             }
@@ -67,7 +73,7 @@ impl Knet {
         self.hosts.get(&id)?.paths.get(&link).map(|path| (path.socket, path.remote))
     }
 
-    fn fragments(&self, message: &Bytes, broadcast: bool) -> Vec<Bytes> {
+    fn fragments(&mut self, message: &Bytes, broadcast: bool) -> SmallVec<[Bytes; 1]> {
         let unit = (self.data_mtu as usize).max(MAX_MESSAGE.div_ceil(MAX_FRAGMENTS.into()));
         let count = message.len().div_ceil(unit);
         (0..count)
@@ -81,7 +87,7 @@ impl Knet {
                     channel: 0,
                     payload: message.slice(n * unit..((n + 1) * unit).min(message.len())),
                 };
-                Packet { from: self.me, max_version: packet::VERSION, body: Body::Data(data) }.encode()
+                self.block.encode(&Packet { from: self.me, max_version: packet::VERSION, body: Body::Data(data) })
             })
             .collect()
     }
@@ -108,9 +114,9 @@ impl Knet {
 
     /// The links for the next message to a host [LK-10.2]. In round robin, links with a missing answer are skipped if another one answers. Otherwise a link
     /// that has just died would lose every other token until it is taken down.
-    pub(super) fn links_to(&mut self, now: Duration, id: NodeId) -> Vec<u8> {
+    pub(super) fn links_to(&mut self, now: Duration, id: NodeId) -> SmallVec<[u8; 8]> {
         let mode = self.mode;
-        let Some(host) = self.hosts.get_mut(&id) else { return Vec::new() };
+        let Some(host) = self.hosts.get_mut(&id) else { return SmallVec::new() };
         match mode {
             LinkMode::Passive => host.chosen.into_iter().collect(),
             LinkMode::Active => host.carriers().map(|(link, _)| *link).collect(),
