@@ -524,7 +524,7 @@ impl Member {
 
     /// This node.
     pub fn node(&self) -> NodeId {
-        self.ring.status().node
+        self.ring.place().0
     }
 
     /// The configuration in use.

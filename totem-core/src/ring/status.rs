@@ -138,6 +138,11 @@ impl Ring {
         self.all_kin
     }
 
+    /// As [`Status::node`] and [`Status::ring`], without the sums over all members that a status has.
+    pub(crate) fn place(&self) -> (NodeId, RingId) {
+        (self.me, self.ring)
+    }
+
     /// As [`Status::members`], without the sums over all members that a status has.
     pub(crate) fn members(&self) -> &[NodeId] {
         &self.memb

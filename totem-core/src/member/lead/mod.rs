@@ -154,14 +154,14 @@ impl Member {
         if self.lead.as_ref().is_none_or(|lead| lead.group.0 != connection) {
             return Some((connection, payload));
         }
-        let (bounds, me, ring) = (self.bounds(), self.node(), self.ring.status().ring.seq);
+        let (bounds, (me, ring)) = (self.bounds(), self.ring.place());
         let lead = self.lead.as_mut()?;
         lead.stirred = true;
         match Signal::read(&payload) {
             None => return Some((connection, payload)),
             Some(Signal::Call) => return Some((lead.signals, payload)),
             Some(Signal::Begin(name)) => {
-                let possible = lead.is_known_to_all() && lead.quit != Some(ring);
+                let possible = lead.is_known_to_all() && lead.quit != Some(ring.seq);
                 let term = || Term::new(name, me, lead.members.keys().copied(), lead.leisurely);
                 lead.term = possible.then(|| (term(), Stage::Wanted));
                 lead.through_ring = (!possible).then_some(name);
@@ -317,13 +317,13 @@ impl Member {
             && let Some(step) = term.steps.pop_front()
         {
             match step {
-                Step::Send(to, datagram) => self.unicast(to, datagram),
+                Step::Send(to, note) => self.unicast(to, note.encoded(to)),
                 Step::Deliver(from, message) => {
                     lead.counts.delivered += 1;
                     self.tell_services(from, message);
                 }
                 Step::Stored(from, number) => {
-                    let signal = Signal::Stored { term: term.name, to: self.ring.status().node, number };
+                    let signal = Signal::Stored { term: term.name, to: self.ring.place().0, number };
                     self.tell_services(from, signal.encoded());
                 }
                 Step::Repeat => lead.counts.repeats += 1,

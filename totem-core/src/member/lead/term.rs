@@ -5,6 +5,7 @@ use super::note::{ENTRY, Entry, HEAD, Kind, Note, Says};
 use crate::deadlines::earliest;
 use crate::wire::NodeId;
 use bytes::Bytes;
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
@@ -38,7 +39,7 @@ pub(super) struct Bounds {
 /// Something to carry out.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Step {
-    Send(NodeId, Bytes),
+    Send(NodeId, Note),
     /// The next message in the order, and its sender.
     Deliver(NodeId, Bytes),
     /// How far a member's disk is.
@@ -159,7 +160,7 @@ impl Term {
     /// Tells one member how far the own disk is.
     pub(super) fn tell_stored(&mut self, to: NodeId, number: u64) {
         let note = Note { from: self.me, term: self.name, says: Says::Stored { number }, first: 0, entries: vec![] };
-        self.steps.push_back(Step::Send(to, note.encoded(to)));
+        self.steps.push_back(Step::Send(to, note));
     }
 
     // ---- hearing -----------------------------------------------------------------------------------------------
@@ -266,9 +267,10 @@ impl Term {
         while let Some(to) = self.peers.iter_mut().find_map(|(node, p)| std::mem::take(&mut p.asks).then_some(*node)) {
             self.send_order(to, self.log.stable(), self.log.end(), 0, bounds);
         }
-        if !matches!(self.waits(), [None, None]) {
-            self.watch.tick_at.get_or_insert(now + bounds.tick);
-        }
+        self.watch.tick_at = match self.waits() {
+            [None, None] => None,
+            _ => self.watch.tick_at.or_else(|| Some(now + bounds.tick)),
+        };
     }
 
     fn others(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
@@ -288,13 +290,15 @@ impl Term {
         }
         let (stable, end) = (self.log.stable(), self.log.end());
         let alone = self.leisurely && self.run.0 == self.me && self.run.1 >= ALONE;
-        let later = alone && now < self.announce_at && stable < self.announced + UNDER_WAY;
+        // Said early, beside new entries, it needs no datagram of its own.
+        let early = if self.sent < end { LEISURE / 2 } else { Duration::ZERO };
+        let later = alone && now + early < self.announce_at && stable < self.announced + UNDER_WAY;
         let announces = stable > self.announced && !later;
         if announces {
             (self.announced, self.announce_at) = (stable, now + LEISURE);
         }
         if announces || self.sent < end {
-            let others: Vec<_> = self.others().map(|(node, _)| node).collect();
+            let others: SmallVec<[_; 8]> = self.others().map(|(node, _)| node).collect();
             others.into_iter().for_each(|to| self.send_order(to, self.announced, self.sent, usize::MAX, bounds));
             self.sent = end;
         }
@@ -426,12 +430,12 @@ fn send(steps: &mut VecDeque<Step>, to: NodeId, mut note: Note, entries: impl It
     for entry in entries {
         let len = ENTRY + entry.bytes.len();
         if size + len > bounds.datagram && !note.entries.is_empty() {
-            steps.push_back(Step::Send(to, note.encoded(to)));
-            note.first += note.entries.drain(..).len() as u64;
+            let next = Note { first: note.first + note.entries.len() as u64, entries: Vec::new(), ..note };
+            steps.push_back(Step::Send(to, std::mem::replace(&mut note, next)));
             size = HEAD;
         }
         size += len;
         note.entries.push(entry);
     }
-    steps.push_back(Step::Send(to, note.encoded(to)));
+    steps.push_back(Step::Send(to, note));
 }

@@ -19,7 +19,7 @@ fn talk(from: &mut Term, to: &mut Term) -> Vec<Bytes> {
     let mut delivered = Vec::new();
     for step in from.steps.drain(..) {
         match step {
-            Step::Send(_, datagram) => to.handle_note(Note::decoded(datagram).unwrap()),
+            Step::Send(node, note) => to.handle_note(Note::decoded(note.encoded(node)).unwrap()),
             Step::Deliver(_, message) => delivered.push(message),
             Step::Stored(..) | Step::Repeat | Step::Handover => {}
         }
@@ -38,6 +38,45 @@ fn a_leader_that_has_forgotten_what_it_ordered_delivers_nothing() {
         talk(&mut follower, &mut leader);
         assert_eq!((talk(&mut leader, &mut term(2)).is_empty(), leader.stuck), (forgot, forgot));
     }
+}
+
+/// A leader's message becomes stable at this time. Returns how many datagrams the leader has sent for it.
+fn round(leader: &mut Term, follower: &mut Term, now: Duration) -> usize {
+    leader.submit("own".into(), BOUNDS);
+    let mut sent = 0;
+    for _ in 0..2 {
+        leader.speak(now, BOUNDS);
+        for step in leader.steps.drain(..) {
+            if let Step::Send(_, note) = step {
+                follower.handle_note(note);
+                sent += 1;
+            }
+        }
+        talk(follower, leader);
+    }
+    sent
+}
+
+#[test]
+fn a_term_in_which_nothing_waits_has_no_timer() {
+    let (mut leader, mut follower) = (term(1), term(2));
+    leader.submit("own".into(), BOUNDS);
+    talk(&mut leader, &mut follower);
+    talk(&mut follower, &mut leader);
+    assert!(leader.poll_timeout().is_some() && follower.poll_timeout().is_some());
+    talk(&mut leader, &mut follower);
+    talk(&mut follower, &mut leader);
+    assert_eq!((leader.poll_timeout(), follower.poll_timeout()), (None, None));
+}
+
+/// [SV-18.2] rule 4
+#[test]
+fn a_leader_that_sends_alone_says_what_is_stable_beside_its_entries() {
+    let (mut leader, mut follower) = (Term::new(7, NodeId(1), [NodeId(2)].into_iter(), true), term(2));
+    let sent: Vec<_> = (0..100).map(|n| round(&mut leader, &mut follower, Duration::from_micros(130) * n)).collect();
+    assert!(sent[..10] == [2; 10] && sent[20..] == [1; 80], "{sent:?}");
+    follower.steps.clear();
+    assert!(follower.end().len() <= 4, "it has delivered all but the last half millisecond");
 }
 
 #[test]
