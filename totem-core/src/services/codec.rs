@@ -76,6 +76,7 @@ pub(super) trait Wire: Sized {
     }
 }
 
+#[inline]
 fn part(from: &mut Bytes, len: usize, what: &'static str) -> Result<Bytes, Malformed> {
     if from.len() < len { Err(Malformed::Short { what }) } else { Ok(from.split_to(len)) }
 }
@@ -83,9 +84,11 @@ fn part(from: &mut Bytes, len: usize, what: &'static str) -> Result<Bytes, Malfo
 macro_rules! number {
     ($($type:ty: $get:ident),*) => {$(
         impl Wire for $type {
+            #[inline]
             fn put(&self, out: &mut Vec<u8>) {
                 out.extend_from_slice(&self.to_le_bytes());
             }
+            #[inline]
             fn take(from: &mut Bytes) -> Result<Self, Malformed> {
                 if from.len() < size_of::<Self>() { Err(Malformed::Short { what: "a number" }) } else { Ok(from.$get()) }
             }
@@ -108,7 +111,7 @@ impl Wire for bool {
 }
 
 /// Lengths beyond 32 bits do not occur: limits are far below.
-fn put_len(len: usize, out: &mut Vec<u8>) {
+pub(super) fn put_len(len: usize, out: &mut Vec<u8>) {
     u32::try_from(len).unwrap_or(u32::MAX).put(out);
 }
 
@@ -117,6 +120,7 @@ impl Wire for Bytes {
         put_len(self.len(), out);
         out.extend_from_slice(self);
     }
+    #[inline]
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
         let len = u32::take(from)? as usize;
         part(from, len, "bytes")
@@ -130,10 +134,15 @@ impl Wire for String {
     }
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
         let len = u32::take(from)? as usize;
-        let bytes = from.get(..len).ok_or(Malformed::Short { what: "bytes" })?.to_vec();
+        let text = text(from, len)?.to_owned();
         from.advance(len);
-        String::from_utf8(bytes).map_err(|_| Malformed::Text)
+        Ok(text)
     }
+}
+
+/// The first so many bytes, as a text.
+pub(super) fn text(bytes: &[u8], len: usize) -> Result<&str, Malformed> {
+    str::from_utf8(bytes.get(..len).ok_or(Malformed::Short { what: "bytes" })?).map_err(|_| Malformed::Text)
 }
 
 /// Whole nanoseconds.
@@ -231,6 +240,7 @@ macro_rules! wire {
             fn put(&self, out: &mut Vec<u8>) {
                 $($crate::services::codec::Wire::put(&self.$field, out);)*
             }
+            #[inline]
             fn take(from: &mut bytes::Bytes) -> Result<Self, $crate::services::codec::Malformed> {
                 Ok(Self { $($field: $crate::services::codec::Wire::take(from)?),* })
             }
@@ -246,6 +256,7 @@ macro_rules! wire {
                     })*
                 }
             }
+            #[inline]
             fn take(from: &mut bytes::Bytes) -> Result<Self, $crate::services::codec::Malformed> {
                 match <u8 as $crate::services::codec::Wire>::take(from)? {
                     $($number => Ok(Self::$variant $({ $($field: $crate::services::codec::Wire::take(from)?),* })?),)*

@@ -42,6 +42,8 @@ enum Copy {
 #[derive(Default)]
 pub(super) struct Copies {
     copies: BTreeMap<String, Copy>,
+    /// Whether a command has ever had to wait for its state.
+    kept: bool,
 }
 
 fn whole(snapshot: Snapshot) -> Bytes {
@@ -128,7 +130,12 @@ impl Copies {
                 self.copies.insert(name.to_owned(), Copy::Dormant(dormant));
             }
         }
+        self.kept = true;
         Verdict::Unread
+    }
+
+    pub(super) fn have_kept(&self) -> bool {
+        self.kept
     }
 
     /// Commands that wait for a state of this name.

@@ -5,7 +5,7 @@
 
 use super::ledger::{Change, Laid};
 use super::message::{Message, Parcel};
-use super::replica::{Record, Records};
+use super::replica::{FRAME, Record, Records};
 use super::{Output, Position, Services, Write};
 use crate::member::Signal;
 use crate::ring::Guarantee;
@@ -75,7 +75,8 @@ impl Services {
         if let (Some(direct), Change::Command(command)) = (&mut self.disk.direct, change) {
             direct.waiting.insert(command.session.node, self.replica.history.at);
         }
-        let mut bytes = Vec::new();
+        // with the record's kind and length
+        let mut bytes = Vec::with_capacity(FRAME + 5 + layout.len());
         Record::Change { bytes: layout.clone() }.framed(&mut bytes);
         if let Some(saving) = &mut self.disk.saving {
             saving.since.extend_from_slice(&bytes);

@@ -270,7 +270,8 @@ mod tests {
     #[test]
     fn only_small_commands_are_read_from_the_datagram_itself() {
         let command = |len| {
-            let operation = Operation::Apply { state: "a".to_owned(), command: vec![7; len].into() };
+            let operation =
+                Operation::Apply { state: crate::services::label::Label::new("a"), command: vec![7; len].into() };
             let session = crate::services::Session { node: NodeId(1), opened: Position::default() };
             let command = Command { session, number: 1, settled: 1, guard: None, operation };
             Message::Propose { change: Change::Command(command) }

@@ -92,6 +92,7 @@ mod config;
 mod copies;
 mod disk;
 mod ensemble;
+mod label;
 mod lease;
 mod ledger;
 mod machine;

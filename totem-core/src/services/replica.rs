@@ -11,6 +11,8 @@ use twox_hash::XxHash3_128;
 
 /// Bytes of a state that stand in one record.
 const PART: usize = 32 * 1024;
+/// Bytes before a stored record.
+pub(super) const FRAME: usize = 12;
 
 /// What a copy has lived through. The greater one wins at a merge: any two primary views share a member, which carried every change that
 /// was answered into the later one. [SV-10.3] Equal ones stand for equal copies.
@@ -108,11 +110,15 @@ wire!(enum Record, "record" {
 });
 
 impl Record {
-    /// The record as it is stored: length, digest, bytes.
+    /// The record as it is stored: digest, length, bytes.
     pub(super) fn framed(&self, out: &mut Vec<u8>) {
-        let bytes = self.encoded();
-        (link(0, &bytes) as u64).put(out);
-        Bytes::from(bytes).put(out);
+        let begin = out.len();
+        out.extend_from_slice(&[0; FRAME]);
+        self.put(out);
+        let (frame, bytes) = out[begin..].split_at_mut(FRAME);
+        frame[..8].copy_from_slice(&(link(0, bytes) as u64).to_le_bytes());
+        // Records are far smaller than what 32 bits hold.
+        frame[8..].copy_from_slice(&u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_le_bytes());
     }
 
     /// Reads the next stored record; `None` where the last one was not written to its end.

@@ -1,6 +1,7 @@
 //! What users may ask for, and what they are answered.
 
 use super::codec::wire;
+use super::label::Label;
 use super::{Limits, Position, RequestId, Token};
 use crate::wire::NodeId;
 use bytes::Bytes;
@@ -38,7 +39,7 @@ impl Request {
 
     /// A command for the [state](super::State) that was registered under this name.
     pub fn command(state: impl Into<String>, command: impl Into<Bytes>) -> Self {
-        Operation::Apply { state: state.into(), command: command.into() }.into()
+        Operation::Apply { state: Label::new(&state.into()), command: command.into() }.into()
     }
 
     /// Changes of the map, all of them or none.
@@ -170,14 +171,14 @@ impl Request {
 
     /// The state that it is a command for.
     pub fn state_name(&self) -> Option<&str> {
-        if let What::Operation(Operation::Apply { state, .. }) = &self.what { Some(state) } else { None }
+        if let What::Operation(Operation::Apply { state, .. }) = &self.what { Some(state.as_str()) } else { None }
     }
 
     /// Bytes of names and contents.
     pub(super) fn size(&self) -> usize {
         let What::Operation(operation) = &self.what else { return 0 };
         match operation {
-            Operation::Apply { state, command } => state.len() + command.len(),
+            Operation::Apply { state, command } => state.as_bytes().len() + command.len(),
             Operation::Write { batch } => {
                 let expected = batch.expected.iter().map(|(key, _)| key.len() + 32);
                 let content = |content: &Option<Content>| content.as_ref().map_or(0, |content| content.value.len());
@@ -224,7 +225,7 @@ impl Request {
 pub(super) enum Operation {
     Nothing,
     Apply {
-        state: String,
+        state: Label,
         command: Bytes,
     },
     Write {

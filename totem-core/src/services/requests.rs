@@ -136,7 +136,7 @@ impl Services {
         }
         bounds::bytes(request.size() as u64, LARGEST, "one request")?;
         match &request.what {
-            What::Operation(Operation::Apply { state, .. }) if !self.replica.copies.is_registered(state) => {
+            What::Operation(Operation::Apply { state, .. }) if !self.replica.copies.is_registered(state.as_str()) => {
                 Err(Refusal::Missing { what: format!("state {state:?} at this member") })
             }
             _ => Ok(()),
@@ -302,7 +302,7 @@ impl Services {
                 (
                     Some(Answer { at, verdict: Verdict::Unread }),
                     Some(What::Operation(Operation::Apply { state, .. })),
-                ) if self.replica.copies.apart(state).is_some() => Outcome::Done { at, reply: Bytes::new() },
+                ) if self.replica.copies.apart(state.as_str()).is_some() => Outcome::Done { at, reply: Bytes::new() },
                 (answer, _) => answer.map_or(Outcome::Unknown, Outcome::from),
             };
             if let Some(What::Release(of)) = request {
@@ -438,9 +438,10 @@ impl Services {
     /// Commands for a state that nobody has registered here are kept until somebody does.
     pub(super) fn warn_unregistered(&mut self, command: &Command) {
         if let Operation::Apply { state, .. } = &command.operation
-            && self.replica.copies.waiting(state) % 10_000 == 1_000
+            && self.replica.copies.have_kept()
+            && self.replica.copies.waiting(state.as_str()) % 10_000 == 1_000
         {
-            self.tell(Event::Unregistered { state: state.clone() });
+            self.tell(Event::Unregistered { state: state.as_str().to_owned() });
         }
     }
 }

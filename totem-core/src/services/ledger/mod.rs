@@ -121,6 +121,7 @@ impl super::codec::Wire for Change {
         }
     }
 
+    #[inline]
     fn take(from: &mut Bytes) -> Result<Self, super::Malformed> {
         use super::codec::Wire;
         Ok(match u8::take(from)? {
@@ -268,7 +269,7 @@ impl Ledger {
         let done = match &command.operation {
             Operation::Nothing => Ok(()),
             Operation::Apply { state, command } => {
-                return copies.apply(state, own(command), &Context { at, from: claim.session }, claim.number);
+                return copies.apply(state.as_str(), own(command), &Context { at, from: claim.session }, claim.number);
             }
             Operation::Write { batch } => self.map.write(at, claim.session, batch, &limits, effects),
             Operation::Lock { names, shared, wait } => self
