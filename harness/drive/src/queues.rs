@@ -85,6 +85,16 @@ impl<T> Orders<T> {
             self.bell.ring();
         }
     }
+
+    /// For the loop itself: it is awake, so nobody needs to wake it until it [listens](Self::listen) again.
+    pub fn mute(&self) {
+        self.rung.store(true, Ordering::Release);
+    }
+
+    /// For the loop itself, before it waits. It has to look for orders once more after this.
+    pub fn listen(&self) {
+        self.rung.swap(false, Ordering::AcqRel);
+    }
 }
 
 impl<T> Ordered<T> {

@@ -99,22 +99,45 @@ pub fn run(driver: &mut impl Driver, transport: &mut Transport) -> Result<(), Ri
 /// # Errors
 /// If the sockets cannot be read any more, or a ring sequence cannot be stored.
 pub fn turn(driver: &mut impl Driver, transport: &mut Transport) -> Result<ControlFlow<()>, RingError> {
-    let clock = driver.clock();
-    let now = clock();
+    match wait(driver, transport)? {
+        ControlFlow::Break(()) => carry_out(driver, transport).map(ControlFlow::Break),
+        ControlFlow::Continue(woken) => finish(driver, transport, woken).map(ControlFlow::Continue),
+    }
+}
+
+/// A turn between its halves.
+#[derive(Debug)]
+pub struct Woken {
+    attention: Attention,
+    ready: Vec<bool>,
+}
+
+/// The first half of a turn, up to [`Driver::woken`]. Datagrams stay in their sockets.
+///
+/// # Errors
+/// If the system cannot wait.
+pub fn wait(driver: &mut impl Driver, transport: &mut Transport) -> Result<ControlFlow<(), Woken>, RingError> {
+    let now = driver.clock()();
     let attention = driver.attention(now);
     let (listening, running) = (attention == Attention::All, attention != Attention::Nothing);
     let timer = driver.member().poll_timeout().filter(|_| running);
     let due = [timer, driver.poll_timeout(), (!listening).then(|| now + LOOK_AGAIN)].into_iter().flatten().min();
     let wait = due.map(|at| at.saturating_sub(now));
     let ready = transport.wait(wait, listening, &driver.fds()).map_err(RingError::Poll)?;
+    Ok(driver.woken(transport, due, &ready).map_continue(|()| Woken { attention, ready }))
+}
 
-    if driver.woken(transport, due, &ready).is_break() {
-        return carry_out(driver, transport).map(ControlFlow::Break);
-    }
+/// The second half: the member gets what has come, and its answers are carried out.
+///
+/// # Errors
+/// As [`turn()`].
+pub fn finish(driver: &mut impl Driver, transport: &mut Transport, woken: Woken) -> Result<(), RingError> {
+    let Woken { attention, ready } = woken;
     // One of the datagrams that wait may be the token: it takes along what is there when it comes.
     driver.offer();
-    if running {
-        transport.serve(driver.member(), clock, listening).map_err(RingError::Poll)?;
+    if attention != Attention::Nothing {
+        let clock = driver.clock();
+        transport.serve(driver.member(), clock, attention == Attention::All).map_err(RingError::Poll)?;
     }
     transport.take_log().into_iter().for_each(|line| driver.take(Output::Log(line)));
     carry_out(driver, transport)?;
@@ -123,7 +146,7 @@ pub fn turn(driver: &mut impl Driver, transport: &mut Transport) -> Result<Contr
         carry_out(driver, transport)?;
     }
     driver.turned();
-    Ok(ControlFlow::Continue(()))
+    Ok(())
 }
 
 /// Carries out the member's outputs, in order, until it has none and takes no more messages.

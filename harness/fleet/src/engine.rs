@@ -3,6 +3,7 @@
 use super::clock::Clock;
 use super::errands::{Errand, Errands};
 use super::guest::{Calendar, Guest};
+use super::inbox::Inbox;
 use super::lane::Work;
 use super::review::Review;
 use super::ring::{Bell, News, Order, Parts, Ring};
@@ -604,7 +605,7 @@ pub(super) struct Engine {
 
 struct Loop {
     core: Core,
-    inputs: mpsc::Receiver<Input>,
+    inbox: Inbox,
     ring: Ring,
     shared: Arc<Shared>,
     disk: Option<Writer>,
@@ -621,6 +622,7 @@ impl Engine {
         let (tell, inputs) = mpsc::channel();
         let (shared, core) = (self.core.shared.clone(), self.core);
         let ((bell, rung), rings) = (queues::orders()?, queues::orders()?);
+        let inbox = Inbox::new(inputs, bell.clone());
         let post = Post { bell: Some(bell), ..Post::new(tell, shared.clone()) };
         let (told, ring_stored) = (post.clone(), rings.0.clone());
         let disk = disk(Box::new(move |stored| {
@@ -643,7 +645,7 @@ impl Engine {
         let connection = core.services().connection();
         let ring = Ring::start(self.ring, connection, rung, disk.as_ref().and_then(Writer::jobs), rings)?;
         let (end, ended) = mpsc::channel();
-        let serve = Loop { core, inputs, ring, shared, disk, errands, calendar: Calendar::read() };
+        let serve = Loop { core, inbox, ring, shared, disk, errands, calendar: Calendar::read() };
         let thread = thread::Builder::new().name("fleet".to_owned()).spawn(move || serve.run(end))?;
         Ok(Line::new(post, ended, thread.thread().id()))
     }
@@ -651,34 +653,48 @@ impl Engine {
 
 impl Loop {
     fn run(mut self, end: mpsc::Sender<()>) {
-        // Whether no input is left.
-        let mut idle = true;
-        loop {
-            self.carry_out();
-            let core = &mut self.core;
-            let gone = core.is_gone();
-            let due = [core.services.poll_timeout(), core.leaves, core.changing.again];
-            let due = due.into_iter().flatten().fold(core.review.due, Duration::min);
-            let due = if idle && !gone { due } else { Duration::ZERO };
-            let Some(news) = self.ring.serve(&mut core.services, &mut core.orders, due).filter(|_| !gone) else {
-                break;
-            };
-            let begun = self.core.clock.now();
-            self.look_at_machine(begun);
-            news.into_iter().for_each(|news| self.hear(news));
-            idle = self.take_inputs();
-            let now = self.core.clock.now();
-            self.core.note_busy(now.saturating_sub(begun));
-            if self.core.services.poll_timeout().is_some_and(|at| at <= now) {
-                self.ring.busy(Some(now));
-                self.core.services.handle_timeout(now);
-            }
-            if self.core.changing.again.is_some_and(|at| at <= now) {
-                self.core.follow();
-            }
-        }
+        while self.turn().is_some() {}
         self.end();
         drop(end);
+    }
+
+    /// Waits once, and does all that is to be done then. `None` when the member has left.
+    fn turn(&mut self) -> Option<()> {
+        let asked = self.core.answers.len();
+        self.carry_out();
+        if asked == 1 && self.core.answers.is_empty() && self.inbox.linger() {
+            self.timed(Self::take_inputs);
+            self.carry_out();
+        }
+        let core = &mut self.core;
+        let gone = core.is_gone();
+        let due = [core.services.poll_timeout(), core.leaves, core.changing.again];
+        let due = due.into_iter().flatten().fold(core.review.due, Duration::min);
+        let due = || if !gone && self.inbox.may_wait() { due } else { Duration::ZERO };
+        let woken = self.ring.wait(&mut core.services, &mut core.orders, due).filter(|_| !gone)?;
+        self.inbox.woken();
+        // Requests first, so that they leave together with the answers to datagrams.
+        self.timed(Self::take_inputs);
+        let news = self.ring.serve(&mut self.core.services, woken)?;
+        let now = self.timed(|this, _| news.into_iter().for_each(|news| this.hear(news)));
+        if self.core.services.poll_timeout().is_some_and(|at| at <= now) {
+            self.ring.busy(Some(now));
+            self.core.services.handle_timeout(now);
+        }
+        if self.core.changing.again.is_some_and(|at| at <= now) {
+            self.core.follow();
+        }
+        Some(())
+    }
+
+    /// Does what may run users' code, after a look at the machine. It gets the time of its beginning; that of its end is returned.
+    fn timed(&mut self, work: impl FnOnce(&mut Self, Duration)) -> Duration {
+        let begun = self.core.clock.now();
+        self.look_at_machine(begun);
+        work(self, begun);
+        let now = self.core.clock.now();
+        self.core.note_busy(now.saturating_sub(begun));
+        now
     }
 
     /// Whoever waits may join again at once: the address and the directory are free.
@@ -688,23 +704,26 @@ impl Loop {
         core.end();
     }
 
-    /// What has come together is taken together, and then carried out. Returns whether that was all.
-    fn take_inputs(&mut self) -> bool {
+    /// What has come together is taken together, and then carried out.
+    fn take_inputs(&mut self, mut now: Duration) {
         for _ in 0..AT_ONCE {
-            let Ok(input) = self.inputs.try_recv() else { return true };
-            let now = self.core.clock.now();
+            let Some(input) = self.inbox.take() else { return };
             self.ring.busy(Some(now));
             if matches!(input, Input::Stored(_) | Input::Alone) {
                 self.look_at_machine(now);
             }
             match input {
+                Input::Request(request, asker) => {
+                    // It takes no time that would matter.
+                    self.core.request_at(now, request, asker);
+                    continue;
+                }
                 Input::Wish(wish) => wish(&mut self.core),
-                Input::Request(request, asker) => self.core.request_at(now, request, asker),
                 Input::Stored(done) => self.core.stored(done),
                 Input::Alone => self.core.leave(None),
             }
+            now = self.core.clock.now();
         }
-        false
     }
 
     /// Ends the lease if the clock has stood, and asks the others if it may have.

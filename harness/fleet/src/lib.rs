@@ -81,6 +81,7 @@ mod errands;
 mod events;
 mod guest;
 mod health;
+mod inbox;
 mod lane;
 mod limits;
 mod lock;

@@ -11,7 +11,7 @@ use harness_drive::keys;
 use harness_drive::queues::{Backlog, Ordered, Orders};
 use harness_drive::ring::RingError;
 use harness_drive::transport::Transport;
-use harness_drive::turn::{self, Attention, Driver};
+use harness_drive::turn::{self, Attention, Driver, Woken};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::ControlFlow;
@@ -110,9 +110,12 @@ impl Place {
     }
 
     fn carry_out(&mut self) {
-        if let Err(error) = turn::carry_out(&mut self.driver, &mut self.transport) {
-            self.failed.get_or_insert(error);
-        }
+        let done = turn::carry_out(&mut self.driver, &mut self.transport);
+        self.unless_failed(done);
+    }
+
+    fn unless_failed<T>(&mut self, result: Result<T, RingError>) -> Option<T> {
+        result.map_err(|error| self.failed.get_or_insert(error)).ok()
     }
 }
 
@@ -150,6 +153,7 @@ impl Ring {
         signs.closed_ports = true;
         member.heed(signs);
         let shared = Arc::new(Shared::default());
+        shared.grace.set(Some(GRACE));
         let driver = Loop {
             member,
             connection,
@@ -172,25 +176,46 @@ impl Ring {
         Ok(Ring { place, shared, stored: stored.0, deputy: Some(deputy) })
     }
 
-    /// Sends what the services have to send and obeys the orders. Then it waits for news or the bell, until `due` at most. `None` if there is no ring any more.
-    pub(super) fn serve(&self, services: &mut Services, orders: &mut Vec<Order>, due: Duration) -> Option<Vec<News>> {
-        let mut place = self.relieve()?;
-        place.driver.server = Server::Services { due };
-        place.driver.obey(orders);
-        place.driver.send(services);
-        place.carry_out();
-        place.turn();
-        let driver = &mut place.driver;
-        driver.tell_visit();
-        let (news, config) = (std::mem::take(&mut driver.news), driver.member.config());
-        let members = u32::try_from(config.peers.len()).unwrap_or(u32::MAX).max(1);
-        self.shared.grace.set(Some(GRACE.min(config.ring.timers.token / LOOKS / members)));
-        let goes_on = place.failed.is_none();
-        drop(place);
+    /// Sends what the services have to send and obeys the orders. Then it waits for datagrams or the bell, until `due` at most, which is asked last. `None` if
+    /// there is no ring any more.
+    pub(super) fn wait(
+        &self,
+        services: &mut Services,
+        orders: &mut Vec<Order>,
+        due: impl FnOnce() -> Duration,
+    ) -> Option<Woken> {
+        self.with_place(|place| {
+            place.driver.obey(orders);
+            place.driver.send(services);
+            place.carry_out();
+            place.driver.server = Server::Services { due: due() };
+            let woken = turn::wait(&mut place.driver, &mut place.transport);
+            place.unless_failed(woken)?.continue_value()
+        })
+    }
+
+    /// Takes the datagrams that have come. One datagram to each member answers them and carries what the services have to send.
+    pub(super) fn serve(&self, services: &mut Services, woken: Woken) -> Option<Vec<News>> {
+        self.with_place(|place| {
+            place.driver.send(services);
+            let served = turn::finish(&mut place.driver, &mut place.transport, woken);
+            place.unless_failed(served)?;
+            let driver = &mut place.driver;
+            driver.tell_visit();
+            let (news, config) = (std::mem::take(&mut driver.news), driver.member.config());
+            let members = u32::try_from(config.peers.len()).unwrap_or(u32::MAX).max(1);
+            self.shared.grace.set(Some(GRACE.min(config.ring.timers.token / LOOKS / members)));
+            Some(news)
+        })
+    }
+
+    /// Takes the place for a while, and leaves it to the deputy afterwards.
+    fn with_place<T>(&self, serve: impl FnOnce(&mut Place) -> Option<T>) -> Option<T> {
+        let served = serve(&mut *self.relieve().filter(|place| place.failed.is_none())?);
         self.shared.away.set(Some(clock::now()));
         // This costs nothing unless the deputy has found nothing going on at its last look.
         self.deputy.iter().for_each(|deputy| deputy.thread().unpark());
-        goes_on.then_some(news)
+        served
     }
 
     /// Takes the place back; `None` after a panic there.
