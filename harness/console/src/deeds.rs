@@ -34,7 +34,7 @@ pub(super) enum What {
     /// Its commands, without secrets.
     Commands(Vec<String>),
     /// What the journal tells of it.
-    Told(Sentence),
+    Recorded(Sentence),
 }
 
 /// A change that was made here.

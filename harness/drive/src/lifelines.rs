@@ -83,14 +83,14 @@ impl Lifelines {
     pub(super) fn open(links: &BTreeMap<u8, SocketAddr>, guarded: bool) -> io::Result<Lifelines> {
         let kept = if guarded { Some(Kept::new()?) } else { None };
         let copy = kept.as_ref().map(|kept| kept.held.as_fd().try_clone_to_owned()).transpose()?;
-        let (tell, told) = mpsc::unbounded_channel();
+        let (tell, inbox) = mpsc::unbounded_channel();
         let (say, ended) = queues::orders()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let run = move || {
             // Only nodes raise theirs.
             #[cfg(feature = "node")]
             super::priority::ordinary();
-            runtime.block_on(look_after(told, say, kept));
+            runtime.block_on(look_after(inbox, say, kept));
         };
         let thread = Some(thread::Builder::new().name("lifelines".to_owned()).spawn(run)?);
         let (ports, others) = Default::default();
@@ -199,7 +199,7 @@ fn keep_alive(line: &TcpStream) -> io::Result<()> {
 }
 
 /// Keeps all connections until nobody is left to tell of the others.
-async fn look_after(mut told: UnboundedReceiver<News>, say: Orders<NodeId>, mut kept: Option<Kept>) {
+async fn look_after(mut inbox: UnboundedReceiver<News>, say: Orders<NodeId>, mut kept: Option<Kept>) {
     let (arrive, mut arrived) = mpsc::channel(1);
     // Both end with this function.
     let mut tasks = JoinSet::new();
@@ -211,7 +211,7 @@ async fn look_after(mut told: UnboundedReceiver<News>, say: Orders<NodeId>, mut 
     let mut next = 0;
     loop {
         tokio::select! {
-            news = told.recv() => match news {
+            news = inbox.recv() => match news {
                 None => return,
                 Some(News::Listen(own, listener)) => drop(listeners.insert(own, tasks.spawn(accept(listener, arrive.clone())))),
                 Some(News::Close(own)) => listeners.remove(&own).iter().for_each(AbortHandle::abort),

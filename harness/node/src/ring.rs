@@ -138,9 +138,9 @@ impl RingMember {
 
     /// Takes a request of the services.
     pub fn handle_wish(&mut self, now: Duration, wish: Wish) {
-        let mut told = VecDeque::new();
-        self.take_wish(now, wish, &mut told);
-        self.tell(told);
+        let mut reports = VecDeque::new();
+        self.take_wish(now, wish, &mut reports);
+        self.tell(reports);
     }
 
     /// How many messages of the services the ring has not taken yet.
@@ -160,11 +160,11 @@ impl RingMember {
             if output.is_some() {
                 return output;
             }
-            let mut told = VecDeque::new();
-            if !self.send(&mut told) {
+            let mut reports = VecDeque::new();
+            if !self.send(&mut reports) {
                 return None;
             }
-            self.tell(told);
+            self.tell(reports);
         }
     }
 
@@ -220,13 +220,13 @@ impl RingMember {
         }
     }
 
-    fn tell(&mut self, told: VecDeque<Output>) {
+    fn tell(&mut self, reports: VecDeque<Output>) {
         let event = |output| if let Output::Event(event) = output { Some(RingOutput::Event(event)) } else { None };
-        self.outputs.extend(told.into_iter().filter_map(event));
+        self.outputs.extend(reports.into_iter().filter_map(event));
     }
 
-    /// Takes a request of the services. Reports about it are added to `told`.
-    pub(super) fn take_wish(&mut self, now: Duration, wish: Wish, told: &mut VecDeque<Output>) {
+    /// Takes a request of the services. Reports about it are added to `reports`.
+    pub(super) fn take_wish(&mut self, now: Duration, wish: Wish, reports: &mut VecDeque<Output>) {
         match wish {
             Wish::Join => {
                 let own = self.member.join(GroupName::new(GROUP).expect("short enough")).expect("a member joins once");
@@ -236,7 +236,7 @@ impl RingMember {
                 self.watch = None;
                 for error in Group::ALL.into_iter().filter_map(|group| self.member.join(group.name()).err()) {
                     let text = format!("{ATTENTION}this node cannot join Pacemaker's groups: {error}");
-                    told.push_back(Output::Event(Event::Warning(text)));
+                    reports.push_back(Output::Event(Event::Warning(text)));
                 }
             }
             Wish::LeavePacemaker => {
@@ -246,7 +246,7 @@ impl RingMember {
             }
             Wish::Send(parcel) => {
                 self.unsent.push_back(parcel);
-                self.send(told);
+                self.send(reports);
             }
             Wish::Leave => self.member.shutdown(now),
             Wish::Heed(signs) => self.member.heed(signs),
@@ -256,7 +256,7 @@ impl RingMember {
 
     /// Sends messages that wait, in order, as far as the ring takes them. The rest has to be tried again later: no output says when the ring has room.
     /// Returns whether anything was sent.
-    pub(super) fn send(&mut self, told: &mut VecDeque<Output>) -> bool {
+    pub(super) fn send(&mut self, reports: &mut VecDeque<Output>) -> bool {
         let waiting = self.unsent.len();
         if waiting == 0 {
             return false;
@@ -272,14 +272,14 @@ impl RingMember {
                 Ok(()) => {
                     if let (true, Addressee::Own(stamp)) = (self.observed, to) {
                         let submitted = Order::Submitted { life: stamp.life, count: stamp.count };
-                        told.push_back(Output::Event(Event::Order(submitted)));
+                        reports.push_back(Output::Event(Event::Order(submitted)));
                     }
                     self.unsent.pop_front();
                 }
                 Err(Busy::Synchronising | Busy::Queue { .. }) => break,
                 Err(error) => {
                     self.unsent.pop_front();
-                    told.push_back(Output::Event(Event::Warning(format!("message not sent: {error}"))));
+                    reports.push_back(Output::Event(Event::Warning(format!("message not sent: {error}"))));
                 }
             }
         }

@@ -202,7 +202,7 @@ impl Services {
         services.controller.set_nodes(services.config.whole_cluster());
         services.replica.set_voters(services.config.voters());
         for finding in findings {
-            services.tell(stored::told(&finding));
+            services.tell(stored::event_of(&finding));
         }
         if services.config.totem.quorum.provider.is_none() {
             let text = "corosync.conf has no 'quorum { provider: corosync_votequorum }': this node never has quorum, and starts no resources";
@@ -409,7 +409,7 @@ mod tests {
 
     #[test]
     fn a_node_that_can_never_have_quorum_says_so() {
-        let told = |quorum: &str| {
+        let warnings = |quorum: &str| {
             let text = format!(
                 "totem {{\n version: 2\n transport: udpu\n}}\n{quorum}nodelist {{\n node {{\n  ring0_addr: 10.0.0.1\n  nodeid: 1\n  name: n1\n }}\n}}\n"
             );
@@ -420,7 +420,7 @@ mod tests {
                 .filter(|o| matches!(o, Output::Event(Event::Warning(text)) if text.contains("corosync_votequorum")))
                 .count()
         };
-        assert_eq!(told(""), 1);
-        assert_eq!(told("quorum {\n provider: corosync_votequorum\n}\n"), 0);
+        assert_eq!(warnings(""), 1);
+        assert_eq!(warnings("quorum {\n provider: corosync_votequorum\n}\n"), 0);
     }
 }

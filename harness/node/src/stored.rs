@@ -85,7 +85,7 @@ impl Stored {
 }
 
 /// What to tell the administrator about a file when the node starts.
-pub(super) fn told(finding: &Finding) -> Event {
+pub(super) fn event_of(finding: &Finding) -> Event {
     match finding {
         Finding::Damaged { name, code } => Event::Warning(format!(
             "{ATTENTION}{name} in the state directory is damaged and was not read ({}): check this machine's disk",

@@ -58,7 +58,7 @@ impl Earlier {
         let journal = visit.journal(visit.now() - MONTH);
         let (entries, is_it) = (journal.between(0, i64::MAX), |change: &Change| change.version == version);
         let at = entries.iter().rposition(|entry| entry.change.as_ref().is_some_and(is_it))?;
-        let what = What::Told(Sentence::change(entries[at].change.as_ref()?, &entries[at].node));
+        let what = What::Recorded(Sentence::change(entries[at].change.as_ref()?, &entries[at].node));
         let configurations = kept::around(entries, at, visit.site.watch.source.live()?)?;
         Some(Earlier { what, undoes: false, configurations, places: Vec::new() })
     }
@@ -119,7 +119,7 @@ pub(super) fn subject(what: &What) -> Markup {
     html! {
         @match what {
             What::Commands(lines) => pre.command { @for line in lines { "crm " (line) "\n" } },
-            What::Told(sentence) => p.command { (texts::told(sentence)) "." },
+            What::Recorded(sentence) => p.command { (texts::with_links(sentence)) "." },
         }
     }
 }
@@ -366,7 +366,7 @@ fn carry_out(visit: &Visit<'_>, snapshot: &Snapshot) -> Result<usize, Markup> {
         let time = day_and_time(parts::milliseconds(deed.begun));
         let what = match &deed.what {
             What::Commands(lines) => format!("crm {}", lines.join("; ")),
-            What::Told(sentence) => sentence.english(&day_and_time),
+            What::Recorded(sentence) => sentence.english(&day_and_time),
         };
         let undo = if deed.undoes { "takes back " } else { "" };
         // The terminal may be gone.

@@ -62,7 +62,7 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
         (subject(&deed.what))
         (section("happened", html! {
             @if !moved.is_empty() { (table(&moved, t!("now"))) } @else if stories.is_empty() { p { (t!("nothing-moved")) } }
-            (parts::told(&stories))
+            (parts::story_list(&stories))
         }))
         @if let (Mark::Care, Some(foreseen)) = (mark, deed.foreseen.get()) { (section("foreseen", foresight(foreseen))) }
         p.choices #choices { a.button href="/" { (t!("to-status")) } (undo(visit, number, &deed)) }
@@ -89,7 +89,7 @@ pub(super) fn list(visit: &Visit<'_>) -> Page {
                 @for story in told.iter().rev().take(LISTED) {
                     @let version = story.entry.change.as_ref().map_or("", |change| &change.version);
                     li.choice #{ "version-" (version) "-" (story.entry.time) } {
-                        div { (parts::time(story.entry.time)) " " (texts::told(&story.sentence)) "." }
+                        div { (parts::time(story.entry.time)) " " (texts::with_links(&story.sentence)) "." }
                         (undo_button(visit, version))
                     }
                 }
@@ -109,7 +109,7 @@ fn made_here(visit: &Visit<'_>, number: usize, deed: &Deed) -> Markup {
                 a href={ "/done?number=" (number) } {
                     @match &deed.what {
                         What::Commands(lines) => code { "crm " (lines.join("; ")) },
-                        What::Told(sentence) => (texts::told_plainly(sentence)),
+                        What::Recorded(sentence) => (texts::without_links(sentence)),
                     }
                 }
             }

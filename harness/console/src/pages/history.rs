@@ -148,7 +148,7 @@ fn earlier(look: &Look, time: Option<i64>) -> Markup {
 fn events(look: &Look, stories: &[Story<'_>]) -> Markup {
     html! {
         @if stories.is_empty() { p { (t!("nothing")) } }
-        (parts::told(stories.iter().rev().take(EVENTS)))
+        (parts::story_list(stories.iter().rev().take(EVENTS)))
         (earlier(look, stories.iter().rev().nth(EVENTS).map(|story| story.entry.time)))
     }
 }
@@ -199,7 +199,7 @@ fn decisions(entries: &[Arc<Entry>], stories: &[Story<'_>], narrow: bool) -> Mar
         Some(html! {
             li {
                 a.when href=(decision(&plan.node, plan.time)) { (parts::time(plan.time)) }
-                span { (texts::told_plainly(&first.sentence)) "." @if more > 0 && !narrow { " " (t!("and-more", count = more)) } }
+                span { (texts::without_links(&first.sentence)) "." @if more > 0 && !narrow { " " (t!("and-more", count = more)) } }
             }
         })
     };

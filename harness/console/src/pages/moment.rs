@@ -43,8 +43,8 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
                 }
             } }
         }))
-        @if !before.is_empty() { (section("until-then", parts::told(&before[before.len().saturating_sub(EVENTS)..]))) }
-        @if !after.is_empty() { (section("afterwards", parts::told(after.iter().take(EVENTS)))) }
+        @if !before.is_empty() { (section("until-then", parts::story_list(&before[before.len().saturating_sub(EVENTS)..]))) }
+        @if !after.is_empty() { (section("afterwards", parts::story_list(after.iter().take(EVENTS)))) }
     };
     Some(Page {
         title: t!("moment-title", time = parts::clock(at)),

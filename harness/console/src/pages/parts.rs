@@ -235,8 +235,8 @@ pub(super) fn entries<'e>(entries: impl Iterator<Item = &'e Entry>) -> Markup {
 }
 
 /// Stories, in the order in which they come.
-pub(super) fn told<'s, 'e: 's>(stories: impl IntoIterator<Item = &'s Story<'e>>) -> Markup {
-    let text = |story: &Story<'_>| html! { (texts::told(&story.sentence)) "." };
+pub(super) fn story_list<'s, 'e: 's>(stories: impl IntoIterator<Item = &'s Story<'e>>) -> Markup {
+    let text = |story: &Story<'_>| html! { (texts::with_links(&story.sentence)) "." };
     html! { ol.events { @for story in stories { (event(story.entry.time, story.severity, text(story))) } } }
 }
 
@@ -272,7 +272,7 @@ pub(super) fn recent(visit: &Visit<'_>, names: &[&str]) -> Markup {
     let found = stories_of(journal.between(visit.now() - DAY, i64::MAX), names);
     let content = html! {
         @if found.is_empty() { p { (t!(if journal.is_coming { "still-reading" } else { "nothing-lately" })) } }
-        @else { (told(found.iter().rev().take(RECENT))) }
+        @else { (story_list(found.iter().rev().take(RECENT))) }
         p { a href=(address("/history", &[("span", &DAY.to_string()), ("about", names.first().unwrap_or(&""))])) { (t!("whole-history")) } }
     };
     section("lately", content)

@@ -119,7 +119,7 @@ fn tour(visit: &Visit<'_>, step: &Tour, sight: &Sight) -> Markup {
             let is_back = story.is_some()
                 && visit.snapshot().and_then(|it| it.state.node(victim)).is_some_and(|it| it.online && !it.unclean);
             let text = html! {
-                @if let Some(story) = story { strong { (texts::told(&story.sentence)) "." } " " }
+                @if let Some(story) = story { strong { (texts::with_links(&story.sentence)) "." } " " }
                 (t!(if is_back { "tour-end" } else { "tour-moved" }, victim = victim, node = node))
             };
             (

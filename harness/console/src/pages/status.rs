@@ -193,7 +193,7 @@ fn complaints(state: &State) -> Markup {
                 li {
                     (Mark::Care.with(""))
                     @match Sentence::complaint(text) {
-                        Some(sentence) => { (texts::told(&sentence)) "." }
+                        Some(sentence) => { (texts::with_links(&sentence)) "." }
                         None => span lang="en" { (text) },
                     }
                 }
@@ -213,7 +213,7 @@ fn fencings(state: &State) -> Markup {
                     "pending" => (Mark::Busy, "being-fenced"),
                     _ => (Mark::Bad, "node-not-fenced"),
                 };
-                li { (mark.with("")) (texts::told(&Sentence::new(key).on(&event.target))) @if let Some(at) = event.time { " (" (parts::time(at)) ")" } }
+                li { (mark.with("")) (texts::with_links(&Sentence::new(key).on(&event.target))) @if let Some(at) = event.time { " (" (parts::time(at)) ")" } }
             }
         }
     };
@@ -246,7 +246,7 @@ fn failures(visit: &Visit<'_>, state: &State) -> Markup {
         ul.tree {
             @for failure in &failures {
                 li {
-                    p { (Mark::Bad.with("")) (texts::told(&sentence(failure))) "." }
+                    p { (Mark::Bad.with("")) (texts::with_links(&sentence(failure))) "." }
                     div.buttons {
                         @if visit.has_buttons() {
                             (parts::command(t!("clean-up"), &format!("resource cleanup {} {}", quoted(&failure.resource), quoted(&failure.node))))

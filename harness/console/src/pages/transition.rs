@@ -65,7 +65,7 @@ fn content(history: &History, period: Period, all: &[Transition], at: usize) -> 
             @if let Some(it) = previous { a.button href=(decision(&it.node, it.start)) { (t!("previous")) } }
             @if let Some(it) = next { a.button href=(decision(&it.node, it.start)) { (t!("next")) } }
         }
-        (section("why", if causes.is_empty() { html! { p { (t!("no-cause")) } } } else { parts::told(&causes) }))
+        (section("why", if causes.is_empty() { html! { p { (t!("no-cause")) } } } else { parts::story_list(&causes) }))
         (section("decided", html! {
             @match &snapshot {
                 Err(error) => p.note { (error) },
@@ -76,7 +76,7 @@ fn content(history: &History, period: Period, all: &[Transition], at: usize) -> 
             }
         }))
         (section("happened", html! {
-            (parts::told(&effects))
+            (parts::story_list(&effects))
             @match one.tally {
                 Some([_, 0, 0]) => p { (t!("carried-out")) },
                 Some(_) => p { (t!("overtaken")) },

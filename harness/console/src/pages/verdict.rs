@@ -82,7 +82,7 @@ fn trouble(visit: &Visit<'_>, state: &State, resource: &Resource) -> Markup {
     let (what, advice, button) = match last {
         Some(last) => {
             let advice = if resource.blocked { "advice-blocked" } else { "advice-failed" };
-            (html! { (texts::told(&failure(last))) "." }, advice, Some(clean_up))
+            (html! { (texts::with_links(&failure(last))) "." }, advice, Some(clean_up))
         }
         None if resource.orphaned => (t!("orphan", resource = id), "advice-orphan", None),
         None => {

@@ -67,12 +67,12 @@ pub(super) fn filled(key: &str, words: &[(&str, Markup)]) -> Markup {
 }
 
 /// A sentence about the cluster, in which names lead to their pages.
-pub(super) fn told(sentence: &Sentence) -> Markup {
+pub(super) fn with_links(sentence: &Sentence) -> Markup {
     written(sentence, true)
 }
 
 /// The same as mere text.
-pub(super) fn told_plainly(sentence: &Sentence) -> Markup {
+pub(super) fn without_links(sentence: &Sentence) -> Markup {
     written(sentence, false)
 }
 

@@ -18,7 +18,7 @@ pub struct Reread {
     pub config: Config,
     /// Remarks about it for the log.
     #[doc(hidden)]
-    pub told: Vec<String>,
+    pub remarks: Vec<String>,
     /// Those of them that say why it is not safe.
     #[doc(hidden)]
     pub risks: Vec<String>,
@@ -52,7 +52,7 @@ pub(super) enum News {
 pub(super) struct Last {
     /// The file that is in use, unless it is that of the start.
     pub(super) text: Option<Vec<u8>>,
-    pub(super) told: Vec<String>,
+    pub(super) remarks: Vec<String>,
     pub(super) refused: Option<String>,
 }
 
@@ -146,7 +146,7 @@ impl Driver<'_> {
             Some(reader) => Box::new(move || reader()),
             None => {
                 let read = (self.reread)();
-                Box::new(|| read.map(|config| Reread { config, told: Vec::new(), risks: Vec::new(), text: Vec::new() }))
+                Box::new(|| read.map(|config| Reread { config, remarks: Vec::new(), risks: Vec::new(), text: Vec::new() }))
             }
         };
         let tell = self.rereading.tell.clone();
@@ -191,9 +191,9 @@ impl Driver<'_> {
                 let _ = ask.reply.send(Reply::Answer(REFUSED));
             }
             News::Read(read) => match *read {
-                Ok((Reread { config, told, text, .. }, protection)) => {
-                    told.iter().for_each(|text| self.note(Kind::Fault, text.clone()));
-                    self.rereading.given.push_back(Last { text: Some(text), told, refused: None });
+                Ok((Reread { config, remarks, text, .. }, protection)) => {
+                    remarks.iter().for_each(|text| self.note(Kind::Fault, text.clone()));
+                    self.rereading.given.push_back(Last { text: Some(text), remarks, refused: None });
                     self.ring.reload(config, protection);
                 }
                 Err(error) => {
@@ -232,6 +232,6 @@ impl Driver<'_> {
 
     fn refuse(&mut self, error: &str) {
         self.note(Kind::Fault, format!("cannot read the configuration again, so nothing changes: {error}"));
-        (self.rereading.last.told, self.rereading.last.refused) = (Vec::new(), Some(error.to_owned()));
+        (self.rereading.last.remarks, self.rereading.last.refused) = (Vec::new(), Some(error.to_owned()));
     }
 }

@@ -18,9 +18,9 @@ impl AlertSentences {
     /// Takes an event at a time, in milliseconds since 1970.
     pub(crate) fn take(&mut self, event: &Event, time: i64) {
         let Some(entry) = happening(event) else { return };
-        let told = self.teller.take(&Entry { time, ..entry });
-        let told = told.filter(|told| told.severity <= Severity::Warning || told.sentence.key == "node-left");
-        self.last = told.map(|told| told.sentence);
+        let episode = self.teller.take(&Entry { time, ..entry });
+        let episode = episode.filter(|episode| episode.severity <= Severity::Warning || episode.sentence.key == "node-left");
+        self.last = episode.map(|episode| episode.sentence);
     }
 
     /// The sentence for an alert, if there is one.

@@ -156,22 +156,22 @@ impl Recorder {
         if entry.transition.as_ref().is_some_and(|transition| transition.step == Step::End) {
             self.ended = (moment.up, self.causes.len());
         }
-        Some(self.told(moment, entry))
+        Some(self.finish(moment, entry))
     }
 
     /// Completes an entry, and keeps what the log has to say of it.
-    fn told(&mut self, moment: Moment, entry: Entry) -> Entry {
+    fn finish(&mut self, moment: Moment, entry: Entry) -> Entry {
         let entry = self.at(moment, entry);
-        let Some(told) = self.teller.take(&entry) else { return entry };
+        let Some(episode) = self.teller.take(&entry) else { return entry };
         // The coordinator hears of the operations of all nodes.
         let coordinates = entry.dc.as_ref() == Some(&self.node);
-        if told.sentence.key == "node-lost" || (coordinates && entry.is_fault()) {
+        if episode.sentence.key == "node-lost" || (coordinates && entry.is_fault()) {
             if self.faults.len() == CAUSES {
                 self.faults.remove(0);
             }
-            self.faults.push((entry.up, told.sentence.english(&utc)));
-        } else if coordinates && told.is_recovery(&entry) {
-            self.recovery = Some(told.sentence.english(&utc));
+            self.faults.push((entry.up, episode.sentence.english(&utc)));
+        } else if coordinates && episode.is_recovery(&entry) {
+            self.recovery = Some(episode.sentence.english(&utc));
         }
         entry
     }
@@ -292,7 +292,7 @@ impl Recorder {
             origin: change.origin.clone(),
             objects: change.objects.clone(),
         };
-        self.told(moment, Entry { change: Some(change), ..entry(Kind::Configuration, Severity::Notice, text) })
+        self.finish(moment, Entry { change: Some(change), ..entry(Kind::Configuration, Severity::Notice, text) })
     }
 
     /// A remark of the program about itself.
@@ -392,8 +392,8 @@ mod tests {
     fn a_noisy_ring_does_not_fill_the_journal() {
         let mut recorder = Recorder::new("n1", 3);
         let line = LogLine { level: Level::Warning, subsystem: "KNET", text: "link down".to_owned() };
-        let mut told = |up| (0..100).filter_map(|_| recorder.ring(Moment::new(1, up), &line)).count();
-        assert_eq!((told(0), told(5), told(MINUTE)), (30, 0, 30));
+        let mut kept = |up| (0..100).filter_map(|_| recorder.ring(Moment::new(1, up), &line)).count();
+        assert_eq!((kept(0), kept(5), kept(MINUTE)), (30, 0, 30));
     }
 
     #[test]

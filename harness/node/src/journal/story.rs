@@ -30,7 +30,7 @@ pub struct Story<'e> {
 pub fn stories<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> Vec<Story<'e>> {
     let (mut teller, mut stories) = (Teller::default(), Vec::<Story<'e>>::new());
     for entry in entries {
-        let Some(Told { number, severity, sentence }) = teller.take(entry) else { continue };
+        let Some(Episode { number, severity, sentence }) = teller.take(entry) else { continue };
         match stories.get_mut(number) {
             Some(story) => (story.severity, story.sentence) = (severity, sentence),
             None => stories.push(Story { entry, severity, sentence }),
@@ -54,7 +54,7 @@ pub fn is_catching_up(entry: &Entry) -> bool {
 
 /// What an entry adds.
 #[derive(Clone, Debug)]
-pub(super) struct Told {
+pub(super) struct Episode {
     /// The number of its story, counted from 0. With the number of an earlier one, this is the longer form of that.
     number: usize,
     pub(super) severity: Severity,
@@ -72,7 +72,7 @@ struct Down {
 #[derive(Clone, Debug)]
 enum Why {
     /// It failed in this task, as the journal of `witness` tells.
-    Failed { told: Told, task: String, witness: String, is_stopped: bool },
+    Failed { episode: Episode, task: String, witness: String, is_stopped: bool },
     /// It was stopped; the number of that story.
     Stopped(usize),
     /// Its node was lost.
@@ -109,7 +109,7 @@ impl Down {
 
 impl Teller {
     /// Takes the next entry. `None` if it is nothing that a person would tell.
-    pub(super) fn take(&mut self, entry: &Entry) -> Option<Told> {
+    pub(super) fn take(&mut self, entry: &Entry) -> Option<Episode> {
         let node = target(entry);
         let key = match (entry.kind, &entry.resource, &entry.operation, &entry.result) {
             _ if is_catching_up(entry) => return None,
@@ -143,9 +143,9 @@ impl Teller {
     }
 
     /// Begins a story.
-    fn tell(&mut self, severity: Severity, sentence: Sentence) -> Told {
+    fn tell(&mut self, severity: Severity, sentence: Sentence) -> Episode {
         (self.count, self.started) = (self.count + 1, None);
-        Told { number: self.count - 1, severity, sentence }
+        Episode { number: self.count - 1, severity, sentence }
     }
 
     /// Something has happened after which a start is no longer the end of an earlier stop.
@@ -154,7 +154,7 @@ impl Teller {
         self.cause = Some((entry.time, cause));
     }
 
-    fn membership(&mut self, entry: &Entry, what: &str) -> Option<Told> {
+    fn membership(&mut self, entry: &Entry, what: &str) -> Option<Episode> {
         let node = target(entry);
         let (severity, key) = match what {
             "leaves" if self.leaving.insert(node.to_owned()) => {
@@ -179,14 +179,14 @@ impl Teller {
         Some(self.tell(severity, Sentence::new(key).on(node)))
     }
 
-    fn change(&mut self, entry: &Entry) -> Option<Told> {
+    fn change(&mut self, entry: &Entry) -> Option<Episode> {
         // The coordinator keeps notes in the configuration.
         let change = entry.change.as_ref().filter(|change| change.client.as_deref() != Some("crmd"))?;
         self.begin(entry, Sentence::new("after-change"));
         Some(self.tell(Severity::Notice, Sentence::change(change, &entry.node)))
     }
 
-    fn failure(&mut self, entry: &Entry, resource: &str, task: &str, result: &Outcome) -> Option<Told> {
+    fn failure(&mut self, entry: &Entry, resource: &str, task: &str, result: &Outcome) -> Option<Episode> {
         if let Some(Down { time, node, why: Why::Failed { task: known, witness, .. } }) = self.down.get(resource)
             && (&**node, &**known) == (target(entry), task)
             && *witness != entry.node
@@ -194,24 +194,24 @@ impl Teller {
         {
             return None;
         }
-        let told = self.tell(Severity::Error, Sentence::failure(resource, task, target(entry), entry.time, result));
+        let episode = self.tell(Severity::Error, Sentence::failure(resource, task, target(entry), entry.time, result));
         let (task, witness) = (task.to_owned(), entry.node.clone());
-        let why = Why::Failed { told: told.clone(), task, witness, is_stopped: false };
+        let why = Why::Failed { episode: episode.clone(), task, witness, is_stopped: false };
         self.down.insert(resource.to_owned(), Down::since(entry, why));
         self.cause = Some((entry.time, Sentence::new("after-failure").of(resource)));
-        Some(told)
+        Some(episode)
     }
 
-    fn success(&mut self, entry: &Entry, resource: &str, task: &str, result: &Outcome) -> Option<Told> {
+    fn success(&mut self, entry: &Entry, resource: &str, task: &str, result: &Outcome) -> Option<Episode> {
         let here = self.places.entry(target(entry).to_owned()).or_default();
         match task {
             // Cancelled, or not ended yet.
             _ if result.status != 0 => None,
             "start" | "migrate_from" => {
                 here.insert(resource.to_owned());
-                let told = self.start(entry, resource);
+                let episode = self.start(entry, resource);
                 self.started = Some(resource.to_owned());
-                Some(told)
+                Some(episode)
             }
             "stop" | "migrate_to" => {
                 let ran = here.remove(resource);
@@ -227,7 +227,7 @@ impl Teller {
         }
     }
 
-    fn stop(&mut self, entry: &Entry, resource: &str, ran: bool) -> Option<Told> {
+    fn stop(&mut self, entry: &Entry, resource: &str, ran: bool) -> Option<Episode> {
         match self.down.get_mut(resource) {
             Some(Down { time, why: Why::Failed { is_stopped: is_stopped @ false, .. }, .. })
                 if entry.time - *time < SOON =>
@@ -238,14 +238,14 @@ impl Teller {
             // A live migration ends with a stop on the node that the resource has left.
             None if !ran && self.started.as_deref() == Some(resource) => None,
             _ => {
-                let told = self.notice(entry, "stopped", resource);
-                self.down.insert(resource.to_owned(), Down::since(entry, Why::Stopped(told.number)));
-                Some(told)
+                let episode = self.notice(entry, "stopped", resource);
+                self.down.insert(resource.to_owned(), Down::since(entry, Why::Stopped(episode.number)));
+                Some(episode)
             }
         }
     }
 
-    fn start(&mut self, entry: &Entry, resource: &str) -> Told {
+    fn start(&mut self, entry: &Entry, resource: &str) -> Episode {
         let Some(Down { time, node: from, why }) = self.down.remove(resource) else {
             return self.notice(entry, "started", resource);
         };
@@ -253,13 +253,13 @@ impl Teller {
         let stays = from == node;
         let back = |key| Sentence::new(key).of(resource).on(node).with("from", Word::Node(from)).with("span", span);
         match why {
-            Why::Failed { told, .. } => {
+            Why::Failed { episode, .. } => {
                 let again = back(if stays { "again-there" } else { "again-elsewhere" });
-                Told { severity: Severity::Warning, sentence: again.with("failure", Word::Part(told.sentence)), ..told }
+                Episode { severity: Severity::Warning, sentence: again.with("failure", Word::Part(episode.sentence)), ..episode }
             }
             Why::Stopped(number) if entry.time - time < SOON => {
                 let sentence = self.with_cause(time, back(if stays { "restarted" } else { "moved" }));
-                Told { number, severity: Severity::Notice, sentence }
+                Episode { number, severity: Severity::Notice, sentence }
             }
             Why::Stopped(_) => self.notice(entry, "started", resource),
             Why::Lost => self.tell(Severity::Warning, back("taken-over")),
@@ -267,7 +267,7 @@ impl Teller {
     }
 
     /// Tells what was done with a resource.
-    fn notice(&mut self, entry: &Entry, key: &'static str, resource: &str) -> Told {
+    fn notice(&mut self, entry: &Entry, key: &'static str, resource: &str) -> Episode {
         self.tell(Severity::Notice, self.with_cause(entry.time, Sentence::new(key).of(resource).on(target(entry))))
     }
 
@@ -280,7 +280,7 @@ impl Teller {
     }
 }
 
-impl Told {
+impl Episode {
     /// Whether it says that a resource runs again after its failure, or after the loss of a node.
     pub(super) fn is_recovery(&self, entry: &Entry) -> bool {
         entry.operation.as_deref() == Some("start")
@@ -315,7 +315,7 @@ mod tests {
         Entry { time, change: Some(change), ..Entry::new("n1", Kind::Configuration, "") }
     }
 
-    fn told(entries: &[Entry]) -> Vec<String> {
+    fn sentences(entries: &[Entry]) -> Vec<String> {
         stories(entries).iter().map(|story| story.sentence.english(&utc)).collect()
     }
 
@@ -329,8 +329,8 @@ mod tests {
             result(50_531_100, "web", "stop", "n3", 0),
             result(50_531_300, "web", "start", "n3", 0),
         ];
-        assert_eq!(told(&entries), ["web stopped running on n3 at 14:02:11 UTC; started again there after 0.3 s"]);
-        assert_eq!(told(&entries[..4]), ["web stopped running on n3 at 14:02:11 UTC"]);
+        assert_eq!(sentences(&entries), ["web stopped running on n3 at 14:02:11 UTC; started again there after 0.3 s"]);
+        assert_eq!(sentences(&entries[..4]), ["web stopped running on n3 at 14:02:11 UTC"]);
     }
 
     #[test]
@@ -341,7 +341,7 @@ mod tests {
             result(13_000, "db", "start", "n2", 0),
         ];
         let expected = "db could not start on n1 at 00:00:01 UTC: something that it needs is not installed there; started on n2 after 12 s";
-        assert_eq!(told(&entries), [expected]);
+        assert_eq!(sentences(&entries), [expected]);
     }
 
     #[test]
@@ -362,14 +362,14 @@ mod tests {
             "web moved from n3 to n1 in 0.2 s, because n3 leaves",
             "n3 has left the cluster",
         ];
-        assert_eq!(told(&entries), expected);
+        assert_eq!(sentences(&entries), expected);
     }
 
     #[test]
     fn a_node_that_returns_has_no_news_of_the_others() {
         let back = |node: &str| Entry { up: 300, ..member(5, "joined", node) };
         let taken_over = Entry { change: Some(Change::default()), ..change(6) };
-        assert_eq!(told(&[back("n1"), back("n2"), taken_over]), ["n1 has joined the cluster"]);
+        assert_eq!(sentences(&[back("n1"), back("n2"), taken_over]), ["n1 has joined the cluster"]);
     }
 
     #[test]
@@ -379,14 +379,14 @@ mod tests {
         let mut entry = change(1);
         entry.change.as_mut().unwrap().objects = objects.map(str::to_owned).into();
         let said = "added a, b; removed x; edited standby of n1, the option dc-deadtime; and 3 more";
-        assert_eq!(told(&[entry]), [format!("anna changed the configuration on n1: {said}")]);
+        assert_eq!(sentences(&[entry]), [format!("anna changed the configuration on n1: {said}")]);
     }
 
     #[test]
     fn a_live_migration_is_one_move() {
         let steps = [("migrate_to", "n1"), ("migrate_from", "n2"), ("stop", "n1")];
         assert_eq!(
-            told(&steps.map(|(task, node)| result(1, "vm", task, node, 0))),
+            sentences(&steps.map(|(task, node)| result(1, "vm", task, node, 0))),
             ["vm moved from n1 to n2 in 0.0 s"]
         );
     }
@@ -395,7 +395,7 @@ mod tests {
     fn two_changes_are_no_restart() {
         let entries = [change(1), result(2, "web", "stop", "n1", 0), change(3), result(4, "web", "start", "n1", 0)];
         assert_eq!(
-            told(&entries)[2..],
+            sentences(&entries)[2..],
             [
                 "anna changed the configuration on n1: edited web",
                 "web was started on n1, after a change of the configuration"

@@ -188,22 +188,22 @@ fn master(args: &Arguments, around: &Surroundings) -> Result<Finished, String> {
 }
 
 /// An interval in milliseconds. Anything else counts as 0, with a warning.
-fn interval(args: &Arguments, told: &mut String) -> u64 {
+fn interval(args: &Arguments, warnings: &mut String) -> u64 {
     let Some(text) = args.value("interval") else { return 0 };
     match parse_milliseconds(text) {
         Ok(ms) => u64::try_from(ms).unwrap_or(0),
         Err(TimeError::OutOfRange { .. }) => u64::MAX,
         Err(_) => {
-            told.push_str("warning: Unrecognized interval, using 0\n");
+            warnings.push_str("warning: Unrecognized interval, using 0\n");
             0
         }
     }
 }
 
 fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, String> {
-    let mut told = String::new();
+    let mut warnings = String::new();
     if args.value("update").is_some_and(|value| value != "0") {
-        told.push_str("warning: a fail count can only be deleted, or set to 0, which is the same\n");
+        warnings.push_str("warning: a fail count can only be deleted, or set to 0, which is the same\n");
     }
     let command = args.options.iter().rev().find(|(name, _)| matches!(*name, "query" | "delete" | "update"));
     let command = command.map(|(name, _)| *name).ok_or("must specify a command")?;
@@ -211,19 +211,19 @@ fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, String
     let source = Source::of(around, args.value("socket"));
     let local = || source.node().and_then(|live| live.status().ok()).map(|report| report.name);
     let of = args.value("node").map(str::to_owned).or_else(local).ok_or("node name required")?;
-    let operation = args.value("operation").map(|name| (name.to_owned(), interval(args, &mut told)));
-    let failed = |told: &str, text: &str, code: u8| {
-        Ok(Finished { stderr: format!("{told}crm_failcount: {text}\n"), code, ..Finished::default() })
+    let operation = args.value("operation").map(|name| (name.to_owned(), interval(args, &mut warnings)));
+    let failed = |warnings: &str, text: &str, code: u8| {
+        Ok(Finished { stderr: format!("{warnings}crm_failcount: {text}\n"), code, ..Finished::default() })
     };
     if command != "query" {
         let Some(live) = source.node() else {
-            told.push_str(&format!("Dry run: skipping clean-up of {resource} on {of} due to CIB_file\n"));
-            return Ok(Finished { stderr: told, ..Finished::default() });
+            warnings.push_str(&format!("Dry run: skipping clean-up of {resource} on {of} due to CIB_file\n"));
+            return Ok(Finished { stderr: warnings, ..Finished::default() });
         };
         let request = Request::ClearFailures { resource: Some(resource.to_owned()), operation, node: Some(of.clone()) };
         return match live.order(request) {
-            Ok(()) => Ok(Finished { stdout: format!("Cleaned up {resource} on {of}\n"), stderr: told, code: 0 }),
-            Err(error) => failed(&told, &error.to_string(), error.code().exit()),
+            Ok(()) => Ok(Finished { stdout: format!("Cleaned up {resource} on {of}\n"), stderr: warnings, code: 0 }),
+            Err(error) => failed(&warnings, &error.to_string(), error.code().exit()),
         };
     }
     let counts = node(&source, &of).and_then(|node| match node {
@@ -232,12 +232,12 @@ fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, String
     });
     let counts = match counts {
         Ok(counts) => counts.into_iter().map(|pair| (pair.name, pair.value)).collect::<Vec<_>>(),
-        Err(Trouble::NoCib(error)) => return failed(&told, &error.to_string(), error.code().exit()),
-        Err(Trouble::Code(code)) => return failed(&told, code.text(), code.exit()),
+        Err(Trouble::NoCib(error)) => return failed(&warnings, &error.to_string(), error.code().exit()),
+        Err(Trouble::Code(code)) => return failed(&warnings, code.text(), code.exit()),
     };
     let (name, count) = count(&counts, resource, operation.as_ref());
     let line = if args.has("quiet") { count } else { format!("scope=status  name={name} value={count}") };
-    Ok(Finished { stdout: line + "\n", stderr: told, code: 0 })
+    Ok(Finished { stdout: line + "\n", stderr: warnings, code: 0 })
 }
 
 /// The attribute with the fail count, and the count, which is `INFINITY` from a million on [TD-9.5].

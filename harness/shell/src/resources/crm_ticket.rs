@@ -96,7 +96,7 @@ pub fn crm_ticket(args: &[String]) -> ExitCode {
         let source = Source::of(&around, args.value("socket"));
         let judged = args.value("xml-file").map(|file| Source::file(&around, file));
         let mut tickets = Tickets { args, source, judged, output };
-        match tickets.carry_out().map_err(|failure| failure.told(&mut tickets.output)) {
+        match tickets.carry_out().map_err(|failure| failure.reported(&mut tickets.output)) {
             Ok(()) => tickets.output.finish(0),
             Err(Failure { text, code, .. }) if text.is_empty() => tickets.output.finish(code),
             Err(Failure { text, code, .. }) => tickets.output.refuse(&text, code),

@@ -37,7 +37,7 @@ impl Failure {
     }
 
     /// Prints a message that comes before the tool's last line.
-    pub(super) fn told(self, output: &mut Output) -> Failure {
+    pub(super) fn reported(self, output: &mut Output) -> Failure {
         if !self.aside {
             return self;
         }

@@ -106,8 +106,8 @@ fn unreachable(config: &Config) -> Option<String> {
     let elsewhere = config.nodes.iter().any(|node| node.addresses.values().any(|address| !address.is_loopback()));
     let (link, address) = own.addresses.iter().find(|(_, address)| address.is_loopback()).filter(|_| elsewhere)?;
     let text = config.map.get_str(&format!("nodelist.node.{}.ring{link}_addr", own.position))?;
-    let told = format!("{text} means {address} on this machine, where no other node can reach it: see /etc/hosts");
-    (text != address.to_string()).then_some(told)
+    let remark = format!("{text} means {address} on this machine, where no other node can reach it: see /etc/hosts");
+    (text != address.to_string()).then_some(remark)
 }
 
 fn unreadable(path: &Path, error: &io::Error) -> Refused {
@@ -202,7 +202,7 @@ fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -
         }
         refused
     };
-    let Conf { config, remarks: mut told, risks, bytes, .. } = check(path, parsed, bytes, &host).map_err(kept)?;
+    let Conf { config, mut remarks, risks, bytes, .. } = check(path, parsed, bytes, &host).map_err(kept)?;
     let (before, wanted) = (started.config.local_node().id, config.local_node().id);
     if before != wanted {
         let text = format!("this node has the id {before} and cannot become {wanted} while it runs");
@@ -211,11 +211,11 @@ fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -
     if config.local_node().name != started.config.local_node().name {
         fixed.push(format!("nodelist.node.{}.name", config.local_node().position));
     }
-    told.retain(|remark| risks.contains(remark) || !started.remarks.contains(remark));
-    told.extend(fixed.iter().map(|key| {
+    remarks.retain(|remark| risks.contains(remark) || !started.remarks.contains(remark));
+    remarks.extend(fixed.iter().map(|key| {
         format!("Modified entry '{key}' in corosync.conf cannot be changed at run-time. It takes effect when this node is started again")
     }));
-    Ok(Rereading { config, told, risks, text: bytes })
+    Ok(Rereading { config, remarks, risks, text: bytes })
 }
 
 #[cfg(test)]
@@ -308,9 +308,9 @@ mod tests {
         let started = read(&path, Some("me")).unwrap();
         let again = reader(path.clone(), Some("me".to_owned()), started);
         std::fs::write(&path, TEXT.replace("cluster_name: a", "cluster_name: b\ntoken: 7000")).unwrap();
-        let Rereading { config, told, .. } = again().unwrap();
+        let Rereading { config, remarks, .. } = again().unwrap();
         assert_eq!((config.totem.cluster_name.as_deref(), config.totem.timers.token.as_millis()), (Some("a"), 7000));
-        assert!(told.len() == 1 && told[0].contains("'totem.cluster_name'"), "{told:?}");
+        assert!(remarks.len() == 1 && remarks[0].contains("'totem.cluster_name'"), "{remarks:?}");
         std::fs::write(&path, TEXT.replace("nodeid: 1", "nodeid: 2")).unwrap();
         assert_eq!(again().err().unwrap(), "this node has the id 1 and cannot become 2 while it runs");
         std::fs::write(&path, &TEXT[..TEXT.len() - 2]).unwrap();

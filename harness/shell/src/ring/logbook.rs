@@ -28,7 +28,7 @@ pub(crate) enum Terminal {
     /// The format of Corosync: time, priority, subsystem, text.
     Ring,
     /// No lines on the terminal.
-    Told,
+    Silent,
 }
 
 pub(crate) struct Logbook {
@@ -124,8 +124,8 @@ impl Logbook {
             _ => 5,
         };
         let to = self.destinations_of(CLUSTER_SUBSYSTEM);
-        let told = format!(" {}: {text}", word(priority));
-        self.write(&to, priority, CLUSTER, &told, &told);
+        let entry = format!(" {}: {text}", word(priority));
+        self.write(&to, priority, CLUSTER, &entry, &entry);
         if line.kind != Kind::Detail || self.verbose || to.debug {
             self.tell(&to, line.kind, line.node.as_deref().unwrap_or("-"), &text);
         }
@@ -133,7 +133,7 @@ impl Logbook {
 
     /// The same for file and syslog only, if the terminal already has it.
     pub(crate) fn note(&mut self, level: Level, text: &str) {
-        let shown = std::mem::replace(&mut self.look, Terminal::Told);
+        let shown = std::mem::replace(&mut self.look, Terminal::Silent);
         self.main(level, text);
         self.look = shown;
     }
@@ -163,7 +163,7 @@ impl Logbook {
             let look = self.look;
             let terminal = self.terminal.get_or_insert_with(|| match look {
                 Terminal::Ring => Printer::to(io::stderr()),
-                Terminal::Story | Terminal::Told => Printer::start(),
+                Terminal::Story | Terminal::Silent => Printer::start(),
             });
             terminal.print(line);
         }

@@ -370,8 +370,8 @@ fn reload(read: Result<Rereading, String>, desk: &mut Desk, driver: &mut RingDri
     let read = read.and_then(|read| driver.reload(&read.config).map(|()| read).map_err(|e| e.to_string()));
     session.daemon.reloaded(read.is_ok());
     match read {
-        Ok(Rereading { config, told, .. }) => {
-            told.iter().for_each(|text| session.complain(text));
+        Ok(Rereading { config, remarks, .. }) => {
+            remarks.iter().for_each(|text| session.complain(text));
             if let Some(log) = &mut session.logbook {
                 log.reconfigure(&config);
             }

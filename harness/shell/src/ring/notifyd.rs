@@ -28,21 +28,21 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
 };
 
 /// The state between events.
-pub(super) struct Told {
+pub(super) struct LocalNode {
     pub(super) name: String,
     pub(super) node: u32,
     pub(super) quorate: bool,
 }
 
 /// The line for an event; `None` if it has none. `address` looks up `runtime.members.<id>.ip`.
-pub(super) fn line(told: &mut Told, event: &Event, address: impl Fn(u32) -> Option<String>) -> Option<String> {
+pub(super) fn line(local: &mut LocalNode, event: &Event, address: impl Fn(u32) -> Option<String>) -> Option<String> {
     match event {
         Event::Quorum { quorate } => {
-            if std::mem::replace(&mut told.quorate, *quorate) == *quorate {
+            if std::mem::replace(&mut local.quorate, *quorate) == *quorate {
                 return None;
             }
             let text = if *quorate { "is now quorate" } else { "has lost quorum" };
-            Some(format!("{}[{}] {text}", told.name, told.node))
+            Some(format!("{}[{}] {text}", local.name, local.node))
         }
         Event::Key { key, new: Some(value), .. } => {
             let id = key.strip_prefix("runtime.members.")?.strip_suffix(".status")?;
@@ -55,7 +55,7 @@ pub(super) fn line(told: &mut Told, event: &Event, address: impl Fn(u32) -> Opti
         Event::Key { .. } => None,
         Event::Link { node, link, connected } => {
             let text = if *connected { "operational" } else { "disconnected" };
-            Some(format!("{}[{}] link {link} to node {node} is now {text}", told.name, told.node))
+            Some(format!("{}[{}] link {link} to node {node} is now {text}", local.name, local.node))
         }
     }
 }
@@ -111,9 +111,9 @@ fn follow() -> std::io::Result<()> {
     };
     let own = report.members.iter().find(|row| row.node == report.node);
     let name = own.and_then(|row| row.name.clone().or_else(|| row.addresses.first().cloned())).unwrap_or_default();
-    let mut told = Told { name, node: report.node, quorate: false };
+    let mut local = LocalNode { name, node: report.node, quorate: false };
     let first = Event::Quorum { quorate: report.quorate };
-    if let Some(text) = line(&mut told, &first, |_| None) {
+    if let Some(text) = line(&mut local, &first, |_| None) {
         println!("{text}");
     }
     loop {
@@ -126,7 +126,7 @@ fn follow() -> std::io::Result<()> {
                     _ => None,
                 }
             };
-            if let Some(text) = line(&mut told, &event, address) {
+            if let Some(text) = line(&mut local, &event, address) {
                 println!("{text}");
             }
         }
@@ -140,18 +140,18 @@ mod tests {
 
     #[test]
     fn only_changes_are_told() {
-        let mut told = Told { name: "a".into(), node: 1, quorate: false };
+        let mut local = LocalNode { name: "a".into(), node: 1, quorate: false };
         let quorum = |quorate| Event::Quorum { quorate };
         let none = |_| None;
-        assert_eq!(line(&mut told, &quorum(false), none), None);
-        assert_eq!(line(&mut told, &quorum(true), none).unwrap(), "a[1] is now quorate");
-        assert_eq!(line(&mut told, &quorum(true), none), None);
-        assert_eq!(line(&mut told, &quorum(false), none).unwrap(), "a[1] has lost quorum");
+        assert_eq!(line(&mut local, &quorum(false), none), None);
+        assert_eq!(line(&mut local, &quorum(true), none).unwrap(), "a[1] is now quorate");
+        assert_eq!(line(&mut local, &quorum(true), none), None);
+        assert_eq!(line(&mut local, &quorum(false), none).unwrap(), "a[1] has lost quorum");
         let link = Event::Link { node: 3, link: 1, connected: false };
-        assert_eq!(line(&mut told, &link, none).unwrap(), "a[1] link 1 to node 3 is now disconnected");
+        assert_eq!(line(&mut local, &link, none).unwrap(), "a[1] link 1 to node 3 is now disconnected");
         let value = TypedValue { kind: "str".into(), value: "left".into() };
         let event = Event::Key { key: "runtime.members.3.status".into(), old: None, new: Some(value) };
         let address = |_| Some("r(0) ip(10.0.0.3) ".to_owned());
-        assert_eq!(line(&mut told, &event, address).unwrap(), "10.0.0.3[3] ip:10.0.0.3 left");
+        assert_eq!(line(&mut local, &event, address).unwrap(), "10.0.0.3[3] ip:10.0.0.3 left");
     }
 }

@@ -64,14 +64,14 @@ pub fn crm_simulate(args: &[String]) -> ExitCode {
         return ExitCode::from(exit::DATA);
     };
     let outcome = run::run_owned(&arguments, text, clock(), utc_offset);
-    let told = print(&arguments, args, &outcome);
+    let code = print(&arguments, args, &outcome);
     if let (Some(source), Some(result), true) = (&source, &outcome.result, arguments.in_place)
         && let Err(error) = source.overwrite(result)
     {
         eprintln!("crm_simulate: {error}");
         return ExitCode::from(exit::CANTCREAT);
     }
-    ExitCode::from(write_files(&arguments, &outcome).unwrap_or(told))
+    ExitCode::from(write_files(&arguments, &outcome).unwrap_or(code))
 }
 
 /// Prints the report of a run in the requested form, to the requested place. Returns the exit status.
@@ -89,8 +89,8 @@ fn print(arguments: &arguments::Arguments, args: &[String], outcome: &run::Outco
                 _ => None,
             })
         };
-        let told = Finished { stdout: of(false).collect(), stderr: of(true).collect(), code: outcome.exit };
-        return send(told, arguments);
+        let finished = Finished { stdout: of(false).collect(), stderr: of(true).collect(), code: outcome.exit };
+        return send(finished, arguments);
     };
     let mut output = Output::new("crm_simulate", args, Some("xml")).of_api(STATUS_API);
     output.elements(elements);
@@ -102,11 +102,11 @@ fn print(arguments: &arguments::Arguments, args: &[String], outcome: &run::Outco
     send(output.finish(outcome.exit), arguments)
 }
 
-fn send(told: Finished, arguments: &arguments::Arguments) -> u8 {
-    let told = told.sent_to(arguments.output_to.as_deref(), "crm_simulate", &Surroundings::of_process());
-    harness_tool::print(&told.stdout);
-    eprint!("{}", told.stderr);
-    told.code
+fn send(finished: Finished, arguments: &arguments::Arguments) -> u8 {
+    let finished = finished.sent_to(arguments.output_to.as_deref(), "crm_simulate", &Surroundings::of_process());
+    harness_tool::print(&finished.stdout);
+    eprint!("{}", finished.stderr);
+    finished.code
 }
 
 /// Times the scheduling of every CIB in a folder [SM-11].

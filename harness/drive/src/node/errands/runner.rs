@@ -76,7 +76,7 @@ impl Runner {
         let other =
             survey.links.is_some() && keys::protection(&survey.config).is_ok_and(|key| key != survey.protection);
         let (silent, old_key) = (survey.silent(), survey.rekeying || other);
-        Ok(Finding { remarks: last.told, refused: last.refused, silent, old_key, ..Finding::default() })
+        Ok(Finding { remarks: last.remarks, refused: last.refused, silent, old_key, ..Finding::default() })
     }
 
     fn fetch(&self, survey: &Survey, path: Option<&Path>) -> Outcome<Finding> {
@@ -127,7 +127,7 @@ impl Runner {
         self.ring.prepare(read.config, protection)?;
         let until = Instant::now() + TRIAL;
         self.change = Some(Change { number, by, conf: swap, key, written: false, used: false, until });
-        Ok(Finding { remarks: read.told, risks, silent: survey.silent(), key_digest, ..Finding::default() })
+        Ok(Finding { remarks: read.remarks, risks, silent: survey.silent(), key_digest, ..Finding::default() })
     }
 
     fn step(&mut self, number: u64, step: Step) -> Outcome<()> {

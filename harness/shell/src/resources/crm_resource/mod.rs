@@ -69,7 +69,7 @@ pub(super) fn run(words: &[String], around: &Surroundings) -> Finished {
         if args.has("quiet") {
             call.output.hush();
         }
-        let done = call.carry_out().map_err(|failure| failure.told(&mut call.output));
+        let done = call.carry_out().map_err(|failure| failure.reported(&mut call.output));
         end(call.output, done)
     });
     if finished.code == 1 && finished.stderr.contains("Error creating output format") {
