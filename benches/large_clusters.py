@@ -4,7 +4,7 @@
     benches/large_clusters.py METRONOME-BINARY hosts [COUNT]    3 members and 500 remote hosts with a service each; 100 more services on a member, which is lost
     benches/large_clusters.py METRONOME-BINARY tools [COUNT]    how long tools take where 5,000 resources were probed on 3 members and 5 hosts
 
-Needs root and iproute2. All hosts are processes of a fourth machine. Nobody is fenced, and monitors run every 10 s, those of the connections every 30 s.
+Needs root, iproute2 and curl. All hosts are processes of a fourth machine. Nobody is fenced, and monitors run every 10 s, those of the connections every 30 s.
 All machines see the load of the real one, so `load-threshold` is out of reach.
 """
 import glob, importlib.machinery, importlib.util, os, re, statistics, sys, time
@@ -96,6 +96,28 @@ def tools(count="5000"):
             member.must(f"{PROGRAM} {line} >/dev/null")
             times.append(time.monotonic() - begin)
         print(f"  {line:30} {statistics.median(times):.2f} s", flush=True)
+    console(member)
+
+
+def console(member):
+    """Its status page: while somebody watches, and when they come back after a change."""
+    def page(address):
+        begin = time.monotonic()
+        return member.must(f"curl -sSfL -b /tmp/cookies -c /tmp/cookies '{address}'"), time.monotonic() - begin
+
+    member.start("console", f"{PROGRAM} console --listen 127.0.0.1:8000 >/tmp/address")
+    beneath.expect("", lambda: member.says("cat /tmp/address"), "http")
+    invitation = re.search(r"http\S+", member.says("cat /tmp/address"))[0]
+    status = invitation.split("?")[0]
+    beneath.expect("", lambda: page(invitation)[0], "d0")
+    print(f"  {'the console':30} {statistics.median(page(status)[1] for _ in range(5)):.2f} s")
+    time.sleep(11)
+    member.must(f"{PROGRAM} crm_attribute --name cluster-name --update renamed")
+    begin = time.monotonic()
+    print(f"  {'  after a pause and a change':30} {page(status)[1]:.2f} s", end="")
+    while "renamed" not in page(status)[0] and time.monotonic() < begin + beneath.PATIENCE:
+        time.sleep(0.05)
+    print(f"; it shows the change after {time.monotonic() - begin:.2f} s", flush=True)
 
 
 if __name__ == "__main__":

@@ -15,6 +15,8 @@ const INTEREST: Duration = Duration::from_secs(10);
 const UNWATCHED: Duration = Duration::from_secs(30);
 /// Data that are older are old, and pages say so.
 const YOUNG: Duration = Duration::from_secs(5);
+/// How long a page waits for a look at a large cluster. After that it shows what is known, with its age, and renews itself.
+const MOMENT: Duration = Duration::from_millis(150);
 
 /// What is known, and since when.
 #[derive(Clone, Default)]
@@ -96,7 +98,9 @@ impl Watch {
             None => seen.trouble.is_some(),
         };
         if !settled(&seen) {
-            let waited = self.shared.turn.wait_timeout_while(seen, YOUNG, |seen| !settled(seen));
+            let is_large = seen.snapshot.as_ref().is_some_and(|snapshot| snapshot.is_large());
+            let patience = if is_large && !fresh { MOMENT } else { YOUNG };
+            let waited = self.shared.turn.wait_timeout_while(seen, patience, |seen| !settled(seen));
             seen = waited.unwrap_or_else(PoisonError::into_inner).0;
         }
         View {
@@ -146,5 +150,53 @@ fn run(shared: &Shared, source: &dyn Source, after_look: impl Fn(&Snapshot)) {
         // A look that takes long is work for the node, too.
         let pause = (asked.1.elapsed() * 4).clamp(RHYTHM, SLOWEST);
         drop(shared.turn.wait_timeout_while(shared.seen(), pause, |seen| !seen.awaited));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cib_core::xml::Document;
+    use harness_shell::cluster::Live;
+    use harness_shell::history::{History, Period};
+
+    /// A cluster that is read once, and then not until the gate opens.
+    struct Slow {
+        snapshot: Snapshot,
+        gate: Mutex<()>,
+    }
+
+    impl Source for Slow {
+        fn look(&self, known: Option<&Snapshot>) -> Result<Snapshot, String> {
+            let _passed = known.map(|_| crate::locked(&self.gate));
+            Ok(self.snapshot.clone())
+        }
+
+        fn history(&self, _period: Period) -> Result<History, String> {
+            Ok(History::default())
+        }
+
+        fn live(&self) -> Option<Live> {
+            None
+        }
+    }
+
+    #[test]
+    fn after_a_pause_a_large_cluster_is_shown_as_it_was_known() {
+        let all = |element: fn(usize) -> String| (1..=101).map(element).collect::<String>();
+        let nodes = all(|n| format!("<node id='{n}' uname='n{n}'/>"));
+        let resources = all(|n| format!("<primitive id='r{n}' class='ocf' provider='pacemaker' type='Dummy'/>"));
+        let cib = format!(
+            "<cib validate-with='pacemaker-3.9' admin_epoch='0' epoch='1' num_updates='0'><configuration><crm_config/><nodes>{nodes}</nodes>\
+             <resources>{resources}</resources><constraints/></configuration><status/></cib>"
+        );
+        let snapshot = Snapshot::of(Document::parse(&cib).unwrap(), None, None).unwrap();
+        let source = Arc::new(Slow { snapshot, gate: Mutex::new(()) });
+        let _closed = crate::locked(&source.gate);
+        let watch = Watch::begin(source.clone(), |_| {});
+        assert!(watch.view(false).snapshot.is_some_and(|snapshot| snapshot.is_large()));
+        watch.shared.seen().asked -= INTEREST * 2;
+        // After a wait for the look it would be old.
+        assert!(watch.view(false).is_young());
     }
 }
