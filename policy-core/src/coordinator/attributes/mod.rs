@@ -15,12 +15,14 @@ mod write;
 pub use request::{AttributeError, Message, Request, SyncPoint, Update};
 pub use values::{Attribute, Value};
 
-use crate::coordinator::controller::{Ballot, CibWrite, ElectionState, Elector, FeatureSet, NodeId};
+use crate::coordinator::controller::{Answers, Ballot, CibWrite, ElectionState, Elector, FeatureSet, NodeId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// The protocol of the specification, as the released managers number it ([CT-8.3]).
 const PROTOCOL: &str = "7";
+/// If more nodes join at once, the writer sends its table once to all, not to each of them.
+const SINGLY: usize = 8;
 
 /// What the driver has to do, in order.
 #[derive(Clone, Debug, PartialEq)]
@@ -75,6 +77,9 @@ pub struct Attributes {
     nodes: BTreeMap<NodeId, Node>,
     removed: BTreeSet<String>,
     elector: Elector,
+    answers: Answers,
+    /// The values of its own node that it has sent again because a writer lacked them, until they come back.
+    repeated: Vec<Update>,
     writer: Option<NodeId>,
     shutting_down: bool,
     calls: u64,
@@ -107,6 +112,8 @@ impl Attributes {
             nodes: BTreeMap::from([(me, Node { name: name.to_owned(), active: false })]),
             removed: BTreeSet::new(),
             elector: Elector::new(Duration::from_secs(120)),
+            answers: Answers::default(),
+            repeated: Vec::new(),
             writer: None,
             shutting_down: false,
             calls: 0,
@@ -129,7 +136,7 @@ impl Attributes {
     /// When to call [`Attributes::handle_timeout`] at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
         let waiting = self.waiting.values().map(|w| w.until);
-        self.timers.values().copied().chain(self.elector.deadline()).chain(waiting).min()
+        self.timers.values().copied().chain(self.elector.deadline()).chain(self.answers.due()).chain(waiting).min()
     }
 
     /// All attributes with their values, by name.
@@ -144,6 +151,9 @@ impl Attributes {
 
     /// Time has passed.
     pub fn handle_timeout(&mut self, now: Duration) {
+        for (to, ballot) in self.answers.take_due(now) {
+            self.outputs.push_back(Output::Broadcast(Message::Vote { to: Some(to), ballot }));
+        }
         if self.elector.deadline().is_some_and(|at| at <= now) {
             self.elector.win();
             self.become_writer();
@@ -172,6 +182,8 @@ impl Attributes {
     /// Nodes have joined the group, given with their names, or left it.
     pub fn handle_group(&mut self, now: Duration, joined: &[(NodeId, String)], left: &[NodeId]) {
         self.elector.set_age(self.age + (now - self.started));
+        self.repeated.clear();
+        let is_crowd = joined.len() > SINGLY;
         for (id, name) in joined {
             // A machine that replaces another one may have its name and a new id ([CT-1.6]).
             self.nodes.retain(|other, node| *other == self.me || node.active || !node.name.eq_ignore_ascii_case(name));
@@ -180,9 +192,12 @@ impl Attributes {
                 continue;
             }
             self.note_return(name);
-            if self.is_writer() {
+            if self.is_writer() && !is_crowd {
                 self.outputs.push_back(Output::Broadcast(self.sync_response(Some(*id))));
             }
+        }
+        if self.is_writer() && is_crowd {
+            self.outputs.push_back(Output::Broadcast(self.sync_response(None)));
         }
         if !joined.is_empty() && self.is_writer() {
             self.write_waiting();
@@ -236,6 +251,7 @@ impl Attributes {
 
     fn vote(&mut self, now: Duration) {
         if self.nodes.get(&self.me).is_some_and(|n| n.active) {
+            self.answers.clear();
             let ballot = self.elector.vote(now, self.me, self.feature_set.clone());
             self.outputs.push_back(Output::Broadcast(Message::Vote { to: None, ballot }));
         }
@@ -249,11 +265,11 @@ impl Attributes {
             active: self.nodes.get(&self.me).is_some_and(|n| n.active),
         };
         let candidate = crate::coordinator::controller::Candidate { id: from, name: &peer.name, active: peer.active };
-        let before = self.elector.state();
+        let (before, stood) = (self.elector.state(), self.elector.is_candidate());
         let known = self.nodes.len();
         let may_win = !self.shutting_down;
         let (state, answer) = self.elector.count(now, me, &self.feature_set, may_win, candidate, ballot, known);
-        if let Some(ballot) = answer {
+        if let Some(ballot) = answer.and_then(|it| self.answers.admit(now, (candidate, ballot), it, stood, known)) {
             self.outputs.push_back(Output::Broadcast(Message::Vote { to: Some(from), ballot }));
         }
         match state {

@@ -138,7 +138,12 @@ impl Attributes {
     /// Handles a message of the group in its order, including this node's own.
     pub fn handle_message(&mut self, now: Duration, from: NodeId, message: Message) {
         match message {
-            Message::Request(request) => self.apply(now, request),
+            Message::Request(request) => {
+                if from == self.me {
+                    self.repeated.clear();
+                }
+                self.apply(now, request);
+            }
             Message::Awaited { ticket, until, request } => {
                 self.apply(now, request);
                 match until {
@@ -155,6 +160,7 @@ impl Attributes {
                 }
             }
             Message::Vote { to, ballot } => {
+                self.answers.overhear(from);
                 if to.is_none_or(|to| to == self.me) {
                     self.count(now, from, &ballot);
                 }
@@ -321,7 +327,10 @@ impl Attributes {
                 }
             }
         }
+        // What is still on its way reaches this writer, too. When many nodes meet, each of which was its own writer, that saves an answer to each.
+        lacking.retain(|update| !self.repeated.contains(update));
         if !lacking.is_empty() {
+            self.repeated.extend_from_slice(&lacking);
             self.outputs.push_back(Output::Broadcast(Message::Request(Request::Update(lacking))));
         }
     }

@@ -100,6 +100,11 @@ impl Elector {
         self.state
     }
 
+    /// Whether it has voted, and has not lost.
+    pub(crate) fn is_candidate(&self) -> bool {
+        matches!(self.state, ElectionState::InProgress | ElectionState::Won)
+    }
+
     /// When the election is won because nobody has answered.
     pub fn deadline(&self) -> Option<Duration> {
         self.deadline

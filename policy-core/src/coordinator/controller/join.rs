@@ -191,6 +191,7 @@ impl Controller {
     }
 
     fn answer_requests(&mut self) {
+        let mut results = Vec::new();
         for id in self.peers.ids() {
             let Some(peer) = self.peers.get_mut(id) else { continue };
             if !matches!(peer.phase, JoinPhase::Integrated | JoinPhase::Nack) {
@@ -215,8 +216,14 @@ impl Controller {
                 feature_set: self.features_to_join(),
                 remotes: self.connected_remotes(),
             };
-            let node = self.nodes_write(&[id]);
-            self.write(vec![node], WriteEnd::Nothing);
+            results.push((id, result));
+        }
+        // One write for all: each change of the configuration is validated and stored by every member.
+        let ids: Vec<NodeId> = results.iter().map(|(id, _)| *id).collect();
+        if !ids.is_empty() {
+            self.write(vec![self.nodes_write(&ids)], WriteEnd::Nothing);
+        }
+        for (id, result) in results {
             self.send(Receiver::Node(id), result);
         }
     }

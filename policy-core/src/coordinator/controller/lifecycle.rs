@@ -293,6 +293,9 @@ impl Controller {
             Receiver::Dc => self.is_dc,
         };
         self.note_part(from, &message);
+        if matches!(message, Message::Vote(_) | Message::NoVote(_)) {
+            self.answers.overhear(from);
+        }
         if for_me && !matches!(self.state, State::Terminate) {
             self.dispatch(now, from, message);
         }

@@ -29,6 +29,7 @@
 mod agent;
 mod alert;
 mod alert_targets;
+mod answers;
 mod changes;
 mod confirmed;
 mod connection;
@@ -67,6 +68,7 @@ mod unfit;
 pub use crate::scheduler::ScheduleRequest;
 pub use agent::{AgentKey, AgentMeta, AgentParameter, Reload};
 pub use alert::{Alert, AlertTarget};
+pub(crate) use answers::Answers;
 pub use changes::{ChangeKind, CibChange};
 pub use connection::{RemoteCommand, RemoteInput};
 pub use election::{Ballot, Candidate, ElectionState, Elector};
@@ -144,6 +146,7 @@ pub struct Controller {
     peers: PeerTable,
     options: ControllerOptions,
     elector: Elector,
+    answers: Answers,
     is_dc: bool,
     dc: Option<NodeId>,
     dc_loops: u32,
@@ -220,6 +223,7 @@ impl Controller {
             peers,
             options: ControllerOptions::default(),
             elector: Elector::new(Duration::from_secs(120)),
+            answers: Answers::default(),
             is_dc: false,
             dc: None,
             dc_loops: 0,
@@ -278,7 +282,7 @@ impl Controller {
     /// When to call [`Controller::handle_timeout`] at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
         let timer = self.timers.first().map(|(at, _)| at);
-        [timer, self.elector.deadline(), self.connections.wakes_at()].into_iter().flatten().min()
+        [timer, self.elector.deadline(), self.answers.due(), self.connections.wakes_at()].into_iter().flatten().min()
     }
 
     /// Whether this node coordinates.
@@ -304,6 +308,9 @@ impl Controller {
 
     /// Time has passed.
     pub fn handle_timeout(&mut self, now: Duration) {
+        for (to, answer) in self.answers.take_due(now) {
+            self.send(Receiver::Node(to), Message::NoVote(answer));
+        }
         if self.elector.deadline().is_some_and(|at| at <= now) {
             self.elector.win();
             self.append(Input::ElectionDc);

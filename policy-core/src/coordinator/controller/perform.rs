@@ -107,6 +107,7 @@ impl Controller {
             let input = if self.is_dc { Input::ReleaseDc } else { Input::Pending };
             self.append(input);
         } else if self.am_active() {
+            self.answers.clear();
             let ballot = self.elector.vote(now, self.me.id, self.features_to_vote());
             self.send(Receiver::All, Message::Vote(ballot));
         }
@@ -120,8 +121,9 @@ impl Controller {
         let may_win = self.state != State::Starting;
         let known = self.peers.len();
         let features = self.features_to_vote();
+        let stood = self.elector.is_candidate();
         let (state, answer) = self.elector.count(now, me, &features, may_win, candidate, ballot, known);
-        if let Some(answer) = answer {
+        if let Some(answer) = answer.and_then(|it| self.answers.admit(now, (candidate, ballot), it, stood, known)) {
             self.send(Receiver::Node(from), Message::NoVote(answer));
         }
         match state {
