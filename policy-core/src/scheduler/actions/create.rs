@@ -6,6 +6,7 @@ use crate::scheduler::model::{
     Action, ActionFlags, ActionIx, ActionKey, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx,
     Role, Symbol, Task, sym,
 };
+use smallvec::SmallVec;
 
 /// Every action of the resource with the key, oldest first; with a node, those on it `[AC-1.6]` "exact".
 pub fn find_exact(
@@ -14,19 +15,18 @@ pub fn find_exact(
     key: ActionKey,
     node: Option<NodeIx>,
 ) -> impl Iterator<Item = ActionIx> + '_ {
-    m[r].actions.iter().copied().filter(move |&a| m[a].key == key && node.is_some() && m[a].node == node)
+    m.candidates(r, key, node).iter().copied().filter(move |&a| m[a].key == key && node.is_some() && m[a].node == node)
 }
 
 /// Every action of the resource with the key, oldest first. If a node is given, only those on it and those without a node, which it is then
 /// assigned to `[AC-1.6]` "loose".
 pub fn find_loose(m: &mut Model, r: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> Vec<ActionIx> {
-    let mut found = Vec::new();
-    for at in 0..m[r].actions.len() {
-        let a = m[r].actions[at];
-        if m[a].key == key && takes(m, a, node) {
-            found.push(a);
-        }
-    }
+    loose(m, r, key, node).into_vec()
+}
+
+fn loose(m: &mut Model, r: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> SmallVec<[ActionIx; 4]> {
+    let mut found: SmallVec<_> = m.candidates(r, key, node).iter().copied().filter(|&a| m[a].key == key).collect();
+    found.retain(|a| takes(m, *a, node));
     found
 }
 
@@ -51,7 +51,7 @@ pub fn first(m: &Model, r: ResourceIx, task: Task, node: Option<NodeIx>) -> Opti
 /// The newest action of the resource with the key, on the node if one is given `[AC-1.6]` "first".
 #[must_use]
 pub fn first_by_key(m: &Model, r: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> Option<ActionIx> {
-    m[r].actions.iter().rev().copied().find(|&a| m[a].key == key && (node.is_none() || m[a].node == node))
+    m.candidates(r, key, node).iter().rev().copied().find(|&a| m[a].key == key && (node.is_none() || m[a].node == node))
 }
 
 /// Creates the action, or reuses the oldest that matches `[AC-1.7]`.
@@ -65,13 +65,7 @@ pub fn create(
     node: Option<NodeIx>,
     optional: bool,
 ) -> ActionIx {
-    let mut found = None;
-    for at in 0..m[r].actions.len() {
-        let a = m[r].actions[at];
-        if m[a].key == key && takes(m, a, node) && found.is_none() {
-            found = Some(a);
-        }
-    }
+    let found = loose(m, r, key, node).first().copied();
     let a = found.unwrap_or_else(|| make(m, r, key, task, node, optional));
     request(m, a, r, optional);
     a

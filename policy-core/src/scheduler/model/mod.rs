@@ -227,6 +227,10 @@ pub struct Model {
     pub(crate) ops_of: FxHashMap<Element, std::ops::Range<u32>>,
     /// Actions in order of creation.
     pub actions: Vec<Action>,
+    /// By resource: its actions other than probes, which are few however many nodes there are.
+    unprobing: Vec<SmallVec<[ActionIx; 4]>>,
+    /// The nodes for which the probes of resources were made.
+    probed: FxHashSet<(ResourceIx, Option<NodeIx>)>,
     /// Actions without resource, by key.
     pub singletons: FxHashMap<Symbol, ActionIx>,
     /// All kinds ever given to a pair of actions [OR-1.4].
@@ -326,6 +330,8 @@ impl Model {
             ops: Vec::new(),
             ops_of: FxHashMap::default(),
             actions: Vec::new(),
+            unprobing: Vec::new(),
+            probed: FxHashSet::default(),
             singletons: FxHashMap::default(),
             relations: FxHashMap::default(),
             colocations: Vec::new(),
@@ -393,11 +399,29 @@ impl Model {
         }
     }
 
+    /// Actions of a resource, oldest first, among which are all that have this key and are on this node, or on none. `None`: on any node.
+    pub(crate) fn candidates(&self, resource: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> &[ActionIx] {
+        let is_probed = |node| self.probed.contains(&(resource, node));
+        if key != ActionKey::of(Task::Monitor) {
+            self.unprobing.get(resource.index()).map_or(&[], |actions| actions)
+        } else if node.is_none() || is_probed(node) || is_probed(None) {
+            &self[resource].actions
+        } else {
+            &[]
+        }
+    }
+
     /// Adds an action; its visible id is the next number [AC-1.3].
     pub fn add_action(&mut self, action: Action) -> ActionIx {
         let ix = ActionIx::new(self.actions.len());
         if let Some(resource) = action.resource {
             self[resource].actions.push(ix);
+            if action.key == ActionKey::of(Task::Monitor) {
+                self.probed.insert((resource, action.node));
+            } else {
+                self.unprobing.resize(self.resources.len(), SmallVec::new());
+                self.unprobing[resource.index()].push(ix);
+            }
         } else if let ActionKey::Named(name) = action.key {
             self.singletons.entry(name).or_insert(ix);
         }
