@@ -133,16 +133,13 @@ impl Changes {
         if self.is_empty() {
             return None;
         }
-        let mut doc = Document::with_room("diff", 24);
+        let mut doc = Document::with_room("diff", 24 + 3 * self.created.len());
         let root = doc.root();
         doc.set_attr(root, "format", "2");
         let version = doc.append(root, "version");
         for (name, values) in [("source", source.each_ref().map(String::as_str)), ("target", super::version_texts(new))]
         {
-            let n = doc.append(version, name);
-            for (field, value) in VERSION_ATTRIBUTES.iter().zip(values) {
-                doc.set_attr(n, field, value);
-            }
+            doc.append_valid(version, name, &[0, 1, 2].map(|field| (VERSION_ATTRIBUTES[field], values[field])));
         }
         for deletion in &self.deletions {
             let change = entry(&mut doc, "delete", &deletion.path);
@@ -213,10 +210,7 @@ impl Changes {
             let change = entry(doc, "modify", &path::path_of(new, n));
             let list = doc.append(change, "change-list");
             for (name, value) in new.attrs(n).filter(|(name, _)| attrs.set.iter().any(|(set, _)| set == name)) {
-                let attr = doc.append(list, "change-attr");
-                doc.set_attr(attr, "name", name);
-                doc.set_attr(attr, "operation", "set");
-                doc.set_attr(attr, "value", value);
+                doc.append_valid(list, "change-attr", &[("name", name), ("operation", "set"), ("value", value)]);
             }
             for name in &attrs.unset {
                 let attr = doc.append(list, "change-attr");
@@ -246,8 +240,5 @@ enum Visit {
 }
 
 fn entry(doc: &mut Document, operation: &str, path: &str) -> XmlNode {
-    let change = doc.append(doc.root(), "change");
-    doc.set_attr(change, "operation", operation);
-    doc.set_attr(change, "path", path);
-    change
+    doc.append_valid(doc.root(), "change", &[("operation", operation), ("path", path)])
 }

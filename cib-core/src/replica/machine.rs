@@ -6,6 +6,7 @@ mod numbers;
 mod pacemaker;
 
 use core::time::Duration;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -324,15 +325,31 @@ impl Replica {
     ///
     /// An error means that the message was malformed and ignored.
     pub fn handle_message(&mut self, now: Duration, from: MemberId, bytes: &[u8]) -> Result<(), MessageError> {
-        match Message::decode(bytes, self.config.max_message)? {
+        self.decode(bytes).map(|message| self.take(now, from, message))
+    }
+
+    /// Reads a message, as the first half of [`handle_message`](Self::handle_message).
+    ///
+    /// # Errors
+    /// It is malformed, or longer than this member's limit.
+    pub fn decode(&self, bytes: &[u8]) -> Result<Message, MessageError> {
+        Message::decode(bytes, self.config.max_message)
+    }
+
+    /// The second half, for members in one process that [decode](Self::decode) each message once.
+    pub fn handle_decoded(&mut self, now: Duration, from: MemberId, message: &Message) {
+        match *message {
+            Message::Request { origin, view, number, ref request } => {
+                self.arrived(now, from, (origin, view, number), Cow::Borrowed(request));
+            }
+            _ => self.take(now, from, message.clone()),
+        }
+    }
+
+    fn take(&mut self, now: Duration, from: MemberId, message: Message) {
+        match message {
             Message::Request { origin, view, number, request } => {
-                let current = view == self.view();
-                match origin {
-                    // It was sent before the membership changed or quorum was lost, so it goes on waiting.
-                    Some(origin) if !current || !self.may_change(&request) => self.hold(origin, number, *request),
-                    None if !current => self.applied.see(from, number),
-                    _ => self.request(now, origin.unwrap_or(from), number, *request),
-                }
+                self.arrived(now, from, (origin, view, number), Cow::Owned(*request));
             }
             Message::Stored { round, origin, number } => self.stored(now, from, round, origin, number),
             Message::Offer(offer) => self.offer(now, from, offer),
@@ -346,19 +363,34 @@ impl Replica {
                 }
             }
         }
-        Ok(())
     }
 
     // --- requests
 
-    fn request(&mut self, now: Duration, from: MemberId, number: u64, request: Request) {
+    fn arrived(
+        &mut self,
+        now: Duration,
+        from: MemberId,
+        (origin, view, number): (Option<MemberId>, u32, u64),
+        request: Cow<'_, Request>,
+    ) {
+        let current = view == self.view();
+        match origin {
+            // It was sent before the membership changed or quorum was lost, so it goes on waiting.
+            Some(origin) if !current || !self.may_change(&request) => self.hold(origin, number, request.into_owned()),
+            None if !current => self.applied.see(from, number),
+            _ => self.request(now, origin.unwrap_or(from), number, request),
+        }
+    }
+
+    fn request(&mut self, now: Duration, from: MemberId, number: u64, request: Cow<'_, Request>) {
         if from == self.config.member {
             self.sent.remove(&number);
         }
         if self.phase == Phase::Synchronized {
             self.apply(now, from, number, &request);
         } else if self.waiting.len() < self.config.max_waiting {
-            self.waiting.push_back((from, number, request));
+            self.waiting.push_back((from, number, request.into_owned()));
         } else if from == self.config.member {
             self.reply(number, Err(Code::Ecomm), None);
         }

@@ -48,11 +48,26 @@ const fn slot(name: &[u8]) -> usize {
     (name.len() * 131 + *first as usize * 31 + name[name.len() / 2] as usize * 7 + *last as usize) % 1024
 }
 
+/// Compares short texts by their first and last bytes, which takes a few instructions and no call.
+#[inline]
+fn is_same(a: &[u8], b: &[u8]) -> bool {
+    fn ends<const N: usize>(a: &[u8], b: &[u8]) -> bool {
+        a.first_chunk::<N>() == b.first_chunk() && a.last_chunk::<N>() == b.last_chunk()
+    }
+    a.len() == b.len()
+        && match a.len() {
+            2..4 => ends::<2>(a, b),
+            4..8 => ends::<4>(a, b),
+            8..=16 => ends::<8>(a, b),
+            _ => a == b,
+        }
+}
+
 /// The number of a name, if it is one of [`NAMES`].
 #[inline]
 pub(super) fn number(name: &str) -> Option<u32> {
     let mut at = slot(name.as_bytes());
-    while *NAMES.get(usize::from(SLOTS[at]))? != name {
+    while !is_same(NAMES.get(usize::from(SLOTS[at]))?.as_bytes(), name.as_bytes()) {
         at = (at + 1) % SLOTS.len();
     }
     Some(u32::from(SLOTS[at]))
@@ -66,7 +81,9 @@ mod tests {
     fn each_name_has_its_number_and_no_other_has_one() {
         for (at, name) in NAMES.iter().enumerate() {
             assert_eq!(number(name), Some(at as u32), "{name}");
-            assert_eq!(number(&name.to_uppercase()), None);
+            for at in 0..name.len() {
+                assert_eq!(number(&format!("{}?{}", &name[..at], &name[at + 1..])), None);
+            }
         }
         assert_eq!(number(""), None);
     }

@@ -161,6 +161,16 @@ impl Document {
         n
     }
 
+    /// Appends an element with attributes whose names differ, and whose values are known to be valid.
+    pub(crate) fn append_valid(&mut self, parent: XmlNode, name: &str, attrs: &[(&str, &str)]) -> XmlNode {
+        let n = self.append(parent, name);
+        for &(name, value) in attrs {
+            let attr = Attr { name: self.intern(name), value: self.push_text(value) };
+            self.push_attr(n, attr);
+        }
+        n
+    }
+
     /// Inserts an empty element so that it has `at` sibling nodes before it (or all, if there are fewer).
     pub fn insert(&mut self, parent: XmlNode, at: usize, name: &str) -> XmlNode {
         let before = self.nodes(parent).nth(at);
@@ -400,11 +410,17 @@ impl Document {
         }
         let name = self.translate(from, from.node(node).name, known);
         let n = self.new_node(name);
-        let start = self.attrs.len();
-        for attr in from.attr_slice(node) {
-            let name = self.translate(from, attr.name, known);
-            let value = self.push_text(from.str(attr.value));
-            self.attrs.push(Attr { name, value });
+        let (start, attrs) = (self.attrs.len(), from.attr_slice(node));
+        self.attrs.reserve(attrs.len());
+        // Values that follow each other, as those of a copy do, are copied in one piece.
+        for run in attrs.chunk_by(|a, b| a.value.start + a.value.len == b.value.start) {
+            let (first, last) = (run[0].value, run[run.len() - 1].value);
+            let text = self.push_text(from.str(Span { len: last.start + last.len - first.start, ..first }));
+            for attr in run {
+                let name = self.translate(from, attr.name, known);
+                let value = Span { start: text.start + (attr.value.start - first.start), ..attr.value };
+                self.attrs.push(Attr { name, value });
+            }
         }
         let count = (self.attrs.len() - start) as u16;
         let target = &mut self.nodes[n.0 as usize];
@@ -414,10 +430,12 @@ impl Document {
     }
 
     /// The counterpart, in this document, of a name of another document.
+    #[inline]
     fn translate(&mut self, from: &Document, name: Name, known: &mut Known) -> Name {
-        if let Some(common) = self.names.adopt(name) {
-            return common;
-        }
+        self.names.adopt(name).unwrap_or_else(|| self.translate_own(from, name, known))
+    }
+
+    fn translate_own(&mut self, from: &Document, name: Name, known: &mut Known) -> Name {
         let Some(ours) = known.get_mut(name.index()) else { return self.intern(from.name_text(name)) };
         if *ours == Name::FREE {
             *ours = self.intern(from.name_text(name));

@@ -204,7 +204,7 @@ impl<'a> Parser<'a> {
     }
 
     pub(super) fn name(&mut self, name: &str, at: usize) -> Result<Name, Fault> {
-        if let Some(name) = self.doc.names.find(name) {
+        if let Some(name) = self.doc.names.known(name) {
             return Ok(name);
         }
         if !is_name(name) {

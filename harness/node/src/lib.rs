@@ -46,6 +46,7 @@ mod own_runs;
 #[doc(hidden)]
 pub mod peers;
 mod pump;
+mod readings;
 mod records;
 mod remote;
 mod request;
@@ -72,6 +73,8 @@ pub use fence_tools::{FencingOrder, FencingQuestion, FencingReply};
 pub use inputs::{InputPlace, SavedInput, Series};
 #[doc(hidden)]
 pub use mutation::Mutation;
+#[doc(hidden)]
+pub use readings::Readings;
 pub use records::{LARGEST_PART, RECORDS, RecordPart, RecordQuestion, Wanted};
 pub use remote::FORMAT as REMOTE_FORMAT;
 pub use remote::{

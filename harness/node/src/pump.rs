@@ -199,12 +199,20 @@ impl Services {
     }
 
     fn ordered(&mut self, now: Duration, from: NodeId, ring: RingId, seq: u32, payload: &[u8]) {
-        let (stamp, message) = Message::decode(payload, *self.config.formats.end());
-        if let Some(Stamp { life, count, safe }) = stamp.filter(|_| self.config.observed) {
-            self.tell(Event::Order(Order::Delivered { from, life, count, ring, seq, safe }));
+        if let Some(stamp) = Message::order_for_another(payload, self.config.id) {
+            self.note_delivery(from, ring, seq, Some(stamp));
+            return self.stays.heard(from);
         }
+        let (stamp, message) = Message::decode(payload, *self.config.formats.end());
+        self.note_delivery(from, ring, seq, stamp);
         if let Some(envelope) = self.read(now, from, stamp, message) {
             self.receive(now, from, envelope);
+        }
+    }
+
+    fn note_delivery(&mut self, from: NodeId, ring: RingId, seq: u32, stamp: Option<Stamp>) {
+        if let Some(Stamp { life, count, safe }) = stamp.filter(|_| self.config.observed) {
+            self.tell(Event::Order(Order::Delivered { from, life, count, ring, seq, safe }));
         }
     }
 
@@ -226,7 +234,7 @@ impl Services {
                     self.fencer.handle_message(now, &name, message);
                 }
             }
-            Envelope::Cib(bytes) => match self.replica.handle_message(now, MemberId(from), &bytes) {
+            Envelope::Cib(bytes) => match self.hear_copy(now, MemberId(from), bytes) {
                 Ok(()) => {}
                 Err(MessageError::Unknown(element)) => self.passed_over(from, Unread::Kind(format!("cib/{element}"))),
                 Err(_) => self.passed_over(from, Unread::Cut("cib".to_owned())),

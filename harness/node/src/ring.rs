@@ -112,11 +112,13 @@ pub struct RingMember {
 struct Watch {
     group: GroupName,
     members: Vec<Address>,
+    /// The number of changes of all groups up to then.
+    changes: u64,
 }
 
 impl Watch {
     fn new() -> Watch {
-        Watch { group: Group::Controllers.name(), members: Vec::new() }
+        Watch { group: Group::Controllers.name(), members: Vec::new(), changes: 0 }
     }
 }
 
@@ -201,6 +203,9 @@ impl RingMember {
     /// Tells the services of a change in Pacemaker's group, as if this member were in it.
     fn look_for_pacemaker(&mut self) -> Option<RingOutput> {
         let (watch, to) = (self.watch.as_mut()?, self.connection?);
+        if std::mem::replace(&mut watch.changes, self.member.group_changes()) == self.member.group_changes() {
+            return None;
+        }
         let mut members = self.member.in_group(&watch.group);
         members.retain(|process| process.node != self.member.node());
         if members == watch.members {

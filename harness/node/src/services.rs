@@ -51,6 +51,8 @@ pub(super) enum Writer {
 pub struct Services {
     pub(super) config: NodeConfig,
     pub(super) replica: Replica,
+    /// Set in a simulation.
+    pub(super) readings: Option<super::Readings>,
     pub(super) controller: Controller,
     pub(super) attributes: Attributes,
     pub(super) executor: Executor,
@@ -145,6 +147,7 @@ impl Services {
             fencer: Fencer::new(fencing),
             devices: fence::Devices::default(),
             replica,
+            readings: None,
             names,
             ring: None,
             ring_text: String::new(),

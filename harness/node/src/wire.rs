@@ -41,6 +41,9 @@ pub(super) const NEWEST: u32 = 2;
 /// The number that begins a [`Frame`], where an [`Envelope`] has its own number.
 const FRAMED: u32 = 4;
 
+/// The number of [`controller::Message::Invoke`] among the messages of controllers.
+const INVOKE: u32 = 11;
+
 /// One message of the cluster's group.
 #[derive(Clone, Debug, PartialEq)]
 #[expect(clippy::large_enum_variant, reason = "one at a time, and nearly all are of the largest kind")]
@@ -187,6 +190,20 @@ impl Message {
             _ => Err(Unread::Format),
         };
         (Some(stamp), message)
+    }
+
+    /// The stamp of a message that asks another node than `me` for an operation. Most messages of a large cluster do, and only their beginning is read.
+    pub(super) fn order_for_another(bytes: &[u8], me: u32) -> Option<Stamp> {
+        let (stamp, body) = match postcard::take_from_bytes::<(Stamp, u32)>(bytes).ok()? {
+            ((stamp, 0), body) => (stamp, body),
+            ((stamp, FRAMED), frame) => match postcard::from_bytes(frame).ok()? {
+                Frame { format: 2, kind: "controller", body } => (stamp, body),
+                _ => return None,
+            },
+            _ => return None,
+        };
+        let ((to, kind), _) = postcard::take_from_bytes::<(controller::Receiver, u32)>(body).ok()?;
+        (kind == INVOKE && matches!(to, controller::Receiver::Node(id) if id != me)).then_some(stamp)
     }
 
     fn decode_frame(bytes: &[u8], newest: u32) -> Result<Message, Unread> {

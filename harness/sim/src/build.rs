@@ -564,6 +564,7 @@ impl Builder {
                 name: name.clone(),
                 config,
                 node: None,
+                readings: hosts.first().map(|first: &Host| first.readings.clone()).unwrap_or_default(),
                 disk: Disk::new(lies),
                 is_pacemaker,
                 other_files: Disk::default(),

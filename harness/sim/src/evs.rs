@@ -5,6 +5,7 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::{NodeId, RingId};
 
@@ -73,6 +74,31 @@ type RingKey = (RingId, u32);
 /// Place of a message: its sequence number, and its number among the messages that this frame completes.
 type Place = (u32, u32);
 
+/// A set of messages: for each life of each sender the runs of their numbers, ascending. It grows only with the gaps.
+#[derive(Debug, Default)]
+struct Tokens(FxHashMap<(NodeId, u32), Vec<RangeInclusive<u32>>>);
+
+impl Tokens {
+    fn contains(&self, token: &Token) -> bool {
+        let runs = self.0.get(&(token.node, token.life)).map_or(&[][..], Vec::as_slice);
+        runs.get(runs.partition_point(|run| *run.end() < token.count)).is_some_and(|run| run.contains(&token.count))
+    }
+
+    /// Adds a message. Returns the highest number of its sender before, or `Err` if it is not new.
+    fn insert(&mut self, Token { node, life, count }: Token) -> Result<Option<u32>, ()> {
+        let runs = self.0.entry((node, life)).or_default();
+        let (highest, at) = (runs.last().map(|run| *run.end()), runs.partition_point(|run| *run.end() < count));
+        if runs.get(at).is_some_and(|run| run.contains(&count)) {
+            return Err(());
+        }
+        match runs[..at].last_mut() {
+            Some(run) if *run.end() + 1 == count => *run = *run.start()..=count,
+            _ => runs.insert(at, count..=count),
+        }
+        Ok(highest)
+    }
+}
+
 #[derive(Debug, Default)]
 struct Watched {
     life: u32,
@@ -83,14 +109,13 @@ struct Watched {
     transitional: Option<ConfigurationChange>,
     highest_seq: u64,
     last_place: Option<(RingKey, Place)>,
-    delivered: FxHashSet<Token>,
+    delivered: Tokens,
     /// Messages of the current configuration, including those after the transitional change; and how many came before that.
     in_configuration: Vec<Token>,
     before_transition: usize,
     submitted: u32,
     /// Whether it joined in the middle of the present configuration.
     late: bool,
-    last_count: FxHashMap<(NodeId, u32), u32>,
 }
 
 /// What a node delivered in a ring before it went on to the next one.
@@ -136,7 +161,7 @@ pub struct Evs {
     stable: Vec<(RingKey, Token)>,
     seen_stable: FxHashSet<(RingKey, Token)>,
     /// The messages that each node delivered in each ring, including those after the transitional change, and the nodes that crashed as members.
-    accounted: FxHashMap<(RingKey, NodeId), FxHashSet<Token>>,
+    accounted: FxHashMap<(RingKey, NodeId), Tokens>,
     crashed: BTreeSet<(RingKey, NodeId)>,
     deliveries: u64,
     configurations: u64,
@@ -234,10 +259,9 @@ impl Evs {
         let Some(cause) = self.submitted_after.get(&token) else {
             return fail(8, format!("{token:?} was never submitted"));
         };
-        if !watched.delivered.insert(token) {
+        let Ok(last) = watched.delivered.insert(token) else {
             return fail(7, format!("{token:?} delivered twice"));
-        }
-        let last = watched.last_count.insert((token.node, token.life), token.count);
+        };
         if last.is_some_and(|last| last >= token.count) {
             return fail(9, format!("{token:?} delivered after number {last:?} of the same sender"));
         }
@@ -268,7 +292,8 @@ impl Evs {
                 self.stable.push((key, token));
             }
         }
-        self.accounted.entry((key, node)).or_default().insert(token);
+        // An earlier life of the node may have delivered it.
+        let _ = self.accounted.entry((key, node)).or_default().insert(token);
         Ok(())
     }
 
@@ -431,5 +456,28 @@ impl Evs {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 64, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn runs_hold_what_a_set_holds(added in prop::collection::vec((0..2_u32, 0..24_u32), 0..40)) {
+            let token = |(life, count)| Token { node: NodeId(1), life, count };
+            let (mut runs, mut set) = (Tokens::default(), BTreeSet::new());
+            for (life, count) in added {
+                let highest = set.range((life, 0)..(life + 1, 0)).next_back().map(|&(_, count)| count);
+                prop_assert_eq!(runs.insert(token((life, count))), set.insert((life, count)).then_some(highest).ok_or(()));
+            }
+            for any in (0..2).flat_map(|life| (0..25).map(move |count| (life, count))) {
+                prop_assert_eq!(runs.contains(&token(any)), set.contains(&any));
+            }
+        }
     }
 }

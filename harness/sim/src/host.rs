@@ -5,7 +5,7 @@ use super::parts::Waiting;
 use super::replicated::Copies;
 use super::tampering::Tampering;
 use super::{Clock, Disk, pacemaker};
-use harness_node::{Node, NodeConfig, Stored};
+use harness_node::{Node, NodeConfig, Readings, Stored};
 use std::collections::VecDeque;
 use std::time::Duration;
 
@@ -26,6 +26,8 @@ pub(super) struct Host {
     pub(super) name: String,
     pub(super) config: NodeConfig,
     pub(super) node: Option<Box<Node>>,
+    /// Shared by all hosts.
+    pub(super) readings: Readings,
     pub(super) disk: Disk,
     /// Whether the software that was started last stands for Pacemaker.
     pub(super) is_pacemaker: bool,
@@ -99,7 +101,8 @@ impl Host {
         self.life = Some(config.life);
         config.epoch = self.epoch();
         let stored = Stored::read(|name| self.disk.read(name).map(<[u8]>::to_vec), self.disk.names());
-        self.node = Some(Box::new(Node::new(config, stored, self.clock.local(now))?));
+        let node = self.node.insert(Box::new(Node::new(config, stored, self.clock.local(now))?));
+        node.parts().1.share_readings(self.readings.clone());
         if let Some(tampering) = &mut self.tampering {
             tampering.starts();
         }

@@ -3,6 +3,7 @@
 use super::NodeIx;
 use super::evs::{Event, Evs, Token, Violation};
 use harness_node::Order;
+use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use totem_core::wire::NodeId;
 
@@ -10,7 +11,7 @@ use totem_core::wire::NodeId;
 #[derive(Debug, Default)]
 pub(super) struct TotalOrder {
     evs: Evs,
-    lives: BTreeMap<(u32, u32), u32>,
+    lives: FxHashMap<(u32, u32), u32>,
     /// The ids of new machines. The others count from 1.
     ids: BTreeMap<NodeIx, u32>,
 }

@@ -18,6 +18,8 @@ pub struct Process {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Processes {
     list: Vec<Process>,
+    /// How often the list may have changed.
+    pub(super) changes: u64,
 }
 
 impl Processes {
@@ -29,6 +31,12 @@ impl Processes {
         self.range(process).any(|p| p.group == process.group)
     }
 
+    /// Whether a node has a process in a group.
+    pub(super) fn has_member(&self, node: NodeId, group: &GroupName) -> bool {
+        let from = self.list.partition_point(|p| p.node < node);
+        self.list[from..].iter().take_while(|p| p.node == node).any(|p| p.group == *group)
+    }
+
     fn range(&self, process: &Process) -> impl Iterator<Item = &Process> {
         let key = (process.node, process.pid);
         let from = self.list.partition_point(|p| (p.node, p.pid) < key);
@@ -38,16 +46,19 @@ impl Processes {
     pub(super) fn insert(&mut self, process: Process) {
         let at = self.list.partition_point(|p| (p.node, p.pid) <= (process.node, process.pid));
         self.list.insert(at, process);
+        self.changes += 1;
     }
 
     pub(super) fn remove(&mut self, process: &Process) {
         self.list.retain(|p| p != process);
+        self.changes += 1;
     }
 
     /// Removes the processes of these nodes, and returns them in list order.
     pub(super) fn remove_nodes(&mut self, nodes: &[NodeId]) -> Vec<Process> {
         let (gone, kept) = std::mem::take(&mut self.list).into_iter().partition(|p| nodes.contains(&p.node));
         self.list = kept;
+        self.changes += 1;
         gone
     }
 

@@ -260,6 +260,11 @@ impl Groups {
         self.processes.in_group(group).map(address).collect()
     }
 
+    /// A number that changes whenever the members of any group do.
+    pub(crate) fn changes(&self) -> u64 {
+        self.processes.changes
+    }
+
     /// All processes of all groups in the order in which tools list them.
     pub fn listing(&self) -> Vec<Process> {
         self.processes.listing()
@@ -298,7 +303,7 @@ impl Groups {
         if !self.connections.iter().any(|c| c.hears(&group)) {
             return;
         }
-        if !self.processes.in_group(&group).any(|p| p.node == node) {
+        if !self.processes.has_member(node, &group) {
             let text = "Unknown node -> we will not deliver message";
             self.outputs.push_back(Output::Log(LogLine::new(Level::Warning, SUBSYSTEM, text)));
             return;

@@ -391,6 +391,11 @@ impl Member {
         self.groups.membership(group)
     }
 
+    /// A number that changes whenever the answer of [`Member::in_group`] does, for any group. It is 0 while all are empty since the start.
+    pub fn group_changes(&self) -> u64 {
+        self.groups.changes()
+    }
+
     /// Calls the group service itself, for processes with several clients, and for tools.
     pub fn with_groups<T>(&mut self, f: impl FnOnce(&mut Groups) -> T) -> T {
         let result = f(&mut self.groups);

@@ -146,7 +146,9 @@ impl Driver<'_> {
             Some(reader) => Box::new(move || reader()),
             None => {
                 let read = (self.reread)();
-                Box::new(|| read.map(|config| Reread { config, remarks: Vec::new(), risks: Vec::new(), text: Vec::new() }))
+                Box::new(|| {
+                    read.map(|config| Reread { config, remarks: Vec::new(), risks: Vec::new(), text: Vec::new() })
+                })
             }
         };
         let tell = self.rereading.tell.clone();

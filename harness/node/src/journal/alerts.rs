@@ -19,7 +19,8 @@ impl AlertSentences {
     pub(crate) fn take(&mut self, event: &Event, time: i64) {
         let Some(entry) = happening(event) else { return };
         let episode = self.teller.take(&Entry { time, ..entry });
-        let episode = episode.filter(|episode| episode.severity <= Severity::Warning || episode.sentence.key == "node-left");
+        let episode =
+            episode.filter(|episode| episode.severity <= Severity::Warning || episode.sentence.key == "node-left");
         self.last = episode.map(|episode| episode.sentence);
     }
 

@@ -255,7 +255,11 @@ impl Teller {
         match why {
             Why::Failed { episode, .. } => {
                 let again = back(if stays { "again-there" } else { "again-elsewhere" });
-                Episode { severity: Severity::Warning, sentence: again.with("failure", Word::Part(episode.sentence)), ..episode }
+                Episode {
+                    severity: Severity::Warning,
+                    sentence: again.with("failure", Word::Part(episode.sentence)),
+                    ..episode
+                }
             }
             Why::Stopped(number) if entry.time - time < SOON => {
                 let sentence = self.with_cause(time, back(if stays { "restarted" } else { "moved" }));

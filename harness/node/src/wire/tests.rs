@@ -35,6 +35,22 @@ fn every_kind_comes_back_in_every_format() {
     }
 }
 
+#[test]
+fn only_operations_of_other_nodes_are_left_unread() {
+    let mut orders = 0;
+    for (format, (kind, envelope)) in (OLDEST..=NEWEST).flat_map(|f| samples().into_iter().map(move |s| (f, s))) {
+        let receiver = match envelope {
+            Envelope::Controller(controller::Receiver::Node(id), controller::Message::Invoke { .. }) => Some(id),
+            _ => None,
+        };
+        let bytes = Message::First(envelope).encode(STAMP, format);
+        assert_eq!(Message::order_for_another(&bytes, 99), receiver.map(|_| STAMP), "{kind} in format {format}");
+        assert_eq!(receiver.and_then(|me| Message::order_for_another(&bytes, me)), None);
+        orders += usize::from(receiver.is_some());
+    }
+    assert!(orders >= 2);
+}
+
 /// Reads as commit 4bdb6c3 does: new kinds must fail there, and nothing else.
 #[test]
 fn the_first_release_passes_over_what_is_new() {

@@ -41,7 +41,7 @@ fn is_of_node_state(change: &CibChange) -> bool {
 /// plan: some agents write them each time.
 fn may_help(change: &CibChange) -> bool {
     let configured = change.path.strip_prefix("/cib/configuration").is_some_and(|rest| !rest.starts_with("/nodes"));
-    configured || change.path.contains("/tickets")
+    configured || change.path.starts_with("/cib/status/tickets")
 }
 
 /// Whether a change is one of attributes that say what must not be started any more.
@@ -70,7 +70,9 @@ impl Controller {
             epoch: version("epoch"),
             num_updates: version("num_updates"),
         };
-        let touches = |part: &str| changes.iter().any(|c| c.path.contains(part));
+        let touches = |part: &str| {
+            changes.iter().filter_map(|c| c.path.strip_prefix("/cib/configuration")).any(|rest| rest.contains(part))
+        };
         // Every patch modifies the root, because of its version.
         let root = |c: &CibChange| c.path == "/cib" && c.kind != ChangeKind::Modify;
         let whole = patch.is_none() || changes.iter().any(|c| root(c) || c.path == "/cib/configuration");
@@ -140,9 +142,8 @@ impl Controller {
     pub(super) fn note_stale_nodes(&mut self, doc: &Document) {
         let stale = |entry| {
             let id = doc.id(entry)?;
-            self.peers.named(doc.attr(entry, "uname")?)?;
             let known = id.parse().is_ok_and(|id| self.peers.get(id).is_some());
-            (!known).then(|| id.to_owned())
+            (!known && self.peers.named(doc.attr(entry, "uname")?).is_some()).then(|| id.to_owned())
         };
         self.stale_nodes = entries(doc).filter_map(stale).collect();
     }
@@ -296,19 +297,19 @@ impl Controller {
     }
 }
 
-/// The id in `/node_state[@id='ID']` of a path.
+/// The id in `/cib/status/node_state[@id='ID']`, with which a path begins.
 pub(super) fn node_state_of(path: &str) -> Option<&str> {
-    id_after(path, "/node_state[@id=")
+    quoted(path.strip_prefix("/cib/status/node_state[@id=")?)
 }
 
 /// The last `[@id='ID']` of a path.
 fn last_id(path: &str) -> Option<&str> {
-    path.rfind("[@id=").and_then(|at| id_after(&path[at..], "[@id="))
+    quoted(path.rsplit_once("[@id=")?.1)
 }
 
-fn id_after<'a>(path: &'a str, mark: &str) -> Option<&'a str> {
-    let rest = &path[path.find(mark)? + mark.len()..];
-    let quote = rest.chars().next()?;
-    let rest = &rest[1..];
-    rest.find(quote).map(|end| &rest[..end])
+/// What stands between the first character of a text and the next of that kind.
+fn quoted(text: &str) -> Option<&str> {
+    let mut rest = text.chars();
+    let quote = rest.next()?;
+    rest.as_str().split_once(quote).map(|(inside, _)| inside)
 }

@@ -325,8 +325,9 @@ pub(crate) struct Remembered {
     pub(crate) agent: Primitive,
     /// The resource that contains it.
     pub(crate) container: Option<String>,
-    pub(crate) last: Option<Record>,
-    pub(crate) last_failure: Option<Record>,
+    /// Boxed, because there is a history for each resource on each remote node.
+    pub(crate) last: Option<Box<Record>>,
+    pub(crate) last_failure: Option<Box<Record>>,
     /// Newest first.
     pub(crate) recurring: Vec<Record>,
     pub(crate) last_call: i64,
@@ -361,13 +362,13 @@ impl Remembered {
             return;
         }
         if record.is_failed() {
-            self.last_failure = Some(record.clone());
+            self.last_failure = Some(Box::new(record.clone()));
         } else if operation.interval_ms == 0 {
             if matches!(operation.task.as_str(), "start" | "reload" | "reload-agent" | "monitor") {
                 self.stop_parameters =
                     operation.parameters.iter().filter(|(n, _)| !n.starts_with("CRM_meta_")).cloned().collect();
             }
-            self.last = Some(record.clone());
+            self.last = Some(Box::new(record.clone()));
         }
         if operation.interval_ms > 0 {
             self.recurring.retain(|r| !same(r));
@@ -409,11 +410,11 @@ impl Remembered {
         origin: &str,
     ) {
         let element = Self::write_resource(&self.agent, resource, self.container.as_deref(), doc, parent);
-        let last = in_flight.or(self.last.as_ref());
+        let last = in_flight.or(self.last.as_deref());
         // The entry of a running operation has the id of the last result, except that a migration has its own.
         let own_id = in_flight.is_some_and(|r| r.operation.task.starts_with("migrate"));
-        let before = self.last.as_ref().filter(|_| own_id);
-        for record in self.last_failure.iter().chain(before).chain(last).chain(&self.recurring) {
+        let before = self.last.as_deref().filter(|_| own_id);
+        for record in self.last_failure.as_deref().into_iter().chain(before).chain(last).chain(&self.recurring) {
             record.write(doc, element, node, origin);
         }
     }

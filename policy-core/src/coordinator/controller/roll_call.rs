@@ -46,8 +46,10 @@ impl Controller {
                 || free.contains(id) && self.peers.get(*id).is_some_and(Peer::is_active)
         };
         // Without quorum its election starts nothing and fences nobody, and only a coordinator can stop what runs here.
-        let alone = self.am_active() && self.peers.active() == 1 && !self.quorate && !self.options.ignores_quorum;
-        if (self.shutting_down && alone) || (!listed.is_empty() && listed.iter().all(there)) {
+        let alone = || self.am_active() && self.peers.active() == 1 && !self.quorate && !self.options.ignores_quorum;
+        if (self.shutting_down && alone())
+            || (free.len() + 1 >= listed.len() && !listed.is_empty() && listed.iter().all(there))
+        {
             self.roll_call.free.clear();
             self.timers.insert(Timer::Dc, now);
         }

@@ -1,0 +1,78 @@
+//! Lets the nodes of one process read a request for the CIB once between them. Reading it depends on its bytes alone, so each node does what it would do
+//! without this. In a simulation of many members it is a fifth of the work.
+
+use super::Services;
+use cib_core::replica::{MemberId, Message, MessageError};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// So many bytes of messages are kept; then all are forgotten. The members of a ring get a message at nearly the same time.
+const KEPT: usize = 256 << 10;
+
+/// The latest messages between copies of the CIB, by their bytes. Clones share them.
+#[derive(Clone, Debug, Default)]
+#[doc(hidden)]
+pub struct Readings(Arc<Mutex<Kept>>);
+
+#[derive(Debug, Default)]
+struct Kept {
+    messages: BTreeMap<Vec<u8>, Arc<Message>>,
+    bytes: usize,
+}
+
+impl Readings {
+    /// The message of these bytes, which `decode` reads unless it is known.
+    fn of(
+        &self,
+        bytes: Vec<u8>,
+        decode: impl FnOnce(&[u8]) -> Result<Message, MessageError>,
+    ) -> Result<Arc<Message>, MessageError> {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(message) = kept.messages.get(&bytes) {
+            return Ok(Arc::clone(message));
+        }
+        let message = Arc::new(decode(&bytes)?);
+        if kept.bytes > KEPT {
+            *kept = Kept::default();
+        }
+        kept.bytes += bytes.len();
+        kept.messages.insert(bytes, Arc::clone(&message));
+        Ok(message)
+    }
+}
+
+impl Services {
+    /// Lets this node share what it reads with others of the same process.
+    #[doc(hidden)]
+    pub fn share_readings(&mut self, readings: Readings) {
+        self.readings = Some(readings);
+    }
+
+    /// Gives a message of another copy, or of this one, to the copy of the CIB.
+    pub(super) fn hear_copy(&mut self, now: Duration, from: MemberId, bytes: Vec<u8>) -> Result<(), MessageError> {
+        let Some(readings) = &self.readings else { return self.replica.handle_message(now, from, &bytes) };
+        let message = readings.of(bytes, |bytes| self.replica.decode(bytes))?;
+        self.replica.handle_decoded(now, from, &message);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_bytes_are_read_once_and_not_kept_for_ever() {
+        let readings = Readings::default();
+        let read = |number| {
+            let bytes = Message::Stored { round: 1, origin: MemberId(1), number }.encode();
+            readings.clone().of(bytes, |bytes| Message::decode(bytes, 1000)).unwrap()
+        };
+        let first = read(0);
+        assert!(matches!(*read(1), Message::Stored { number: 1, .. }));
+        assert!(Arc::ptr_eq(&first, &read(0)));
+        (2..10_000).for_each(|number| drop(read(number)));
+        assert!(!Arc::ptr_eq(&first, &read(0)));
+    }
+}
