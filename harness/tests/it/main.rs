@@ -18,6 +18,7 @@ mod elements;
 #[cfg(feature = "shell")]
 mod local_time;
 #[cfg(feature = "shell")]
+mod many_members;
 mod node_control;
 #[cfg(feature = "drive")]
 mod node_disk;

@@ -7,6 +7,7 @@ struct Net {
     now: Duration,
     writes: Vec<(NodeId, Vec<CibWrite>)>,
     answers: Vec<(u64, bool)>,
+    sent: usize,
 }
 
 impl Net {
@@ -15,7 +16,7 @@ impl Net {
         let managers = (1..=nodes)
             .map(|id| Attributes::new(id, &format!("n{id}"), Duration::from_secs(u64::from(100 - id)), start))
             .collect();
-        let mut net = Net { managers, now: Duration::from_secs(10), writes: Vec::new(), answers: Vec::new() };
+        let mut net = Net { managers, now: Duration::from_secs(10), writes: Vec::new(), answers: Vec::new(), sent: 0 };
         let all: Vec<_> = (1..=nodes).map(|id| (id, format!("n{id}"))).collect();
         for manager in &mut net.managers {
             manager.handle_group(net.now, &all, &[]);
@@ -44,6 +45,7 @@ impl Net {
             if wire.is_empty() {
                 return;
             }
+            self.sent += wire.len();
             for (from, message) in wire {
                 for manager in &mut self.managers {
                     manager.handle_message(self.now, from, message.clone());
@@ -83,6 +85,29 @@ fn one_writer_writes_once() {
     assert_eq!(net.writes[0].0, 1);
     net.ask(1, Request::update("A", Some("111"), "n3"));
     assert_eq!(net.writes.len(), 1, "unchanged values are not written again");
+}
+
+#[test]
+fn many_writers_that_meet_exchange_their_values_with_few_messages() {
+    let mut net = Net::new(0);
+    let all: Vec<_> = (1..=40).map(|id| (id, format!("n{id}"))).collect();
+    for (id, name) in &all {
+        let mut alone = Net::new(0);
+        alone.managers.push(Attributes::new(*id, name, Duration::from_secs(u64::from(id * 7 % 41)), net.now));
+        alone.managers[0].handle_group(net.now, &[(*id, name.clone())], &[]);
+        alone.ask(0, Request::update("A", Some(name), name));
+        assert!(alone.managers[0].is_writer());
+        net.managers.append(&mut alone.managers);
+    }
+    for manager in &mut net.managers {
+        let others: Vec<_> = all.iter().filter(|(id, _)| *id != manager.me).cloned().collect();
+        manager.handle_group(net.now, &others, &[]);
+    }
+    net.settle();
+    net.pass(2);
+    assert_eq!(net.managers.iter().filter(|m| m.is_writer()).count(), 1);
+    assert!((0..40).all(|node| all.iter().all(|(_, name)| net.value(node, "A", name) == Some(name))));
+    assert!(net.sent < 40 * 20, "{} messages", net.sent);
 }
 
 #[test]
