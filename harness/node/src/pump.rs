@@ -30,8 +30,21 @@ const LAST_WORDS: Duration = Duration::from_millis(500);
 impl Services {
     /// Takes the next output of the ring member, other than datagrams.
     pub fn handle_ring(&mut self, now: Duration, output: member::Output) {
-        self.take_ring(now, output);
-        self.pump(now);
+        if !self.passes_by(&output) {
+            self.take_ring(now, output);
+            self.pump(now);
+        }
+    }
+
+    /// Whether an output is an order for another node, which concerns no part of this one. Most messages of a large cluster are.
+    fn passes_by(&mut self, output: &member::Output) -> bool {
+        let member::Output::Message { group, from, ring, seq, payload, .. } = output else { return false };
+        let stamp = Message::order_for_another(payload, self.config.id).filter(|_| Group::named(group).is_none());
+        if stamp.is_some() {
+            self.note_delivery(from.0, *ring, *seq, stamp);
+            self.stays.heard(from.0);
+        }
+        stamp.is_some()
     }
 
     /// An agent's run has ended.
@@ -199,10 +212,6 @@ impl Services {
     }
 
     fn ordered(&mut self, now: Duration, from: NodeId, ring: RingId, seq: u32, payload: &[u8]) {
-        if let Some(stamp) = Message::order_for_another(payload, self.config.id) {
-            self.note_delivery(from, ring, seq, Some(stamp));
-            return self.stays.heard(from);
-        }
         let (stamp, message) = Message::decode(payload, *self.config.formats.end());
         self.note_delivery(from, ring, seq, stamp);
         if let Some(envelope) = self.read(now, from, stamp, message) {

@@ -150,6 +150,12 @@ impl Services {
         self.planning.last.as_ref()
     }
 
+    /// Lets go of that plan, which in a large cluster is as large as the CIB.
+    #[doc(hidden)]
+    pub fn forget_plan(&mut self) {
+        self.planning.last = None;
+    }
+
     /// The status display, as `crm_mon` shows it, from this node's copy of the CIB; or the reason why there is none.
     pub fn status_text(&self, now: Duration) -> String {
         let cib = match prepare(self.cib().clone()) {

@@ -192,7 +192,7 @@ impl Message {
         (Some(stamp), message)
     }
 
-    /// The stamp of a message that asks another node than `me` for an operation. Most messages of a large cluster do, and only their beginning is read.
+    /// The stamp of a message that asks another node than `me` for an operation. Only its beginning is read.
     pub(super) fn order_for_another(bytes: &[u8], me: u32) -> Option<Stamp> {
         let (stamp, body) = match postcard::take_from_bytes::<(Stamp, u32)>(bytes).ok()? {
             ((stamp, 0), body) => (stamp, body),

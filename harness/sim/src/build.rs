@@ -579,7 +579,6 @@ impl Builder {
                     0
                 }),
                 calendar_off: 0,
-                wakes_at: None,
                 power: Power::Booting,
                 boot: 0,
                 life: None,
@@ -604,6 +603,7 @@ impl Builder {
             past: super::snapshots::Past::of(self.clone()),
             now: Duration::ZERO,
             rng,
+            alarms: super::alarms::Alarms::new(hosts.len()),
             hosts,
             remotes: self.remotes.iter().map(|(n, c)| RemoteHost::new(n, c.as_deref())).collect(),
             remote_index: super::remote::RemoteIndex::of(self.remotes.iter().map(|(name, _)| name)),

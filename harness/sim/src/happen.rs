@@ -255,7 +255,7 @@ impl Simulation {
     /// Removes a node's software. Returns the sequence of its last ring.
     fn software_gone(&mut self, at: NodeIx) -> u64 {
         let sequence = self.hosts[at].node.take().map_or(0, |node| node.member().status().ring.ring.seq);
-        self.hosts[at].wakes_at = None;
+        self.alarms.set(at, None);
         self.hosts[at].waiting = Waiting::default();
         self.hosts[at].boot += 1;
         self.hosts[at].paused = None;
@@ -343,6 +343,7 @@ impl Simulation {
             Event::Pause(name, span) => self.on_node(&name, &text, |s, at| {
                 if s.hosts[at].power == Power::On && s.hosts[at].paused.is_none() {
                     s.hosts[at].paused = Some(VecDeque::new());
+                    s.set_alarm(at);
                     s.check.flights.stands_still(s.now, &s.hosts[at].name, true);
                     let boot = s.hosts[at].boot;
                     s.schedule(s.now + span, Happening::Resume { node: at, boot, told: true });
@@ -375,7 +376,7 @@ impl Simulation {
                 #[cfg(feature = "programs")]
                 s.programs_look_again(at);
                 s.check.flights.disturb(s.now, &s.hosts[at].name);
-                s.hosts[at].refresh();
+                s.set_alarm(at);
             }),
             Event::Calendar(name, seconds) => self.on_node(&name, &text, |s, at| {
                 let host = &mut s.hosts[at];

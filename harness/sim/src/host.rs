@@ -45,7 +45,6 @@ pub(super) struct Host {
     pub(super) life: Option<u32>,
     /// How wrong the calendar is, in seconds.
     pub(super) calendar_off: i64,
-    pub(super) wakes_at: Option<Duration>,
     /// Whether it was stopped to install another release, and starts again.
     pub(super) installing: bool,
     /// Whether its node runs with the memory of a snapshot. What it believes is not judged, only what it does to others.
@@ -66,15 +65,11 @@ impl Host {
         self.node.as_deref().filter(|_| !self.reverted)
     }
 
-    /// Virtual time of its next timer, from [`Host::refresh`].
+    /// Virtual time of its next timer.
     pub(super) fn wakes_at(&self) -> Option<Duration> {
-        self.wakes_at.filter(|_| self.paused.is_none())
-    }
-
-    /// Call this after every input to the node, and when its clock has changed.
-    pub(super) fn refresh(&mut self) {
         let local = self.node.as_ref().and_then(|n| n.poll_timeout());
-        self.wakes_at = local.map(|local| self.clock.virtual_time(local)).into_iter().chain(self.waiting.due()).min();
+        let due = local.map(|local| self.clock.virtual_time(local)).into_iter().chain(self.waiting.due()).min();
+        due.filter(|_| self.paused.is_none())
     }
 
     /// Calendar time at the origin of the simulation's time, according to this machine.

@@ -133,6 +133,7 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
+mod alarms;
 mod availability;
 mod build;
 mod check;
@@ -293,6 +294,7 @@ pub struct Simulation {
     now: Duration,
     rng: ChaCha8Rng,
     hosts: Vec<Host>,
+    alarms: alarms::Alarms,
     remotes: Vec<remote::RemoteHost>,
     remote_index: remote::RemoteIndex,
     /// Connections of nodes to remote hosts.
@@ -454,10 +456,8 @@ impl Simulation {
                 return first;
             }
         }
-        for (node, host) in self.hosts.iter().enumerate() {
-            if let Some(at) = host.wakes_at() {
-                consider(at, Next::Node(node));
-            }
+        if let Some((at, node)) = self.alarms.first() {
+            consider(at, Next::Node(node));
         }
         if let Some((at, remote)) = self.remote_wakes_at() {
             consider(at, Next::Remote(remote));

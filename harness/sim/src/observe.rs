@@ -94,6 +94,9 @@ impl Simulation {
         Checker::coordinators(&mut self.check, now, &self.hosts, at);
         Checker::copies(&mut self.check, now, &self.hosts, at);
         Checker::conduct(&mut self.check, now, &self.hosts, at);
+        if let Some(node) = &mut self.hosts[at].node {
+            node.parts().1.forget_plan();
+        }
     }
 
     /// Reports when a node that is up is no longer the coordinator.

@@ -325,6 +325,7 @@ impl Simulation {
             self.check.flights.stands_still(self.now, &host.name, true);
             let boot = host.boot;
             self.schedule(self.now + stood, Happening::Wakes { node: at, boot, stood });
+            self.set_alarm(at);
         }
     }
 }

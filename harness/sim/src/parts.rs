@@ -166,7 +166,12 @@ impl Simulation {
                 break;
             }
         }
-        self.hosts[at].refresh();
+        self.set_alarm(at);
+    }
+
+    /// Call this after every input to a node, when its clock has changed, and when it begins to hang.
+    pub(super) fn set_alarm(&mut self, at: NodeIx) {
+        self.alarms.set(at, self.hosts[at].wakes_at());
     }
 
     fn drain_ring(&mut self, at: NodeIx) {
