@@ -86,6 +86,11 @@ impl Document {
         out
     }
 
+    /// Appends the name and attributes of the element `n` to `out`, as `<name a="1"` without the end of the tag: for those who lay out a document themselves.
+    pub fn write_open_tag(&self, n: XmlNode, out: &mut String) {
+        self.write_tag(n, &WriteOptions::default(), out);
+    }
+
     /// Writes `n` and everything below it to `out`.
     pub(crate) fn write_to<S: Sink>(&self, n: XmlNode, options: &WriteOptions<'_>, out: &mut S) {
         let (mut at, mut level) = (n.0, options.level);

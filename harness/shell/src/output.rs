@@ -256,7 +256,7 @@ fn quoted(word: &str) -> String {
 /// Escapes control characters outside of ASCII, which a terminal could obey.
 fn harmless(xml: String) -> String {
     let acts = |c: char| matches!(c, '\u{80}'..='\u{9F}');
-    if !xml.contains(acts) {
+    if xml.is_ascii() || !xml.contains(acts) {
         return xml;
     }
     let mut text = String::with_capacity(xml.len() + 8);
@@ -269,19 +269,15 @@ fn harmless(xml: String) -> String {
 /// Writes each element on its own line. An element with a text is on one line with it, so that no space is added to the text.
 fn write(document: &Document, element: XmlNode, level: usize, out: &mut String) {
     let indent = "  ".repeat(level);
-    let bare = {
-        let copy = document.attrs(element).fold(Document::new(document.name(element)), |mut copy, (name, value)| {
-            let root = copy.root();
-            copy.set_attr(root, name, value);
-            copy
-        });
-        harmless(copy.write_node(copy.root(), Style::Compact))
-    };
-    let Some(first) = document.first_node(element) else {
-        out.push_str(&format!("{indent}{bare}\n"));
-        return;
-    };
-    out.push_str(&format!("{indent}{}>", bare.trim_end_matches("/>")));
+    out.push_str(&indent);
+    let start = out.len();
+    document.write_open_tag(element, out);
+    if !out[start..].is_ascii() {
+        let tag = out.split_off(start);
+        out.push_str(&harmless(tag));
+    }
+    let Some(first) = document.first_node(element) else { return out.push_str("/>\n") };
+    out.push('>');
     let holds_text = matches!(document.kind(first), Kind::Text | Kind::Cdata);
     if !holds_text {
         out.push('\n');
@@ -295,7 +291,7 @@ fn write(document: &Document, element: XmlNode, level: usize, out: &mut String) 
         }
     }
     let indent = if holds_text { "" } else { &indent };
-    out.push_str(&format!("{indent}</{}>\n", document.name(element)));
+    out.extend([indent, "</", document.name(element), ">\n"]);
 }
 
 #[cfg(test)]
