@@ -23,6 +23,11 @@ use crate::patch::{Ordered, patch_set};
 use crate::schema;
 use crate::xml::Document;
 
+/// Copies are compared [`Config::check_after`] after a change for each so many of their elements ...
+const SMALL: usize = 2000;
+/// ... but at most so many times that.
+const LATEST: usize = 180;
+
 /// One member's copy of the cluster information base.
 #[derive(Debug)]
 pub struct Replica {
@@ -428,7 +433,7 @@ impl Replica {
             let writes =
                 rose || outcome.configuration || (request.operation.writes_through() && !is_of_status(request));
             self.unsaved |= writes;
-            self.check_at = Some(now + self.config.check_after);
+            self.check_later(now);
             if self.has_say() {
                 self.authority = self.sequence;
             }
@@ -502,7 +507,7 @@ impl Replica {
         if from != self.config.member || choice.owner != choice.keeper {
             self.adopt(from, Cib::from_document(document));
         }
-        self.check_at = Some(now + self.config.check_after);
+        self.check_later(now);
         self.synchronized(now, Some(from));
     }
 
@@ -541,6 +546,12 @@ impl Replica {
 
     // --- comparison while nothing changes
 
+    /// A digest reads the whole document. So a larger one is compared later, and comparisons take the same share of the time at every size.
+    fn check_later(&mut self, now: Duration) {
+        let times = (self.cib.table_len() / SMALL).clamp(1, LATEST) as u32;
+        self.check_at = Some(now + self.config.check_after.saturating_mul(times));
+    }
+
     fn check(&mut self, from: MemberId, version: crate::cib::Version, theirs: &str) {
         if self.phase != Phase::Synchronized || from == self.config.member || self.cib.version() != version {
             return;
@@ -557,4 +568,23 @@ fn is_of_status(request: &Request) -> bool {
     let Some(members) = request.input.as_ref().filter(|_| request.operation == Operation::Commit) else { return false };
     let within = |section: &str| section == "status" || section.starts_with("/cib/status/");
     members.children(members.root()).all(|member| members.attr(member, "cib_section").is_some_and(within))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_larger_document_is_compared_later() {
+        let compared_after = |entries: usize| {
+            let (mut replica, _) = Replica::recover(Config::new(MemberId(1), "n1"), &[], Duration::ZERO);
+            replica.handle_peers(Duration::ZERO, &[MemberId(1)]);
+            let status = Document::parse(&format!("<status>{}</status>", "<a/>".repeat(entries))).unwrap();
+            let request = Box::new(Request::new(Operation::Replace).section("status").input(status));
+            let message = Message::Request { origin: None, view: 0, number: 1, request };
+            replica.handle_decoded(Duration::ZERO, MemberId(1), &message);
+            replica.poll_timeout().map(|due| due.as_secs())
+        };
+        assert_eq!([1, 3000, 20_000].map(compared_after), [5, 5, 50].map(Some));
+    }
 }

@@ -102,7 +102,7 @@ pub struct Config {
     /// A number that is greater each time this member starts (the ring's stored sequence number will do): with it,
     /// requests stay unique across restarts.
     pub incarnation: u32,
-    /// How long after a change digests are compared. 5 s in released clusters.
+    /// How long after a change digests are compared. 5 s in released clusters. A large document waits that long for each 2,000 elements, up to 180 times.
     pub check_after: Duration,
     /// How many requests may wait while copies are being made equal. Further ones fail with `ECOMM` on all members
     /// alike.

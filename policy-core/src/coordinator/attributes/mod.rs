@@ -21,7 +21,7 @@ use std::time::Duration;
 
 /// The protocol of the specification, as the released managers number it ([CT-8.3]).
 const PROTOCOL: &str = "7";
-/// If more nodes join at once, the writer sends its table once to all, not to each of them.
+/// Up to so many nodes, the writer sends its table to each that joins, and each table is answered. Among more, one message stands for all.
 const SINGLY: usize = 8;
 
 /// What the driver has to do, in order.

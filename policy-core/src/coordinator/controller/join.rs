@@ -12,6 +12,9 @@ use cib_core::xml::Document;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+/// The entries of so many nodes that join are written one by one. More share a write, which every member validates and stores.
+const SINGLY: usize = 8;
+
 /// One round of offers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Round {
@@ -218,13 +221,11 @@ impl Controller {
             };
             results.push((id, result));
         }
-        // One write for all: each change of the configuration is validated and stored by every member.
-        let ids: Vec<NodeId> = results.iter().map(|(id, _)| *id).collect();
-        if !ids.is_empty() {
+        let together = if results.len() > SINGLY { results.len() } else { 1 };
+        for results in results.chunks(together) {
+            let ids: Vec<NodeId> = results.iter().map(|(id, _)| *id).collect();
             self.write(vec![self.nodes_write(&ids)], WriteEnd::Nothing);
-        }
-        for (id, result) in results {
-            self.send(Receiver::Node(id), result);
+            results.iter().for_each(|(id, result)| self.send(Receiver::Node(*id), result.clone()));
         }
     }
 
