@@ -425,6 +425,7 @@ impl Simulation {
         }
         self.now = self.now.max(at);
         self.steps += 1;
+        self.forget_plans();
         match next {
             Next::Queued => {
                 let Reverse(scheduled) = self.queue.pop().expect("it is the next");

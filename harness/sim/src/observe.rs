@@ -25,6 +25,8 @@ pub(super) struct Observer {
     /// The changes of the agents' world up to then.
     changes: u64,
     coordinators: BTreeSet<NodeIx>,
+    /// The nodes that have made a plan in this step.
+    planners: BTreeSet<NodeIx>,
 }
 
 impl Simulation {
@@ -94,8 +96,17 @@ impl Simulation {
         Checker::coordinators(&mut self.check, now, &self.hosts, at);
         Checker::copies(&mut self.check, now, &self.hosts, at);
         Checker::conduct(&mut self.check, now, &self.hosts, at);
-        if let Some(node) = &mut self.hosts[at].node {
-            node.parts().1.forget_plan();
+        if self.hosts[at].node.as_ref().is_some_and(|node| node.plan().is_some()) {
+            self.observer.planners.insert(at);
+        }
+    }
+
+    /// Lets go of the plans of the last step. They were checked, and whoever goes step by step has seen them.
+    pub(super) fn forget_plans(&mut self) {
+        while let Some(at) = self.observer.planners.pop_first() {
+            if let Some(node) = &mut self.hosts[at].node {
+                node.parts().1.forget_plan();
+            }
         }
     }
 
