@@ -28,6 +28,8 @@ pub(super) struct View {
     pub(super) age: Duration,
     /// Why there is nothing younger.
     pub(super) trouble: Option<String>,
+    /// Whether the source has had only a moment to answer since nobody looked.
+    pub(super) is_resumed: bool,
     /// Since when the cluster has had nothing to do.
     pub(super) rest: Option<Instant>,
 }
@@ -46,6 +48,8 @@ struct Seen {
     rest: Option<Instant>,
     /// When somebody looked last.
     asked: Instant,
+    /// When somebody last came back after a pause.
+    resumed: Option<Instant>,
     /// Whether somebody waits for the next look.
     awaited: bool,
     over: bool,
@@ -78,6 +82,7 @@ impl Watch {
             trouble: None,
             rest: None,
             asked: Instant::now(),
+            resumed: None,
             awaited: false,
             over: false,
         };
@@ -91,6 +96,9 @@ impl Watch {
     pub(super) fn view(&self, fresh: bool) -> View {
         let mut seen = self.shared.seen();
         let (begin, rested) = (Instant::now(), fresh || seen.asked.elapsed() > INTEREST);
+        if seen.asked.elapsed() > INTEREST {
+            seen.resumed = Some(begin);
+        }
         (seen.asked, seen.awaited) = (begin, seen.awaited || fresh);
         self.shared.turn.notify_all();
         let settled = |seen: &Seen| match seen.confirmed {
@@ -108,6 +116,7 @@ impl Watch {
             confirmed: seen.confirmed.map(|(time, _)| time),
             age: seen.confirmed.map_or(Duration::ZERO, |(_, at)| at.elapsed()),
             trouble: seen.trouble.clone(),
+            is_resumed: seen.resumed.is_some_and(|at| at.elapsed() < YOUNG),
             rest: seen.rest,
         }
     }
@@ -196,7 +205,8 @@ mod tests {
         let watch = Watch::begin(source.clone(), |_| {});
         assert!(watch.view(false).snapshot.is_some_and(|snapshot| snapshot.is_large()));
         watch.shared.seen().asked -= INTEREST * 2;
-        // After a wait for the look it would be old.
-        assert!(watch.view(false).is_young());
+        let view = watch.view(false);
+        // After a wait for the look it would be neither.
+        assert!(view.is_young() && view.is_resumed);
     }
 }

@@ -169,7 +169,11 @@ pub(super) fn node_state(node: &Node) -> Markup {
 
 /// Whose view the page shows, and of when [HC-9.3]. What is old says so.
 pub(super) fn view_line(view: &View) -> Markup {
-    let trouble = view.trouble.as_ref().map_or_else(|| t!("no-answer"), |trouble| texts::reason(trouble));
+    let trouble = match &view.trouble {
+        Some(trouble) => texts::reason(trouble),
+        None if view.is_resumed => t!("being-read"),
+        None => t!("no-answer"),
+    };
     let Some(snapshot) = &view.snapshot else {
         return html! { p.old #unknown role="alert" { (t!("nothing-known", reason = trouble)) } };
     };
