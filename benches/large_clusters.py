@@ -109,7 +109,8 @@ def console(member):
     beneath.expect("", lambda: member.says("cat /tmp/address"), "http")
     invitation = re.search(r"http\S+", member.says("cat /tmp/address"))[0]
     status = invitation.split("?")[0]
-    beneath.expect("", lambda: page(invitation)[0], "d0")
+    page(invitation)
+    beneath.expect("", lambda: page(status)[0], "d0")
     print(f"  {'the console':30} {statistics.median(page(status)[1] for _ in range(5)):.2f} s", flush=True)
     time.sleep(11)
     member.must(f"{PROGRAM} crm_attribute --name cluster-name --update renamed")
