@@ -167,9 +167,9 @@ impl Post {
     }
 
     fn tell(&self, input: Input) -> bool {
-        let told = self.inputs.send(input).is_ok();
+        let sent = self.inputs.send(input).is_ok();
         self.bell.iter().for_each(Bell::wake);
-        told
+        sent
     }
 
     /// Has something done; `false` if the loop has ended.
@@ -184,10 +184,10 @@ impl Post {
 
     /// Has something done, and answered.
     pub(super) async fn ask<T: Send + 'static>(&self, ask: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
-        let (tell, told) = oneshot::channel();
+        let (tell, answer) = oneshot::channel();
         // Whoever asked may have gone.
         self.order(move |core| _ = tell.send(ask(core)));
-        told.await.ok()
+        answer.await.ok()
     }
 
     pub(super) fn roster(&self) -> Arc<Roster> {
@@ -219,9 +219,9 @@ impl std::ops::Deref for Line {
 
 impl Drop for Line {
     fn drop(&mut self) {
-        let told = self.tell(Input::Alone);
+        let sent = self.tell(Input::Alone);
         // The loop itself drops the answers that nobody waits for.
-        if told
+        if sent
             && thread::current().id() != self.thread
             && let Ok(ended) = self.ended.get_mut()
         {
@@ -463,7 +463,7 @@ impl Core {
         );
     }
 
-    pub(super) fn told(&mut self, output: Output) -> Option<Job> {
+    pub(super) fn take_output(&mut self, output: Output) -> Option<Job> {
         match output {
             Output::Persist { ticket, write } => return Some(Job::State(ticket, write)),
             Output::Answer { request, outcome } => self.answered(request, outcome),
@@ -624,7 +624,7 @@ impl Engine {
         let ((bell, rung), rings) = (queues::orders()?, queues::orders()?);
         let inbox = Inbox::new(inputs, bell.clone());
         let post = Post { bell: Some(bell), ..Post::new(tell, shared.clone()) };
-        let (told, ring_stored) = (post.clone(), rings.0.clone());
+        let (from_disk, ring_stored) = (post.clone(), rings.0.clone());
         let disk = disk(Box::new(move |stored| {
             let done = match stored {
                 Stored::Ring(number) => {
@@ -635,7 +635,7 @@ impl Engine {
                 Stored::Failed(reason) => Err(reason),
             };
             // If the loop has ended, nobody asks any more.
-            told.tell(Input::Stored(done));
+            from_disk.tell(Input::Stored(done));
         }))?;
         let mut errands: Vec<Errand> = vec![Box::pin(names::follow(post.clone()))];
         if let Some((door, watchers)) = self.door.zip(core.config.watchers) {
@@ -761,7 +761,7 @@ impl Loop {
 
     fn carry_out(&mut self) {
         while let Some(output) = self.core.services.poll_output() {
-            if let Some(job) = self.core.told(output)
+            if let Some(job) = self.core.take_output(output)
                 && let Some(disk) = &self.disk
             {
                 disk.write(job);

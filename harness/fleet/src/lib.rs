@@ -117,7 +117,7 @@ pub use replicated::Replicated;
 pub use roster::ChangeError;
 #[cfg(feature = "sim")]
 #[doc(hidden)]
-pub use stepped::{Start, Stepped, Told};
+pub use stepped::{Effect, Start, Stepped};
 pub use store::StoreError;
 pub use totem_core::member::Difference;
 pub use totem_core::services::{

@@ -30,13 +30,13 @@ impl Home {
     /// Waits until this member's name leads to this machine.
     pub(super) async fn find(config: &Config) -> Result<Home, ConfigError> {
         let written = config.endpoints()?;
-        let (until, mut told) = (Instant::now() + OWN_NAME, None);
+        let (until, mut logged) = (Instant::now() + OWN_NAME, None);
         let (own, door) = loop {
             match own(config, &written[&config.name]).await {
                 Ok(found) => break found,
                 Err(error) if Instant::now() >= until => return Err(error),
-                Err(error) if told.as_ref() == Some(&error) => {}
-                Err(error) => config.tell(Level::Warn, &format!("{}; waiting for that", told.insert(error))),
+                Err(error) if logged.as_ref() == Some(&error) => {}
+                Err(error) => config.tell(Level::Warn, &format!("{}; waiting for that", logged.insert(error))),
             }
             sleep(AGAIN).await;
         };

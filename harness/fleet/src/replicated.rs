@@ -54,7 +54,7 @@ impl<S: Any> Replicated<S> {
     /// Looks at this member's copy, which may be older than what others have read, by as long as a message takes; on a member that is cut off, by as
     /// long as it has been. `None` when the member has left. It runs where `apply` does, and may take as long.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
-        let (name, (tell, told)) = (self.of.name.clone(), oneshot::channel());
+        let (name, (tell, answer)) = (self.of.name.clone(), oneshot::channel());
         let read = move |state: Option<&S>| _ = tell.send(state.map(read));
         self.of.fleet.line.order(move |core| {
             if !core.lanes.contains_key(&name) {
@@ -65,7 +65,7 @@ impl<S: Any> Replicated<S> {
             };
             core.in_lane(&name, Work::Read(Box::new(read)));
         });
-        told.await.ok().flatten()
+        answer.await.ok().flatten()
     }
 
     /// The same, with every change that was done before the question.

@@ -109,7 +109,7 @@ impl Core {
         for (waiting, why) in self.review.waiting.values_mut().zip(&waits) {
             if let Why::Held { token, .. } = why
                 && now >= waiting.since + LONG
-                && waiting.logged.replace(*token).is_none_or(|told| waiting.turn && told != *token)
+                && waiting.logged.replace(*token).is_none_or(|logged| waiting.turn && logged != *token)
             {
                 self.config.tell(Level::Info, &format!("{} waits: {why}", self.config.name));
             }

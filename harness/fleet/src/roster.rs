@@ -138,7 +138,7 @@ impl Roster {
     }
 
     /// What this process was told, and the fleet has decided: the others compare it with theirs.
-    fn told(&self) -> Result<NodeList, ConfigError> {
+    fn node_list(&self) -> Result<NodeList, ConfigError> {
         Plan::at(&self.config, self.addresses.clone()).map(|plan| NodeList::of(&plan.engine, &plan.ports))
     }
 
@@ -251,9 +251,9 @@ impl Core {
         self.changing.removed = false;
         let roster = self.roster.borrow().clone();
         // What cannot be was refused where it was asked for.
-        if let (Ok(plan), Ok(told)) = (roster.plan(), roster.told()) {
+        if let (Ok(plan), Ok(list)) = (roster.plan(), roster.node_list()) {
             self.orders.push(Order::Configure(Box::new(plan.engine), plan.ports));
-            self.orders.push(Order::Introduce(told));
+            self.orders.push(Order::Introduce(list));
         }
     }
 

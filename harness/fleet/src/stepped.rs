@@ -52,7 +52,7 @@ pub struct Start {
 
 /// What a member wants done.
 #[doc(hidden)]
-pub enum Told {
+pub enum Effect {
     /// Send a datagram.
     Transmit(SocketAddr, Bytes),
     /// Store the number of a ring.
@@ -69,7 +69,7 @@ pub struct Stepped {
     clock: Arc<AtomicU64>,
     /// Until it has left.
     running: Option<Box<Running>>,
-    outputs: VecDeque<Told>,
+    outputs: VecDeque<Effect>,
     lines: Arc<Lines>,
 }
 
@@ -189,8 +189,8 @@ impl Stepped {
     }
 
     #[doc(hidden)]
-    pub fn poll_output(&mut self) -> Option<Told> {
-        self.outputs.pop_front().or_else(|| self.lines.take().map(Told::Log))
+    pub fn poll_output(&mut self) -> Option<Effect> {
+        self.outputs.pop_front().or_else(|| self.lines.take().map(Effect::Log))
     }
 
     /// Does what is due, and what handles ask for. Returns whether they may have heard something.
@@ -224,7 +224,7 @@ impl Running {
         }
     }
 
-    fn settle(&mut self, now: Duration, outputs: &mut VecDeque<Told>) -> bool {
+    fn settle(&mut self, now: Duration, outputs: &mut VecDeque<Effect>) -> bool {
         if self.due.is_some_and(|due| due <= now) {
             self.handle_timeout(now);
         }
@@ -239,8 +239,8 @@ impl Running {
             let sent = core.with_services(|services| services.handle_member(now, member));
             while let Some(output) = core.with_services(Services::poll_output) {
                 any = true;
-                if let Some(Job::State(ticket, write)) = core.told(output) {
-                    outputs.push_back(Told::Write(ticket, write));
+                if let Some(Job::State(ticket, write)) = core.take_output(output) {
+                    outputs.push_back(Effect::Write(ticket, write));
                 }
             }
             while !core.orders.is_empty() {
@@ -281,11 +281,11 @@ impl Running {
     }
 
     /// The services hear what the ring has heard; the rest goes out.
-    fn pass_on(&mut self, now: Duration, outputs: &mut VecDeque<Told>) {
+    fn pass_on(&mut self, now: Duration, outputs: &mut VecDeque<Effect>) {
         while let Some(output) = self.member.poll_output() {
             match output {
-                Output::Transmit { to, datagram, .. } => outputs.push_back(Told::Transmit(to, datagram)),
-                Output::PersistRingSequence(number) => outputs.push_back(Told::Ring(number)),
+                Output::Transmit { to, datagram, .. } => outputs.push_back(Effect::Transmit(to, datagram)),
+                Output::PersistRingSequence(number) => outputs.push_back(Effect::Ring(number)),
                 other => self.core.with_services(|services| services.handle_output(now, &other)),
             }
         }

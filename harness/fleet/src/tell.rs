@@ -113,11 +113,14 @@ mod tests {
 
     #[test]
     fn the_ring_is_told_in_the_words_of_the_program() {
-        let told = |line| reworded(line, |node| format!("n{}", node.0 % 4));
-        assert_eq!(told("[KNET] host: 55571 has no active links").unwrap(), "n3 cannot be reached");
-        assert_eq!(told("[KNET] by the clock of host 6: it was paused").unwrap(), "by the clock of n2: it was paused");
-        assert_eq!(told("[KNET] node 5 has loaded other keys").unwrap(), "n1 has loaded another secret");
-        assert_eq!(told("[QUORUM] Members[2]: 5 6"), None);
-        assert_eq!(told("sockets cannot be read").unwrap(), "sockets cannot be read");
+        let worded = |line| reworded(line, |node| format!("n{}", node.0 % 4));
+        assert_eq!(worded("[KNET] host: 55571 has no active links").unwrap(), "n3 cannot be reached");
+        assert_eq!(
+            worded("[KNET] by the clock of host 6: it was paused").unwrap(),
+            "by the clock of n2: it was paused"
+        );
+        assert_eq!(worded("[KNET] node 5 has loaded other keys").unwrap(), "n1 has loaded another secret");
+        assert_eq!(worded("[QUORUM] Members[2]: 5 6"), None);
+        assert_eq!(worded("sockets cannot be read").unwrap(), "sockets cannot be read");
     }
 }

@@ -57,7 +57,7 @@ fn serve(core: &mut Core, inputs: &mpsc::Receiver<Input>) {
         }
         core.with_services(|services| services.handle_timeout(clock::now()));
         while let Some(output) = core.with_services(Services::poll_output) {
-            core.told(output);
+            core.take_output(output);
         }
         core.orders.clear();
         core.publish(clock::now());

@@ -35,9 +35,9 @@ impl Simulation {
             }
             Happening::Script(event) => self.event(*event),
             Happening::Release(step) => self.release(step),
-            Happening::Resume { node, boot, told } => {
+            Happening::Resume { node, boot, noted } => {
                 if self.hosts[node].boot == boot {
-                    self.resume(node, told);
+                    self.resume(node, noted);
                 }
             }
             Happening::Wakes { node, boot, stood } => {
@@ -74,11 +74,11 @@ impl Simulation {
         }
     }
 
-    fn resume(&mut self, node: NodeIx, told: bool) {
+    fn resume(&mut self, node: NodeIx, noted: bool) {
         let waiting = self.hosts[node].paused.take().unwrap_or_default();
         self.check.flights.stands_still(self.now, &self.hosts[node].name, false);
         self.check.strictness.wait_anew(self.now);
-        if told && self.hosts[node].power == Power::On {
+        if noted && self.hosts[node].power == Power::On {
             self.note(Some(node), Kind::Fault, "goes on");
         }
         for what in waiting {
@@ -346,7 +346,7 @@ impl Simulation {
                     s.set_alarm(at);
                     s.check.flights.stands_still(s.now, &s.hosts[at].name, true);
                     let boot = s.hosts[at].boot;
-                    s.schedule(s.now + span, Happening::Resume { node: at, boot, told: true });
+                    s.schedule(s.now + span, Happening::Resume { node: at, boot, noted: true });
                 }
             }),
             Event::Partition(sides) => {

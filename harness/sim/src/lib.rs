@@ -216,7 +216,7 @@ enum Happening {
     /// A node gets another release, or the upgrade is confirmed.
     Release(Step),
     /// A paused process goes on.
-    Resume { node: NodeIx, boot: u32, told: bool },
+    Resume { node: NodeIx, boot: u32, noted: bool },
     /// A guest that was suspended goes on, and its clock.
     Wakes { node: NodeIx, boot: u32, stood: Duration },
     /// A machine has booted.

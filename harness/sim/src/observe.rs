@@ -299,8 +299,8 @@ impl Simulation {
     /// A monitored resource whose state in the coordinator's CIB is not its real one.
     fn untrue_status(&self) -> Option<String> {
         let dc = self.hosts.iter().filter_map(|h| h.node()).find(|n| n.is_dc())?;
-        let told = active_by_history(dc.cib());
-        for ((resource, node), active) in &told {
+        let recorded = active_by_history(dc.cib());
+        for ((resource, node), active) in &recorded {
             // Without fencing, nobody knows what runs on a lost node.
             if self.node(node).is_none() && !self.remote_runs(node) {
                 continue;
@@ -424,7 +424,7 @@ pub(super) fn base_name(resource: &str) -> &str {
 mod tests {
     use super::*;
 
-    fn told(entries: &[&str]) -> Option<bool> {
+    fn is_active(entries: &[&str]) -> Option<bool> {
         let entries: String = entries.iter().map(|e| format!("<lrm_rsc_op {e}/>")).collect();
         let text = format!(
             r#"<cib><status><node_state id="1" uname="n1"><lrm id="1"><lrm_resources><lrm_resource id="r" class="ocf">{entries}</lrm_resource></lrm_resources></lrm></node_state></status></cib>"#
@@ -446,16 +446,16 @@ mod tests {
     fn of_two_results_of_one_recurring_monitor_the_later_counts() {
         for (good, failed, active) in [(840, 830, Some(true)), (620, 830, None)] {
             let (good, failed) = (monitor(8, good), monitor(1, failed));
-            assert_eq!(told(&[START, &good, &failed]), active);
-            assert_eq!(told(&[START, &failed, &good]), active);
+            assert_eq!(is_active(&[START, &good, &failed]), active);
+            assert_eq!(is_active(&[START, &failed, &good]), active);
         }
-        assert_eq!(told(&[START, &monitor(0, 640), &monitor(7, 840)]), Some(false));
+        assert_eq!(is_active(&[START, &monitor(0, 640), &monitor(7, 840)]), Some(false));
     }
 
     #[test]
     fn the_last_call_counts_whatever_the_clock_says() {
-        assert_eq!(told(&[STOP, &monitor(0, 950)]), Some(false));
-        assert_eq!(told(&[&STOP.replace("rc-code=\"0\"", "rc-code=\"1\""), &monitor(0, 640)]), None);
-        assert_eq!(told(&[START]), None, "nothing watches it");
+        assert_eq!(is_active(&[STOP, &monitor(0, 950)]), Some(false));
+        assert_eq!(is_active(&[&STOP.replace("rc-code=\"0\"", "rc-code=\"1\""), &monitor(0, 640)]), None);
+        assert_eq!(is_active(&[START]), None, "nothing watches it");
     }
 }

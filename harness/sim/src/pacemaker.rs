@@ -186,7 +186,7 @@ fn understand_manager(doc: &Document) -> Result<(), String> {
     match Operation::from_wire_name(name) {
         None | Some(Operation::Commit | Operation::Schemas) => Err(format!("the operation '{name}'")),
         Some(Operation::Replace)
-            if field("digest").zip(input).is_some_and(|(told, n)| told != peer::digest(doc, n)) =>
+            if field("digest").zip(input).is_some_and(|(claimed, n)| claimed != peer::digest(doc, n)) =>
         {
             Err("a copy with a wrong digest".to_owned())
         }

@@ -12,7 +12,7 @@ use super::own::Place;
 use super::{BuildError, Builder, Happening, Kind, NodeIx, Simulation};
 use bytes::Bytes;
 use directory::Directory;
-use harness_fleet::{Config, Fleet, Start, Stepped, Told};
+use harness_fleet::{Config, Effect, Fleet, Start, Stepped};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -354,9 +354,10 @@ impl Simulation {
         if let Some(text) = process.tasks.as_mut().and_then(|tasks| tasks.panic.take()) {
             self.check.own_rule(self.now, format!("the program of {} panicked: {text}", self.hosts[at].name));
         }
-        while let Some(told) = self.programs.nodes[at].process.as_mut().and_then(|process| process.member.poll_output())
+        while let Some(effect) =
+            self.programs.nodes[at].process.as_mut().and_then(|process| process.member.poll_output())
         {
-            self.programs_told(at, told);
+            self.programs_carry_out(at, effect);
         }
         if ended {
             return self.end_software(at);
@@ -367,14 +368,14 @@ impl Simulation {
         node.wakes = Some(due.max(self.now + Duration::from_micros(1)));
     }
 
-    fn programs_told(&mut self, at: NodeIx, told: Told) {
-        match told {
-            Told::Ring(sequence) => self.programs.nodes[at].ring_sequence = sequence,
-            Told::Write(ticket, write) => {
+    fn programs_carry_out(&mut self, at: NodeIx, effect: Effect) {
+        match effect {
+            Effect::Ring(sequence) => self.programs.nodes[at].ring_sequence = sequence,
+            Effect::Write(ticket, write) => {
                 self.programs.nodes[at].directory.write(self.now, &self.hosts[at].disk, ticket, write)
             }
-            Told::Log(line) => self.note(Some(at), Kind::Ring, line),
-            Told::Transmit(to, datagram) => {
+            Effect::Log(line) => self.note(Some(at), Kind::Ring, line),
+            Effect::Transmit(to, datagram) => {
                 let Some(to) = place(to).filter(|&to| to < self.hosts.len()) else { return };
                 let boot = self.hosts[to].boot;
                 for delay in self.network.route(at, to, 0, &mut self.rng).into_iter().flatten() {

@@ -158,8 +158,8 @@ impl Simulation {
     }
 
     fn copies_drain(&mut self, at: NodeIx) {
-        while let Some(told) = self.hosts[at].copies.ensemble.as_mut().and_then(|e| e.poll_output()) {
-            match told {
+        while let Some(output) = self.hosts[at].copies.ensemble.as_mut().and_then(|e| e.poll_output()) {
+            match output {
                 Told::Member(member::Output::Transmit { to, datagram, .. }) => {
                     let Some(to) = place(to).filter(|&to| to < self.hosts.len()) else { continue };
                     let boot = self.hosts[to].boot;

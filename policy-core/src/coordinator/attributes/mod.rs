@@ -15,14 +15,13 @@ mod write;
 pub use request::{AttributeError, Message, Request, SyncPoint, Update};
 pub use values::{Attribute, Value};
 
+use crate::coordinator::FEW_MEMBERS;
 use crate::coordinator::controller::{Answers, Ballot, CibWrite, ElectionState, Elector, FeatureSet, NodeId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// The protocol of the specification, as the released managers number it ([CT-8.3]).
 const PROTOCOL: &str = "7";
-/// Up to so many nodes, the writer sends its table to each that joins, and each table is answered. Among more, one message stands for all.
-const SINGLY: usize = 8;
 
 /// What the driver has to do, in order.
 #[derive(Clone, Debug, PartialEq)]
@@ -183,7 +182,8 @@ impl Attributes {
     pub fn handle_group(&mut self, now: Duration, joined: &[(NodeId, String)], left: &[NodeId]) {
         self.elector.set_age(self.age + (now - self.started));
         self.repeated.clear();
-        let is_crowd = joined.len() > SINGLY;
+        // One table stands for those that the writer would send to each of them.
+        let is_crowd = joined.len() > FEW_MEMBERS;
         for (id, name) in joined {
             // A machine that replaces another one may have its name and a new id ([CT-1.6]).
             self.nodes.retain(|other, node| *other == self.me || node.active || !node.name.eq_ignore_ascii_case(name));

@@ -328,7 +328,7 @@ impl Attributes {
             }
         }
         // What is still on its way reaches this writer, too. When many nodes meet, each of which was its own writer, that saves an answer to each.
-        lacking.retain(|update| self.nodes.len() <= super::SINGLY || !self.repeated.contains(update));
+        lacking.retain(|update| self.nodes.len() <= crate::coordinator::FEW_MEMBERS || !self.repeated.contains(update));
         if !lacking.is_empty() {
             self.repeated.extend_from_slice(&lacking);
             self.outputs.push_back(Output::Broadcast(Message::Request(Request::Update(lacking))));

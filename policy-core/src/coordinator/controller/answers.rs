@@ -4,12 +4,11 @@
 //! lose to that one, and all nodes see it give up. So its answer waits, and is dropped then. If it does not give up, the answer is only late.
 
 use super::{Ballot, Candidate, FeatureSet, NodeId};
+use crate::coordinator::FEW_MEMBERS;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// In a group of up to so many nodes all answers are sent at once.
-const FEW: usize = 8;
 /// How long a candidate keeps those waiting that are worse.
 const WAIT: Duration = Duration::from_secs(1);
 
@@ -42,7 +41,7 @@ impl Answers {
         gives_up: bool,
         known: usize,
     ) -> Option<Ballot> {
-        if known <= FEW || vote.age.is_none() {
+        if known <= FEW_MEMBERS || vote.age.is_none() {
             return Some(answer);
         }
         let standing = (vote.feature_set.clone(), Reverse(vote.age), peer.name.to_lowercase());
@@ -105,6 +104,6 @@ mod tests {
         let (mut answers, now) = (Answers::default(), Duration::ZERO);
         assert!(is_answered(&mut answers, now, 5, false, 9));
         assert!(is_answered(&mut answers, now, 4, true, 9));
-        assert!(is_answered(&mut answers, now, 3, false, FEW));
+        assert!(is_answered(&mut answers, now, 3, false, FEW_MEMBERS));
     }
 }

@@ -7,13 +7,11 @@ use super::{
     CallId, CibWrite, Controller, Event, Expected, FeatureSet, Generation, JoinPhase, Message, NodeId, Output,
     Receiver, State, WriteEnd, status,
 };
+use crate::coordinator::FEW_MEMBERS;
 use crate::coordinator::attributes;
 use cib_core::xml::Document;
 use std::collections::BTreeSet;
 use std::time::Duration;
-
-/// The entries of so many nodes that join are written one by one. More share a write, which every member validates and stores.
-const SINGLY: usize = 8;
 
 /// One round of offers.
 #[derive(Clone, Debug, Default)]
@@ -221,7 +219,8 @@ impl Controller {
             };
             results.push((id, result));
         }
-        let together = if results.len() > SINGLY { results.len() } else { 1 };
+        // Every member validates and stores each write.
+        let together = if results.len() > FEW_MEMBERS { results.len() } else { 1 };
         for results in results.chunks(together) {
             let ids: Vec<NodeId> = results.iter().map(|(id, _)| *id).collect();
             self.write(vec![self.nodes_write(&ids)], WriteEnd::Nothing);

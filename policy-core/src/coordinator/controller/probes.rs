@@ -6,15 +6,16 @@
 
 use super::record::Record;
 use super::{Controller, Operation, Timer};
+use crate::coordinator::FEW_MEMBERS;
 use crate::scheduler::graph::Place;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// So many probes of a series are recorded one by one, in a cluster of up to as many members.
+/// So many probes of a series are recorded one by one, among [`FEW_MEMBERS`].
 const SINGLY: usize = 8;
 /// A probe that takes so long gets its pending entry, and a pause so long ends a series.
 const LONG: Duration = Duration::from_secs(1);
-/// How long a result waits for those of probes that still run: so long for each [`SINGLY`] members, since a write costs each of them.
+/// How long a result waits for those of probes that still run: so long for each [`FEW_MEMBERS`], since a write costs each of them.
 const WAIT: Duration = Duration::from_millis(20);
 /// The most results of one write.
 const BATCH: usize = 256;
@@ -44,7 +45,7 @@ impl Controller {
         let probes = &mut self.probes;
         probes.count = if now < probes.last + LONG { probes.count + 1 } else { 1 };
         probes.last = now;
-        if probes.count.max(self.peers.len()) <= SINGLY {
+        if probes.count <= SINGLY && self.peers.len() <= FEW_MEMBERS {
             return false;
         }
         probes.unrecorded.insert((operation.remote.clone(), operation.call), now);
@@ -87,7 +88,7 @@ impl Controller {
         if unrecorded.is_empty() || results.len() >= BATCH {
             self.write_results();
         } else {
-            let times = self.peers.len().div_ceil(SINGLY).clamp(1, 16) as u32;
+            let times = self.peers.len().div_ceil(FEW_MEMBERS).clamp(1, 16) as u32;
             self.start_timer(Timer::ProbeResults, now, WAIT * times);
         }
     }
