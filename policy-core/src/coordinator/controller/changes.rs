@@ -54,10 +54,18 @@ fn is_urgent(change: &CibChange, patch: &Document) -> bool {
 
 /// The entries of cluster nodes in `nodes` and in `status`.
 fn entries(doc: &Document) -> impl Iterator<Item = XmlNode> {
+    all_entries(doc).filter(|&entry| is_of_member(doc, entry))
+}
+
+/// All elements of those sections.
+fn all_entries(doc: &Document) -> impl Iterator<Item = XmlNode> {
     let sections = [doc.path(doc.root(), &["configuration", "nodes"]), doc.child(doc.root(), "status")];
-    let is_remote = |entry| doc.attr(entry, "type") == Some("remote") || doc.attr(entry, "remote_node").is_some();
-    let of_member = move |&entry: &XmlNode| matches!(doc.name(entry), "node" | "node_state") && !is_remote(entry);
-    sections.into_iter().flatten().flat_map(|section| doc.children(section)).filter(of_member)
+    sections.into_iter().flatten().flat_map(|section| doc.children(section))
+}
+
+fn is_of_member(doc: &Document, entry: XmlNode) -> bool {
+    let is_remote = doc.attr(entry, "type") == Some("remote") || doc.attr(entry, "remote_node").is_some();
+    matches!(doc.name(entry), "node" | "node_state") && !is_remote
 }
 
 impl Controller {
@@ -98,6 +106,9 @@ impl Controller {
             self.repair_status(now);
         }
         self.renew_history(changes, patch);
+        if let Some(patch) = patch {
+            self.note_counts(changes, patch);
+        }
         let relevant = !self.transition.is_complete()
             || matches!(self.state, State::Idle | State::TransitionEngine | State::PolicyEngine);
         if let (true, true, Some(patch)) = (self.is_dc, relevant, patch) {
@@ -120,15 +131,14 @@ impl Controller {
     fn learn_missing(&mut self, now: Duration, doc: &Document) {
         let Some(status) = doc.child(doc.root(), "status") else { return };
         let before = self.peers.len();
-        for state in doc.children_named(status, "node_state").filter(|&n| doc.attr(n, "remote_node").is_none()) {
-            let away = |name| doc.attr(state, name).is_none_or(|value| matches!(value, "0" | "false" | "offline"));
-            let (Some(id), Some(name)) = (doc.id(state).and_then(|id| id.parse().ok()), doc.attr(state, "uname"))
-            else {
+        for state in doc.children_named(status, "node_state") {
+            let is_new = |&id: &NodeId| id != self.me.id && self.peers.get(id).is_none();
+            let Some(id) = doc.id(state).and_then(|id| id.parse().ok()).filter(is_new) else { continue };
+            let Some(name) = doc.attr(state, "uname").filter(|_| doc.attr(state, "remote_node").is_none()) else {
                 continue;
             };
-            let known = id == self.me.id || self.peers.get(id).is_some() || self.peers.named(name).is_some();
-            let gone = away("in_ccm") && away("crmd");
-            if !known && !gone {
+            let away = |name| doc.attr(state, name).is_none_or(|value| matches!(value, "0" | "false" | "offline"));
+            if self.peers.named(name).is_none() && !(away("in_ccm") && away("crmd")) {
                 self.peers.learn(id, name).state = Some(Membership::Lost);
             }
         }
@@ -143,9 +153,10 @@ impl Controller {
         let stale = |entry| {
             let id = doc.id(entry)?;
             let known = id.parse().is_ok_and(|id| self.peers.get(id).is_some());
-            (!known && self.peers.named(doc.attr(entry, "uname")?).is_some()).then(|| id.to_owned())
+            (!known && is_of_member(doc, entry) && self.peers.named(doc.attr(entry, "uname")?).is_some())
+                .then(|| id.to_owned())
         };
-        self.stale_nodes = entries(doc).filter_map(stale).collect();
+        self.stale_nodes = all_entries(doc).filter_map(stale).collect();
     }
 
     /// Forgets lost nodes that an administrator has deleted. Otherwise the next change of the membership would write them again.

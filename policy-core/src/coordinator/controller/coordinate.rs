@@ -77,7 +77,7 @@ impl Controller {
             return;
         }
         self.schedule.forget();
-        if !self.writing.is_empty() {
+        if !self.writing.is_empty() || self.counts.hold_plans() {
             // Its own writes must be in the CIB before that is scheduled [CT-5.1].
             self.start_timer(Timer::ScheduleRetry, now, Duration::from_secs(1));
             return;
@@ -111,11 +111,15 @@ impl Controller {
             }
             (WriteEnd::Nothing | WriteEnd::Fenced, _) => {}
         }
+        self.resume_scheduling();
+        self.run(now);
+    }
+
+    /// When the last write is done, there is no need to wait for the rest of the second.
+    pub(super) fn resume_scheduling(&mut self) {
         if self.writing.is_empty() && self.timers.remove(&Timer::ScheduleRetry).is_some() {
-            // The last write is done, so there is no need to wait for the rest of the second.
             self.append_acts(super::Acts::of(&[Act::Schedule]));
         }
-        self.run(now);
     }
 
     /// The schedule is ready; `source` names the stored input, for the log.

@@ -35,6 +35,7 @@ mod confirmed;
 mod connection;
 mod connections;
 mod coordinate;
+mod counts;
 mod deletion;
 mod election;
 mod event;
@@ -108,6 +109,7 @@ enum Timer {
     Escalation,
     DelayedAbort,
     ScheduleRetry,
+    Counts,
     SchedulerReply,
     FencingHistory,
     ProbeResults,
@@ -185,6 +187,7 @@ pub struct Controller {
     /// This node's executor.
     own: lrm::Lrm,
     probes: probes::Probes,
+    counts: counts::Counts,
     /// Executors of remote nodes that are connected here, by name.
     remote_lrms: BTreeMap<String, lrm::Lrm>,
     connections: connections::Connections,
@@ -257,6 +260,7 @@ impl Controller {
             fencing: fencing::FencingBook::default(),
             own: lrm::Lrm::new(&me.name, &me.id.to_string()),
             probes: probes::Probes::default(),
+            counts: counts::Counts::default(),
             remote_lrms: BTreeMap::new(),
             connections: connections::Connections::default(),
             remotes: BTreeMap::new(),
@@ -382,6 +386,7 @@ impl Controller {
             Timer::Escalation => self.append(Input::Stop),
             Timer::DelayedAbort => self.delayed_abort(now),
             Timer::ScheduleRetry => self.append_acts(Acts::of(&[Act::Schedule])),
+            Timer::Counts => self.forget_counts(),
             Timer::SchedulerReply => {
                 if self.is_dc && self.state == State::PolicyEngine && self.schedule.is_awaited() {
                     self.stay_down = true;

@@ -1,0 +1,58 @@
+//! Lets the plan for a lost remote host wait until its failure is counted in the CIB.
+//!
+//! A fail count is a node attribute, so it arrives a moment after the failure and aborts the plan that was made at once ([CT-5.12]). Usually the next plan does
+//! the same. But only the plan that fences a remote host moves its resources right away: in a later one they wait until every member has tried to connect again.
+
+use super::{CibChange, Controller, Timer};
+use cib_core::xml::Document;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The longest wait. An attribute that keeps its value is never written.
+const PATIENCE: Duration = Duration::from_millis(500);
+
+/// The attributes that count the latest failures, as far as they are not in the CIB yet.
+#[derive(Debug, Default)]
+pub(super) struct Counts {
+    awaited: BTreeSet<String>,
+    /// Whether one of the failures is that of a connection.
+    hold_plans: bool,
+}
+
+impl Counts {
+    pub(super) fn hold_plans(&self) -> bool {
+        self.hold_plans
+    }
+}
+
+impl Controller {
+    /// The attributes of these names were asked to count a failure of `resource`.
+    pub(super) fn await_counts(&mut self, now: Duration, resource: &str, names: impl Iterator<Item = String>) {
+        self.counts.awaited.extend(names);
+        self.counts.hold_plans |= self.remotes.contains_key(resource);
+        self.start_timer(Timer::Counts, now, PATIENCE);
+    }
+
+    /// The CIB has changed.
+    pub(super) fn note_counts(&mut self, changes: &[CibChange], patch: &Document) {
+        if self.counts.awaited.is_empty() {
+            return;
+        }
+        let written = changes.iter().filter_map(|change| change.object);
+        let pairs = written.flat_map(|object| std::iter::once(object).chain(patch.descendants(object)));
+        for name in pairs.filter_map(|pair| patch.attr(pair, "name")) {
+            self.counts.awaited.remove(name);
+        }
+        if self.counts.awaited.is_empty() {
+            self.forget_counts();
+        }
+    }
+
+    /// Waits no longer.
+    pub(super) fn forget_counts(&mut self) {
+        self.timers.remove(&Timer::Counts);
+        if std::mem::take(&mut self.counts).hold_plans {
+            self.resume_scheduling();
+        }
+    }
+}
