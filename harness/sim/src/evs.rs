@@ -4,6 +4,7 @@
 //! [`Evs::finish`] those that can only be judged when the run has come to rest.
 
 use rustc_hash::{FxHashMap, FxHashSet};
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use totem_core::ring::{ConfigurationChange, ConfigurationKind};
@@ -76,11 +77,11 @@ type Place = (u32, u32);
 
 /// A set of messages: for each life of each sender the runs of their numbers, ascending. It grows only with the gaps.
 #[derive(Debug, Default)]
-struct Tokens(FxHashMap<(NodeId, u32), Vec<RangeInclusive<u32>>>);
+struct Tokens(FxHashMap<(NodeId, u32), SmallVec<[RangeInclusive<u32>; 1]>>);
 
 impl Tokens {
     fn contains(&self, token: &Token) -> bool {
-        let runs = self.0.get(&(token.node, token.life)).map_or(&[][..], Vec::as_slice);
+        let runs = self.0.get(&(token.node, token.life)).map_or(&[][..], SmallVec::as_slice);
         runs.get(runs.partition_point(|run| *run.end() < token.count)).is_some_and(|run| run.contains(&token.count))
     }
 

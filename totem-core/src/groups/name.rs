@@ -26,6 +26,11 @@ impl GroupName {
         Ok(GroupName(Bytes::copy_from_slice(name)))
     }
 
+    /// A name from a message, whose length was checked.
+    pub(super) fn checked(name: Bytes) -> GroupName {
+        GroupName(name)
+    }
+
     /// The bytes.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0

@@ -314,8 +314,8 @@ impl Groups {
                 None => Some(payload.clone()),
                 Some(part) => connection.assemble((node, pid), part, &payload, limit),
             };
-            if let Some(payload) = whole {
-                let (to, group) = (connection.id, group.clone());
+            if let Some((payload, group)) = whole.zip(connection.group.clone()) {
+                let to = connection.id;
                 self.outputs.push_back(Output::Message { to, group, node, pid, payload });
             }
         }

@@ -139,10 +139,13 @@ pub enum Message {
 }
 
 fn group_name(r: &Reader<'_>, data: &[u8], at: usize) -> Result<GroupName, WireError> {
+    Ok(GroupName::checked(Bytes::copy_from_slice(&data[name_range(r, at)?])))
+}
+
+/// Where the bytes of the name are whose field begins at `at`.
+fn name_range(r: &Reader<'_>, at: usize) -> Result<std::ops::Range<usize>, WireError> {
     r.need(at + NAME_LEN)?;
-    let len = r.count(at, MAX_NAME)?;
-    let wrong = WireError::TooMany { kind: "cpg group name", found: len as u32 };
-    GroupName::new(&data[at + 8..at + 8 + len]).map_err(|_| wrong)
+    Ok(at + 8..at + 8 + r.count(at, MAX_NAME)?)
 }
 
 fn source(r: &Reader<'_>, at: usize) -> Result<(NodeId, u64), WireError> {
@@ -173,7 +176,8 @@ impl Message {
             3 => {
                 let r = Reader::new(data, order, "cpg multicast", MULTICAST_LEN)?;
                 let payload = tail(&r, data, MULTICAST_LEN, r.u32(152)? as usize)?;
-                let (group, pid) = (group_name(&r, data, 16)?, r.u32(160)?);
+                // Nobody keeps this name, so it is not copied.
+                let (group, pid) = (GroupName::checked(data.slice(name_range(&r, 16)?)), r.u32(160)?);
                 Ok(Message::Multicast { group, pid, source: source(&r, 168)?, payload })
             }
             4 => Ok(Message::OldDownList),

@@ -4,6 +4,9 @@ use crate::wire::{NodeId, Packed};
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeMap;
 
+/// Bytes that a buffer has for further fragments at first: a frame of Ethernet.
+const ROOM: usize = 1500;
+
 /// Which of the two sets of assemblers is in use. If a configuration change comes in the middle of a message, its fragments wait in the normal set until
 /// synchronisation has ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -108,9 +111,13 @@ impl Assembler {
                     self.abandon();
                     break;
                 }
+                if self.buffer.is_empty() {
+                    self.buffer.reserve(piece.len() + ROOM);
+                }
                 self.buffer.extend_from_slice(&piece);
                 if complete {
-                    deliver(self.buffer.split().freeze());
+                    // The buffer goes with the message: one for each sender would take much memory in a large ring.
+                    deliver(std::mem::take(&mut self.buffer).freeze());
                 }
             }
             self.last = if self.discard { 0 } else { fragmented };

@@ -82,7 +82,11 @@ impl<'a> Reader<'a> {
 
     /// `n` node ids from `at` on.
     pub(crate) fn nodes(&self, at: usize, n: usize) -> Result<Vec<NodeId>, WireError> {
-        (0..n).map(|i| self.node(at + 4 * i)).collect()
+        let mut nodes = Vec::with_capacity(n.min(super::MAX_NODES));
+        for i in 0..n {
+            nodes.push(self.node(at + 4 * i)?);
+        }
+        Ok(nodes)
     }
 }
 

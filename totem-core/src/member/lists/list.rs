@@ -174,11 +174,11 @@ impl Word {
         word.configured = Duration::from_millis(from.try_get_u32_le()?.into());
         word.digest = from.try_get_u128_le()?;
         for ids in [&mut word.reached, &mut word.ring] {
-            let count = from.try_get_u8()?;
-            ids.reserve_exact(count.into());
-            for _ in 0..count {
-                ids.push(NodeId(from.try_get_u32_le()?));
-            }
+            let requested = 4 * usize::from(from.try_get_u8()?);
+            let (listed, rest) =
+                from.split_at_checked(requested).ok_or(TryGetError { requested, available: from.len() })?;
+            ids.extend(listed.as_chunks().0.iter().map(|id| NodeId(u32::from_le_bytes(*id))));
+            from = rest;
         }
         word.encoded = Bytes::copy_from_slice(from);
         Ok(Some(word))

@@ -51,11 +51,18 @@ const STRANGE: Duration = Duration::from_secs(3);
 /// Addresses of strangers that are kept.
 const STRANGERS: usize = 64;
 
+/// What is kept of a [`Word`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Gist {
+    digest: u128,
+    configured: Duration,
+}
+
 /// Another member, as far as it was heard.
 #[derive(Clone, Debug, Default)]
 struct Other {
     /// `None`: it says nothing.
-    word: Option<Word>,
+    word: Option<Gist>,
     /// Whether it can be reached.
     here: bool,
     /// Since when the ring does not hear of it, and whether that has lasted.
@@ -261,19 +268,16 @@ impl Lists {
         all.iter().copied().max_by_key(|token| (all.iter().filter(|other| *other == token).count(), *token))
     }
 
-    fn hear(&mut self, from: NodeId, word: Option<Word>) {
+    fn hear(&mut self, from: NodeId, word: Option<&Word>) {
         if self.others.len() >= MAX_NODES && !self.others.contains_key(&from) {
             return;
         }
-        let listed =
-            word.as_ref().filter(|word| !word.encoded.is_empty()).and_then(|word| Some((word.digest, word.nodes()?)));
-        let word = word.map(|word| Word { encoded: Bytes::new(), ..word });
-        let list = |word: &Option<Word>| word.as_ref().map(|word| (word.digest, word.configured));
-        let (before, new) = (self.others.get(&from).and_then(|other| list(&other.word)), list(&word));
+        let listed = word.filter(|word| !word.encoded.is_empty()).and_then(|word| Some((word.digest, word.nodes()?)));
         let other = self.others.entry(from).or_default();
+        let (before, new) = (other.word, word.map(|word| Gist { digest: word.digest, configured: word.configured }));
         self.news += u64::from(!other.here || before != new);
-        (other.word, other.here) = (word, true);
-        if let Some((digest, _)) = new.filter(|_| before != new) {
+        (other.word, other.here) = (new, true);
+        if let Some(Gist { digest, .. }) = new.filter(|_| before != new) {
             self.known.entry(digest).or_default();
             self.tidy();
         }
@@ -381,7 +385,7 @@ impl Member {
             return true;
         }
         let (asks, tells) = word.as_ref().map_or((false, false), |word| (word.asks, !word.encoded.is_empty()));
-        self.lists.hear(from, word);
+        self.lists.hear(from, word.as_ref());
         if asks {
             self.answer(from, Purpose::Tell);
         }
@@ -389,7 +393,7 @@ impl Member {
         if asks || tells {
             return false;
         }
-        let (now, mut fits) = (self.now, self.fits(from, &proposed));
+        let (now, mut fits) = (self.now, word.is_none_or(|word| self.fits(from, &word, &proposed)));
         let Some(other) = self.lists.others.get_mut(&from) else { return true };
         if fits && other.apart.is_some() {
             // Its links have just come up, those to it may need a moment more.
@@ -432,10 +436,9 @@ impl Member {
     }
 
     /// Whether a node and all members of this ring would reach each other, and this member those of its ring.
-    fn fits(&mut self, from: NodeId, proposed: &[NodeId]) -> bool {
+    fn fits(&mut self, from: NodeId, word: &Word, proposed: &[NodeId]) -> bool {
         let (lists, me) = (&self.lists, self.node());
         let Some(other) = lists.others.get(&from) else { return true };
-        let Some(word) = &other.word else { return true };
         let barred =
             |node: &NodeId| lists.others.get(node).and_then(|other| other.barred).is_some_and(|until| self.now < until);
         if barred(&from) {
@@ -444,6 +447,9 @@ impl Member {
         let token = self.ring.config().timers.token;
         if word.token.max(token) > word.token.min(token) * UNEVEN {
             return false;
+        }
+        if lists.known.len() < 2 {
+            return true;
         }
         let third = |node: &&NodeId| **node != me && **node != from;
         let alike = lists.agree(me, from);
