@@ -87,6 +87,21 @@ impl<'a> Editor<'a> {
         self.beyond_status = true;
     }
 
+    /// Whether all that has changed is new or other content of the `lrm` of other nodes than the one with this id.
+    pub(super) fn only_adds_to_histories_beside(&self, node: u32) -> bool {
+        let (doc, Changes { deletions, created, moved, attrs, .. }) = (&*self.doc, &self.changes);
+        let Some(lrm) = doc.find_name("lrm") else { return false };
+        let is_foreign = |&n: &XmlNode| {
+            let history =
+                core::iter::successors(doc.parent(n), |&n| doc.parent(n)).find(|&n| doc.name_ix(n) == Some(lrm));
+            history.and_then(|n| doc.id(doc.parent(n)?)).is_some_and(|id| id.parse() != Ok(node))
+        };
+        !self.beyond_status
+            && deletions.is_empty()
+            && moved.is_empty()
+            && created.keys().chain(attrs.keys()).all(is_foreign)
+    }
+
     /// Sets an attribute; setting it to its present value is not a change.
     pub(super) fn set_attr(&mut self, n: XmlNode, name: &str, value: &str) {
         let how = match self.doc.attr(n, name) {
@@ -115,8 +130,9 @@ impl<'a> Editor<'a> {
     pub(super) fn set_version(&mut self, name: &str, value: i32) {
         let root = self.doc.root();
         let value = value.to_string();
-        if self.doc.attr(root, name) != Some(&value) {
-            let how = if self.doc.attr(root, name).is_some() { AttrChange::Set } else { AttrChange::Added };
+        let old = self.doc.attr(root, name);
+        if old != Some(&value) {
+            let how = if old.is_some() { AttrChange::Set } else { AttrChange::Added };
             self.doc.set_attr(root, name, &value);
             self.changes.set(root, name, how);
         }

@@ -34,6 +34,7 @@ pub mod settings;
 pub(crate) mod version;
 
 pub use code::{Code, exit_text};
+pub(crate) use perform::Described;
 pub use perform::{FEATURE_SET, Holder, Outcome};
 pub use request::{CallOptions, Operation, Request};
 pub use score::{INFINITY, expand as expand_score, parse_score};
@@ -55,9 +56,11 @@ pub struct Cib {
     /// Whether the last validation succeeded, and nothing but the status has changed since.
     valid: bool,
     index: ChildIndex,
-    /// The versioned digest, once somebody has asked for it.
+    /// The version, once somebody has asked for it.
+    version: OnceLock<Version>,
+    /// The same with the versioned digest.
     digest: OnceLock<String>,
-    /// The same as Pacemaker 2.1 computes it.
+    /// That digest as Pacemaker 2.1 computes it.
     peer_digest: OnceLock<String>,
     /// Whether no value is left that a peer would take for a sum.
     summed: bool,
@@ -85,6 +88,7 @@ impl Cib {
             doc,
             valid: false,
             index: ChildIndex::default(),
+            version: OnceLock::new(),
             digest: OnceLock::new(),
             peer_digest: OnceLock::new(),
             summed: false,
@@ -103,7 +107,7 @@ impl Cib {
 
     /// The version; what is missing counts as 0.
     pub fn version(&self) -> Version {
-        Version::of(&self.doc, self.doc.root(), 0)
+        *self.version.get_or_init(|| Version::of(&self.doc, self.doc.root(), 0))
     }
 
     /// The document in pretty form.
@@ -130,7 +134,7 @@ impl Cib {
     ///
     /// A merge into the status costs as much as its input is long, whatever the size of the document, unless access control applies.
     pub fn perform(&mut self, request: &Request, holder: Holder) -> Outcome {
-        perform::perform(self, request, holder)
+        perform::perform(self, request, holder, Described::Everything)
     }
 
     /// As [`perform`](Self::perform), for a request that all members carry out. If it hits a bug of this crate, the panic must not end all members at
@@ -139,7 +143,17 @@ impl Cib {
     /// # Errors
     /// The text of the panic.
     pub fn perform_guarded(&mut self, request: &Request, holder: Holder) -> Result<Outcome, String> {
-        self.guarded(|cib| cib.perform(request, holder))
+        self.perform_described(request, holder, Described::Everything)
+    }
+
+    /// The same, perhaps without a patch set.
+    pub(crate) fn perform_described(
+        &mut self,
+        request: &Request,
+        holder: Holder,
+        described: Described,
+    ) -> Result<Outcome, String> {
+        self.guarded(|cib| perform::perform(cib, request, holder, described))
     }
 
     fn guarded<T>(&mut self, work: impl FnOnce(&mut Cib) -> T) -> Result<T, String> {

@@ -24,6 +24,14 @@ pub enum Holder {
     File,
 }
 
+/// The changes for which a patch set is made.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Described {
+    Everything,
+    /// Not those that only record operations of other nodes than the one with this id.
+    NotHistoriesBeside(u32),
+}
+
 /// The result of an operation.
 #[derive(Clone, Debug)]
 pub struct Outcome {
@@ -54,11 +62,12 @@ impl Outcome {
 /// Carries out a request on a document. After a failure the document is as before.
 ///
 /// A document that is known to follow its schema is not validated again as long as only the status changes.
-pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder) -> Outcome {
-    let Cib { doc, valid, index, digest, peer_digest, summed } = cib;
+pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder, described: Described) -> Outcome {
+    let Cib { doc, valid, index, version, digest, peer_digest, summed } = cib;
     if !request.operation.modifies() {
         return look(doc, request);
     }
+    version.take();
     digest.take();
     peer_digest.take();
     *summed = false;
@@ -66,7 +75,8 @@ pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder) -> Outco
     let permissions = acl.as_ref().map(|acl| Permissions::of(acl, doc));
     doc.checkpoint();
     let mut still_valid = *valid;
-    let outcome = change(Editor::new(doc, index, permissions), &mut still_valid, request, holder, acl.as_ref());
+    let editor = Editor::new(doc, index, permissions);
+    let outcome = change(editor, &mut still_valid, request, (holder, described), acl.as_ref());
     let dry = request.options.has(CallOptions::DRY_RUN);
     if outcome.result.is_ok() && !dry {
         doc.commit();
@@ -101,7 +111,13 @@ pub(super) fn look(doc: &Document, request: &Request) -> Outcome {
     }
 }
 
-fn change(mut editor: Editor<'_>, valid: &mut bool, request: &Request, holder: Holder, acl: Option<&Acl>) -> Outcome {
+fn change(
+    mut editor: Editor<'_>,
+    valid: &mut bool,
+    request: &Request,
+    (holder, described): (Holder, Described),
+    acl: Option<&Acl>,
+) -> Outcome {
     let source = versions(editor.doc);
     let before = Version::of(editor.doc, editor.doc.root(), 0);
     if let Err(failure) = run(&mut editor, request) {
@@ -128,11 +144,15 @@ fn change(mut editor: Editor<'_>, valid: &mut bool, request: &Request, holder: H
         let patch = editor.changes.patch(&source, editor.doc);
         return Outcome { result: Ok(()), output: None, patch, changed: false, configuration: false };
     }
+    let is_described = match described {
+        Described::Everything => true,
+        Described::NotHistoriesBeside(node) => !editor.only_adds_to_histories_beside(node),
+    };
     if !request.final_versions {
         number(&mut editor, holder);
     }
     let Editor { doc, changes, configuration, .. } = editor;
-    let patch = changes.patch(&source, doc);
+    let patch = if is_described { changes.patch(&source, doc) } else { None };
     if let Err(code) = finish(doc, valid, request, holder, configuration) {
         return Outcome::failure(code, None);
     }

@@ -1,8 +1,10 @@
 //! Digests of documents: MD5 over exactly specified text, as 32 lower-case hexadecimal digits [CB-10].
 
 use std::collections::BTreeMap;
+use std::hash::{Hash as _, Hasher};
 
 use md5::{Digest, Md5};
+use rustc_hash::FxHasher;
 use smallvec::SmallVec;
 
 use crate::xml::{Document, Name, Sink, WriteOptions, XmlNode, escape_value};
@@ -47,10 +49,30 @@ pub fn versioned_of(doc: &Document, n: XmlNode) -> String {
 
 /// [`versioned_of`], perhaps with another way to escape attribute values.
 pub(crate) fn versioned_with(doc: &Document, n: XmlNode, escape: Option<fn(&str, &mut String)>) -> String {
-    let omit: SmallVec<[Name; 5]> = TRACKING.iter().filter_map(|name| doc.find_name(name)).collect();
+    let omit = tracking(doc);
     let mut sink = Hash::new();
     doc.write_to(n, &WriteOptions { omit: &omit, escape, ..WriteOptions::default() }, &mut sink);
     sink.finish()
+}
+
+fn tracking(doc: &Document) -> SmallVec<[Name; 5]> {
+    TRACKING.iter().filter_map(|name| doc.find_name(name)).collect()
+}
+
+/// A number that differs where the [`versioned`] digest does, and takes a fraction of its time. It finds accidents, not forgeries. Another release or
+/// another kind of processor may compute another one, so only equal numbers prove something.
+pub fn fingerprint(doc: &Document) -> u64 {
+    let (omit, mut hasher) = (tracking(doc), FxHasher::default());
+    for n in core::iter::once(doc.root()).chain(doc.descendant_nodes(doc.root())) {
+        (doc.name(n), doc.node_count(n)).hash(&mut hasher);
+        if !doc.is_element(n) {
+            doc.text(n).hash(&mut hasher);
+        }
+        for (name, value) in doc.attrs_ix(n).filter(|(name, _)| !omit.contains(name)) {
+            (doc.name_text(name), value).hash(&mut hasher);
+        }
+    }
+    hasher.finish()
 }
 
 /// A digest of everything, text included.
@@ -154,6 +176,26 @@ mod tests {
         let text = "<x id='r &amp; &#10;s'><!-- a\n  b --><a id='1'/><b><c/>t<![CDATA[ u ]]></b></x>";
         let doc = Document::parse(text).unwrap();
         assert_eq!(written_and_on_disk(&doc), (doc.write_node(doc.root(), crate::xml::Style::Pretty), on_disk(&doc)));
+    }
+
+    #[test]
+    fn fingerprints_differ_where_digests_do() {
+        let texts = [
+            "<x><a/><b/></x>",
+            "<x><b/><a/></x>",
+            "<x><a><b/></a></x>",
+            "<x><a c='1' d='2'/><b/></x>",
+            "<x><a d='2' c='1'/><b/></x>",
+            "<x><a c='2' d='1'/><b/></x>",
+            "<x><a c='1'/><b d='2'/></x>",
+            "<x><a/><b/><!--c--></x>",
+            "<x><a/><b/><!--d--></x>",
+            "<x update-user='u'><a crm-debug-origin='o'/><b/></x>",
+        ];
+        let all = texts.map(|text| Document::parse(text).unwrap());
+        for (a, b) in all.iter().flat_map(|a| all.iter().map(move |b| (a, b))) {
+            assert_eq!(fingerprint(a) == fingerprint(b), versioned(a) == versioned(b), "{a} {b}");
+        }
     }
 
     #[test]

@@ -14,11 +14,12 @@ use self::acknowledge::Unconfirmed;
 use self::held::Held;
 use self::pacemaker::Company;
 use super::choice::{self, Choice};
-use super::message::{Message, MessageError, Offer};
+use super::message::{Decoded, Message, MessageError, Offer};
 use super::progress::Progress;
 use super::store::{self, Finding, Stored};
 use super::{Cause, Changed, Config, MemberId, Output, Phase, RequestId, Status, View};
-use crate::cib::{Cib, Code, Holder, Operation, Request, Version};
+use crate::cib::{Cib, Code, Described, Holder, Operation, Request, Version};
+use crate::patch::digest::fingerprint;
 use crate::patch::{Ordered, patch_set};
 use crate::schema;
 use crate::xml::Document;
@@ -78,6 +79,7 @@ pub struct Replica {
     check_at: Option<Duration>,
     /// Whether the document follows its schema.
     usable: bool,
+    follows_histories: bool,
 }
 
 impl Replica {
@@ -116,6 +118,7 @@ impl Replica {
             last_backup: next,
             check_at: None,
             usable,
+            follows_histories: true,
         };
         (replica, findings)
     }
@@ -133,6 +136,12 @@ impl Replica {
     /// Whether the copy follows its schema. Otherwise all requests are refused.
     pub fn is_usable(&self) -> bool {
         self.usable
+    }
+
+    /// Whether every change is to come with its patch set, as it does at first. Otherwise a merge that only records operations of other nodes comes as
+    /// [`Output::Recorded`], which costs half as much. Most changes of a large cluster are of that kind, and only its coordinator acts on them.
+    pub fn follow_histories(&mut self, follows: bool) {
+        self.follows_histories = follows;
     }
 
     /// Its phase in making the copies equal.
@@ -187,7 +196,9 @@ impl Replica {
         if self.check_at.is_some_and(|at| at <= now) {
             self.check_at = None;
             if self.phase == Phase::Synchronized && self.primary() == Some(self.config.member) && self.peers.len() > 1 {
-                self.broadcast(&Message::Check { version: self.cib.version(), digest: self.cib.digest() });
+                let message = Message::Check { version: self.cib.version(), digest: self.cib.digest() };
+                let fingerprint = (self.cib.table_len() > SMALL).then(|| fingerprint(&self.cib));
+                self.outputs.push_back(Output::Broadcast(Decoded { message, fingerprint }.encode()));
             }
         }
     }
@@ -330,28 +341,28 @@ impl Replica {
     ///
     /// An error means that the message was malformed and ignored.
     pub fn handle_message(&mut self, now: Duration, from: MemberId, bytes: &[u8]) -> Result<(), MessageError> {
-        self.decode(bytes).map(|message| self.take(now, from, message))
+        self.decode(bytes).map(|decoded| self.take(now, from, decoded))
     }
 
     /// Reads a message, as the first half of [`handle_message`](Self::handle_message).
     ///
     /// # Errors
     /// It is malformed, or longer than this member's limit.
-    pub fn decode(&self, bytes: &[u8]) -> Result<Message, MessageError> {
-        Message::decode(bytes, self.config.max_message)
+    pub fn decode(&self, bytes: &[u8]) -> Result<Decoded, MessageError> {
+        Decoded::decode(bytes, self.config.max_message)
     }
 
     /// The second half, for members in one process that [decode](Self::decode) each message once.
-    pub fn handle_decoded(&mut self, now: Duration, from: MemberId, message: &Message) {
-        match *message {
+    pub fn handle_decoded(&mut self, now: Duration, from: MemberId, decoded: &Decoded) {
+        match decoded.message {
             Message::Request { origin, view, number, ref request } => {
                 self.arrived(now, from, (origin, view, number), Cow::Borrowed(request));
             }
-            _ => self.take(now, from, message.clone()),
+            _ => self.take(now, from, decoded.clone()),
         }
     }
 
-    fn take(&mut self, now: Duration, from: MemberId, message: Message) {
+    fn take(&mut self, now: Duration, from: MemberId, Decoded { message, fingerprint }: Decoded) {
         match message {
             Message::Request { origin, view, number, request } => {
                 self.arrived(now, from, (origin, view, number), Cow::Owned(*request));
@@ -359,7 +370,7 @@ impl Replica {
             Message::Stored { round, origin, number } => self.stored(now, from, round, origin, number),
             Message::Offer(offer) => self.offer(now, from, offer),
             Message::Sync { round, document, applied } => self.sync(now, from, round, *document, applied),
-            Message::Check { version, digest } => self.check(from, version, &digest),
+            Message::Check { version, digest } => self.check(from, version, &digest, fingerprint),
             Message::Diverged { version, .. } => {
                 if self.phase == Phase::Synchronized && self.cib.version() == version {
                     self.outputs.push_back(Output::Diverged { member: from, version });
@@ -418,7 +429,11 @@ impl Replica {
         }
         let before = self.cib.version();
         let holder = if self.has_say() { Holder::Member } else { Holder::Minority };
-        let outcome = match Arc::make_mut(&mut self.cib).perform_guarded(request, holder) {
+        let is_passed_over =
+            !self.follows_histories && request.operation == Operation::Modify && !request.final_versions;
+        let described =
+            if is_passed_over { Described::NotHistoriesBeside(self.config.member.0) } else { Described::Everything };
+        let outcome = match Arc::make_mut(&mut self.cib).perform_described(request, holder, described) {
             Ok(outcome) => outcome,
             Err(why) => {
                 self.outputs.push_back(Output::Failed { origin: from, operation: request.operation, why });
@@ -438,7 +453,9 @@ impl Replica {
                 self.authority = self.sequence;
             }
         }
-        if outcome.changed || outcome.patch.is_some() {
+        if is_passed_over && outcome.changed && outcome.patch.is_none() {
+            self.outputs.push_back(Output::Recorded);
+        } else if outcome.changed || outcome.patch.is_some() {
             self.outputs.push_back(Output::Changed(Changed {
                 patch: outcome.patch,
                 version: self.cib.version(),
@@ -552,8 +569,11 @@ impl Replica {
         self.check_at = Some(now + self.config.check_after.saturating_mul(times));
     }
 
-    fn check(&mut self, from: MemberId, version: crate::cib::Version, theirs: &str) {
+    fn check(&mut self, from: MemberId, version: Version, theirs: &str, their_print: Option<u64>) {
         if self.phase != Phase::Synchronized || from == self.config.member || self.cib.version() != version {
+            return;
+        }
+        if their_print.is_some_and(|theirs| theirs == fingerprint(&self.cib)) {
             return;
         }
         let ours = self.cib.digest();
@@ -573,16 +593,87 @@ fn is_of_status(request: &Request) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cib::CallOptions;
+
+    fn alone(member: u32) -> Replica {
+        let (mut replica, _) = Replica::recover(Config::new(MemberId(member), "n"), &[], Duration::ZERO);
+        replica.handle_peers(Duration::ZERO, &[MemberId(member)]);
+        outputs(&mut replica);
+        replica
+    }
+
+    fn outputs(replica: &mut Replica) -> Vec<Output> {
+        core::iter::from_fn(|| replica.poll_output()).collect()
+    }
+
+    fn change_status(replica: &mut Replica, operation: Operation, content: &str) -> Vec<Output> {
+        let status = Document::parse(&format!("<status>{content}</status>")).unwrap();
+        let request =
+            Box::new(Request::new(operation).section("status").options(CallOptions::MAY_CREATE).input(status));
+        let number = replica.cib.version().num_updates as u64 + 1;
+        let message = Message::Request { origin: None, view: 0, number, request };
+        replica.handle_message(Duration::ZERO, MemberId(9), &message.encode()).unwrap();
+        outputs(replica)
+    }
+
+    #[test]
+    fn only_results_of_other_nodes_come_without_a_patch() {
+        let (mut bystander, mut follower) = (alone(1), alone(1));
+        bystander.follow_histories(false);
+        let result = |node: &str, more: &str, call: u32| {
+            format!("<node_state id='{node}' {more}><lrm><r id='web' call='{call}'/></lrm></node_state>")
+        };
+        let steps = [
+            (result("1", "", 1) + &result("2", "", 1) + &result("remote", "", 1), false),
+            (result("2", "", 2), true),
+            (result("remote", "", 2).replace("web", "new"), true),
+            (result("1", "", 2), false),
+            (result("2", "", 3) + &result("1", "", 3), false),
+            (result("2", "in_ccm='0'", 4), false),
+            ("<node_state id='2'><transient_attributes id='2'/></node_state>".to_owned(), false),
+        ];
+        for (content, is_passed_over) in steps {
+            match &change_status(&mut bystander, Operation::Modify, &content)[..] {
+                [Output::Recorded] => assert!(is_passed_over, "{content}"),
+                [Output::Changed(Changed { patch: Some(_), .. })] => assert!(!is_passed_over, "{content}"),
+                other => panic!("{content}: {other:?}"),
+            }
+            let followed = change_status(&mut follower, Operation::Modify, &content);
+            assert!(matches!(followed[..], [Output::Changed(Changed { patch: Some(_), .. })]));
+            assert_eq!(bystander.cib().write(), follower.cib().write());
+        }
+    }
+
+    #[test]
+    fn large_copies_are_compared_by_fingerprint_and_then_by_digest() {
+        let large = |member, last: &str| {
+            let mut replica = alone(member);
+            change_status(&mut replica, Operation::Replace, &("<a/>".repeat(SMALL) + last));
+            replica.peers = vec![MemberId(1), MemberId(2)];
+            replica
+        };
+        let mut primary = large(1, "<b/>");
+        primary.handle_timeout(Duration::from_secs(5));
+        let [Output::Broadcast(check)] = &outputs(&mut primary)[..] else { panic!("no check") };
+        let check = String::from_utf8_lossy(check);
+        let objects = |last, check: &str| {
+            let mut other = large(2, last);
+            other.handle_message(Duration::ZERO, MemberId(1), check.as_bytes()).unwrap();
+            !outputs(&mut other).is_empty()
+        };
+        let of_another_release = check.replace(&format!("{:016x}", fingerprint(primary.cib())), "1");
+        assert_ne!(of_another_release, check);
+        for check in [&*check, &of_another_release] {
+            assert_eq!([objects("<b/>", check), objects("<c/>", check)], [false, true]);
+        }
+        assert!(!objects("<b/>", &check.replace(&primary.cib().digest(), "0")), "the digest was not computed");
+    }
 
     #[test]
     fn a_larger_document_is_compared_later() {
         let compared_after = |entries: usize| {
-            let (mut replica, _) = Replica::recover(Config::new(MemberId(1), "n1"), &[], Duration::ZERO);
-            replica.handle_peers(Duration::ZERO, &[MemberId(1)]);
-            let status = Document::parse(&format!("<status>{}</status>", "<a/>".repeat(entries))).unwrap();
-            let request = Box::new(Request::new(Operation::Replace).section("status").input(status));
-            let message = Message::Request { origin: None, view: 0, number: 1, request };
-            replica.handle_decoded(Duration::ZERO, MemberId(1), &message);
+            let mut replica = alone(1);
+            change_status(&mut replica, Operation::Replace, &"<a/>".repeat(entries));
             replica.poll_timeout().map(|due| due.as_secs())
         };
         assert_eq!([1, 3000, 20_000].map(compared_after), [5, 5, 50].map(Some));

@@ -72,6 +72,30 @@ pub struct Offer {
     pub applied: Progress,
 }
 
+/// A message with all that it says, as [`Replica::decode`](super::Replica::decode) reads it.
+#[derive(Clone, Debug)]
+pub struct Decoded {
+    pub(super) message: Message,
+    /// Beside a [`Message::Check`]: the [fingerprint](crate::patch::digest::fingerprint) of the document. Older releases pass over it.
+    pub(super) fingerprint: Option<u64>,
+}
+
+impl Decoded {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut doc = self.message.to_document();
+        if let Some(fingerprint) = self.fingerprint {
+            doc.set_attr(doc.root(), "fingerprint", &format!("{fingerprint:016x}"));
+        }
+        doc.write_node(doc.root(), Style::Compact).into_bytes()
+    }
+
+    pub(super) fn decode(bytes: &[u8], max: usize) -> Result<Decoded, MessageError> {
+        let doc = Document::parse_bytes(bytes, &Limits::file().with_bytes(max).with_depth(512))?;
+        let fingerprint = doc.attr(doc.root(), "fingerprint").and_then(|text| u64::from_str_radix(text, 16).ok());
+        Ok(Decoded { message: Message::of_document(doc)?, fingerprint })
+    }
+}
+
 /// Why a message was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
@@ -98,7 +122,17 @@ pub enum MessageError {
 impl Message {
     /// The bytes to send.
     pub fn encode(&self) -> Vec<u8> {
-        let doc = match self {
+        let doc = self.to_document();
+        doc.write_node(doc.root(), Style::Compact).into_bytes()
+    }
+
+    /// Reads a message of at most `max` bytes.
+    pub fn decode(bytes: &[u8], max: usize) -> Result<Message, MessageError> {
+        Decoded::decode(bytes, max).map(|decoded| decoded.message)
+    }
+
+    fn to_document(&self) -> Document {
+        match self {
             Message::Request { origin, view, number, request } => {
                 let mut doc = request.to_message();
                 doc.set_attr(doc.root(), "view", &view.to_string());
@@ -135,13 +169,10 @@ impl Message {
             }
             Message::Check { version, digest } => state("cib_check", *version, digest),
             Message::Diverged { version, digest } => state("cib_diverged", *version, digest),
-        };
-        doc.write_node(doc.root(), Style::Compact).into_bytes()
+        }
     }
 
-    /// Reads a message of at most `max` bytes.
-    pub fn decode(bytes: &[u8], max: usize) -> Result<Message, MessageError> {
-        let doc = Document::parse_bytes(bytes, &Limits::file().with_bytes(max).with_depth(512))?;
+    fn of_document(doc: Document) -> Result<Message, MessageError> {
         let root = doc.root();
         match doc.name(root) {
             "cib_command" => Ok(Message::Request {

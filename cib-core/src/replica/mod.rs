@@ -56,7 +56,7 @@ mod progress;
 pub mod store;
 
 pub use machine::Replica;
-pub use message::{Message, MessageError, Offer};
+pub use message::{Decoded, Message, MessageError, Offer};
 pub use progress::Progress;
 
 use core::fmt;
@@ -164,6 +164,9 @@ pub enum Output {
     Persist(Step),
     /// The copy changed.
     Changed(Changed),
+    /// Operations of other nodes were recorded, and nothing else changed but the version. It stands for [`Output::Changed`] where
+    /// [histories are not followed](Replica::follow_histories).
+    Recorded,
     /// Answer a local request.
     Reply {
         /// Which one.

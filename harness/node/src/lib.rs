@@ -42,6 +42,7 @@ mod inputs;
 pub mod journal;
 mod mutation;
 mod names;
+mod orders;
 mod own_runs;
 #[doc(hidden)]
 pub mod peers;

@@ -124,6 +124,7 @@ impl Services {
             busy = true;
             self.on_controller(now, output);
         }
+        self.send_orders();
         while let Some(output) = self.attributes.poll_output() {
             busy = true;
             self.on_attributes(now, output);
@@ -163,6 +164,7 @@ impl Services {
 
     /// Like [`Services::broadcast`], for every kind of message.
     pub(super) fn say(&mut self, message: &Message) {
+        self.send_orders();
         let safe = matches!(message, Message::First(Envelope::Cib(_)) | Message::Confirmation(_));
         let format = self.releases.in_use(&self.in_group);
         let stamp = Stamp { life: self.config.life, count: self.sent, safe };
@@ -361,6 +363,7 @@ impl Services {
         self.compared = self.ring;
         let peers: Vec<MemberId> = self.in_group.iter().map(|&m| MemberId(m)).collect();
         let view = replica::View { number: self.view_number(), sequence: self.ring.map_or(1, |r| r.seq) };
+        self.replica.follow_histories(self.controller.is_dc());
         self.replica.handle_view(now, view, &peers);
     }
 
@@ -438,6 +441,7 @@ impl Services {
             replica::Output::Share(request) => self.share(now, request),
             replica::Output::Persist(step) => self.outputs.push_back(Output::Persist(step)),
             replica::Output::Changed(changed) => self.cib_changed(now, changed),
+            replica::Output::Recorded => self.history_recorded(now),
             replica::Output::Reply { id, result, output } => {
                 if let Some(&Writer::Tool { number, .. }) = self.writing.get(&id.0) {
                     self.writing.remove(&id.0);
@@ -503,6 +507,15 @@ impl Services {
         self.last_patch = changed.patch.filter(|_| requested && self.config.observed);
     }
 
+    /// Results of other nodes are in the CIB. This node does not coordinate, so only the version concerns it.
+    fn history_recorded(&mut self, now: Duration) {
+        self.cib_changes += 1;
+        let doc = self.replica.cib().document();
+        self.controller.handle_cib(now, doc, &[], Some(doc));
+        self.note_service();
+        self.last_patch = None;
+    }
+
     /// All copies are equal: parts that waited for that continue.
     fn synchronized(&mut self, now: Duration) {
         self.forget_pacemaker();
@@ -516,7 +529,7 @@ impl Services {
 
     fn on_controller(&mut self, now: Duration, output: controller::Output) {
         match output {
-            controller::Output::Send { to, message } => self.broadcast(Envelope::Controller(to, message)),
+            controller::Output::Send { to, message } => self.send_for_controller(to, message),
             controller::Output::Write { call, writes } => self.write_cib(now, Writer::Controller(call), &writes),
             controller::Output::SyncCib { call, holder } if self.is_beside_pacemaker() => {
                 self.spread_copy(now, call, holder)

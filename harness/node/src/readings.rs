@@ -2,7 +2,7 @@
 //! without this. In a simulation of many members it is a fifth of the work.
 
 use super::Services;
-use cib_core::replica::{MemberId, Message, MessageError};
+use cib_core::replica::{Decoded, MemberId, MessageError};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -17,7 +17,8 @@ pub struct Readings(Arc<Mutex<Kept>>);
 
 #[derive(Debug, Default)]
 struct Kept {
-    messages: BTreeMap<Vec<u8>, Arc<Message>>,
+    /// By their lengths first, since most begin alike.
+    messages: BTreeMap<(usize, Vec<u8>), Arc<Decoded>>,
     bytes: usize,
 }
 
@@ -26,18 +27,19 @@ impl Readings {
     fn of(
         &self,
         bytes: Vec<u8>,
-        decode: impl FnOnce(&[u8]) -> Result<Message, MessageError>,
-    ) -> Result<Arc<Message>, MessageError> {
+        decode: impl FnOnce(&[u8]) -> Result<Decoded, MessageError>,
+    ) -> Result<Arc<Decoded>, MessageError> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(message) = kept.messages.get(&bytes) {
+        let key = (bytes.len(), bytes);
+        if let Some(message) = kept.messages.get(&key) {
             return Ok(Arc::clone(message));
         }
-        let message = Arc::new(decode(&bytes)?);
+        let message = Arc::new(decode(&key.1)?);
         if kept.bytes > KEPT {
             *kept = Kept::default();
         }
-        kept.bytes += bytes.len();
-        kept.messages.insert(bytes, Arc::clone(&message));
+        kept.bytes += key.0;
+        kept.messages.insert(key, Arc::clone(&message));
         Ok(message)
     }
 }
@@ -51,6 +53,7 @@ impl Services {
 
     /// Gives a message of another copy, or of this one, to the copy of the CIB.
     pub(super) fn hear_copy(&mut self, now: Duration, from: MemberId, bytes: Vec<u8>) -> Result<(), MessageError> {
+        self.replica.follow_histories(self.controller.is_dc());
         let Some(readings) = &self.readings else { return self.replica.handle_message(now, from, &bytes) };
         let message = readings.of(bytes, |bytes| self.replica.decode(bytes))?;
         self.replica.handle_decoded(now, from, &message);
@@ -61,16 +64,18 @@ impl Services {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use cib_core::replica::{Config, Message, Replica};
 
     #[test]
     fn equal_bytes_are_read_once_and_not_kept_for_ever() {
         let readings = Readings::default();
+        let (replica, _) = Replica::recover(Config::new(MemberId(1), "n1"), &[], Duration::ZERO);
         let read = |number| {
             let bytes = Message::Stored { round: 1, origin: MemberId(1), number }.encode();
-            readings.clone().of(bytes, |bytes| Message::decode(bytes, 1000)).unwrap()
+            readings.clone().of(bytes, |bytes| replica.decode(bytes)).unwrap()
         };
         let first = read(0);
-        assert!(matches!(*read(1), Message::Stored { number: 1, .. }));
+        assert!(!Arc::ptr_eq(&first, &read(1)));
         assert!(Arc::ptr_eq(&first, &read(0)));
         (2..10_000).for_each(|number| drop(read(number)));
         assert!(!Arc::ptr_eq(&first, &read(0)));

@@ -77,6 +77,8 @@ pub struct Services {
     pub(super) writing: BTreeMap<u64, Writer>,
     pub(super) syncing: Option<u64>,
     pub(super) sent: u32,
+    /// Orders of the controller that wait for others, by their nodes.
+    pub(super) orders: BTreeMap<u32, Vec<controller::Message>>,
     /// Number of changes of the CIB so far.
     pub(super) cib_changes: u64,
     /// The last of them, if it came from a request and the node is [observed](NodeConfig::observed).
@@ -167,6 +169,7 @@ impl Services {
             remote_hosts: connections::RemoteHosts::default(),
             described_by: Vec::new(),
             sent: 0,
+            orders: BTreeMap::new(),
             cib_changes: 0,
             last_patch: None,
             ending: None,

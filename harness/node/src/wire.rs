@@ -26,6 +26,7 @@
 //! **A new format** is needed only if known kinds are to be written differently. [`NEWEST`] grows by one, the table gets a row, and
 //! [`Message::encode`] writes as the format says that it is given. `wire/format-N.txt` pins the format before.
 
+use super::orders::Orders;
 use super::records::{Finding, Inquiry};
 use super::upgrade::{Confirmation, Introduction};
 use policy_core::coordinator::{attributes, controller};
@@ -59,6 +60,8 @@ pub enum Message {
     Inquiry(Inquiry),
     /// The answer to an inquiry.
     Finding(Finding),
+    /// Several orders for one node.
+    Orders(Orders),
 }
 
 /// The kinds of format 1. This enum is closed: its numbers are on the wire.
@@ -170,10 +173,14 @@ impl Message {
             Message::First(Envelope::Attributes(message)) => framed(stamp, "attributes", message),
             Message::First(Envelope::Fencer(to, message)) => framed(stamp, "fencer", &(to, message)),
             Message::First(Envelope::Cib(bytes)) => frame(stamp, "cib", bytes),
+            Message::Introduction(introduction) if introduction.reads_orders => {
+                framed(stamp, "introduction", &(introduction, true))
+            }
             Message::Introduction(introduction) => framed(stamp, "introduction", introduction),
             Message::Confirmation(confirmation) => framed(stamp, "confirmation", confirmation),
             Message::Inquiry(inquiry) => framed(stamp, "inquiry", inquiry),
             Message::Finding(finding) => framed(stamp, "finding", finding),
+            Message::Orders(orders) => framed(stamp, "orders", orders),
         }
     }
 
@@ -192,12 +199,15 @@ impl Message {
         (Some(stamp), message)
     }
 
-    /// The stamp of a message that asks another node than `me` for an operation. Only its beginning is read.
+    /// The stamp of a message that asks another node than `me` for operations. Only its beginning is read.
     pub(super) fn order_for_another(bytes: &[u8], me: u32) -> Option<Stamp> {
         let (stamp, body) = match postcard::take_from_bytes::<(Stamp, u32)>(bytes).ok()? {
             ((stamp, 0), body) => (stamp, body),
             ((stamp, FRAMED), frame) => match postcard::from_bytes(frame).ok()? {
                 Frame { format: 2, kind: "controller", body } => (stamp, body),
+                Frame { format: 2, kind: "orders", body } => {
+                    return (postcard::take_from_bytes::<u32>(body).ok()?.0 != me).then_some(stamp);
+                }
                 _ => return None,
             },
             _ => return None,
@@ -219,10 +229,13 @@ impl Message {
             "attributes" => fields.first().map(|m| Message::First(Envelope::Attributes(m))),
             "fencer" => fields.first().map(|(to, m)| Message::First(Envelope::Fencer(to, m))),
             "cib" => Ok(Message::First(Envelope::Cib(body.to_vec()))),
-            "introduction" => fields.first().map(Message::Introduction),
+            "introduction" => fields.first().and_then(|first| {
+                Ok(Message::Introduction(Introduction { reads_orders: fields.next()?.unwrap_or(false), ..first }))
+            }),
             "confirmation" => fields.first().map(Message::Confirmation),
             "inquiry" => fields.first().map(Message::Inquiry),
             "finding" => fields.first().map(Message::Finding),
+            "orders" => fields.first().map(Message::Orders),
             _ => return Err(Unread::Kind(shown(kind))),
         };
         message.map_err(|_| Unread::Cut(kind.to_owned()))

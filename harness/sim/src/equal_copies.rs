@@ -1,10 +1,11 @@
 //! Invariant 2: on a node that stays up, the version of the CIB never goes back, and two copies of the same version are equal.
 //!
-//! Copies that were equal and have changed in the same way are equal. So the change that led to a version is compared each time, which costs as much as that
-//! change. The whole documents are compared as well, from time to time, in case that one has changed without saying so.
+//! Copies that were equal and have changed in the same way are equal. So the change that led to a version is compared among the nodes that make a patch set
+//! of it, which costs as much as that change. The whole documents are compared as well, from time to time, for all other changes.
 
 use super::NodeIx;
 use super::host::Host;
+use cib_core::patch::digest::fingerprint;
 use cib_core::patch::{Operation, Patch};
 use cib_core::xml::{Document, XmlNode};
 use rustc_hash::{FxHashMap, FxHasher};
@@ -69,7 +70,7 @@ impl EqualCopies {
             .last_patch()
             .filter(|patch| patch.source() != patch.target())
             .map(|patch| (Part::Change, digest_of_change(patch)));
-        let whole = (version.2 % self.compare_every == 0).then(|| (Part::Whole, quick_digest(node.cib())));
+        let whole = (version.2 % self.compare_every == 0).then(|| (Part::Whole, fingerprint(node.cib())));
         if !self.digests.contains_key(node.ring()) {
             self.digests.insert(node.ring().to_owned(), FxHashMap::default());
         }
@@ -89,13 +90,6 @@ fn is_tracking(name: &str) -> bool {
     matches!(name, "crm-debug-origin" | "cib-last-written" | "update-origin" | "update-client" | "update-user")
 }
 
-/// A number that differs where the versioned digest differs, except for how elements are nested. It is cheaper, and so can be computed often.
-pub(super) fn quick_digest(doc: &Document) -> u64 {
-    let mut hasher = FxHasher::default();
-    hash_tree(doc, doc.root(), &mut hasher);
-    hasher.finish()
-}
-
 fn hash_tree(doc: &Document, top: XmlNode, hasher: &mut FxHasher) {
     for element in std::iter::once(top).chain(doc.descendants(top)) {
         doc.name(element).hash(hasher);
@@ -103,7 +97,7 @@ fn hash_tree(doc: &Document, top: XmlNode, hasher: &mut FxHasher) {
     }
 }
 
-/// The same for what a patch set does to a document.
+/// A number that differs where patch sets do other things to a document, as far as its versioned digest shows them.
 fn digest_of_change(patch: &Patch) -> u64 {
     let (doc, mut hasher) = (patch.document(), FxHasher::default());
     for change in patch.changes() {

@@ -5,6 +5,7 @@ use super::host::Power;
 use super::scenario::Condition;
 use super::{Kind, NodeIx, Simulation};
 use agents::model::Role;
+use cib_core::patch::digest::fingerprint;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::Event;
 use harness_node::timeline::headline;
@@ -283,8 +284,7 @@ impl Simulation {
         if !lost.is_empty() {
             return Some((2, format!("acknowledged writes are lost: {lost:?}")));
         }
-        let copies =
-            self.hosts.iter().filter_map(|h| h.node()).map(|node| super::equal_copies::quick_digest(node.cib()));
+        let copies = self.hosts.iter().filter_map(|h| h.node()).map(|node| fingerprint(node.cib()));
         if copies.collect::<BTreeSet<u64>>().len() > 1 {
             return Some((2, "copies of the CIB differ at the end".to_owned()));
         }

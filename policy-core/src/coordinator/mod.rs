@@ -8,4 +8,4 @@ pub mod controller;
 pub mod transition;
 
 /// Up to so many members say everything one by one, as Pacemaker's do. Each message costs every member, so more of them share messages and writes.
-const FEW_MEMBERS: usize = 8;
+pub const FEW_MEMBERS: usize = 8;

@@ -14,11 +14,12 @@ use crate::schema;
 use crate::xml::{Document, Kind};
 
 pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
-    let Cib { doc, valid, index, digest, peer_digest, summed } = cib;
+    let Cib { doc, valid, index, version, digest, peer_digest, summed } = cib;
     if !request.operation.modifies() {
         return look(doc, request);
     }
     let request = &*without_text(request);
+    version.take();
     digest.take();
     peer_digest.take();
     let acl = Acl::for_user(doc, request.user.as_deref(), &request.groups);

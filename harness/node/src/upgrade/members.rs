@@ -27,6 +27,9 @@ pub struct Introduction {
     pub(crate) confirmed: u32,
     /// Features of the program that embeds the engine on the sender.
     pub(crate) features: Vec<String>,
+    /// Whether it reads several orders in one message. This is the second field of the body.
+    #[serde(skip)]
+    pub(crate) reads_orders: bool,
 }
 
 /// An administrator has confirmed the upgrade: the cluster gives up older formats.
@@ -102,7 +105,15 @@ impl Members {
     pub(super) fn introduction(&self, life: u32) -> Option<Introduction> {
         let Formats { oldest, newest, confirmed, .. } = self.formats;
         let (release, features) = (self.release.clone(), self.features.clone());
-        self.speaks_newer().then_some(Introduction { life, release, oldest, newest, confirmed, features })
+        self.speaks_newer().then_some(Introduction {
+            life,
+            release,
+            oldest,
+            newest,
+            confirmed,
+            features,
+            reads_orders: true,
+        })
     }
 
     /// These nodes have joined the group, perhaps with another release than before.
@@ -133,6 +144,11 @@ impl Members {
     fn newest_of(&self, id: u32) -> u32 {
         let known = self.known.get(&id).filter(|known| known.lately);
         if id == self.me { self.formats.newest } else { known.map_or(1, |known| known.introduction.newest) }
+    }
+
+    /// Whether all members of the group are known to read several orders in one message.
+    pub(crate) fn read_orders(&self, group: &[u32]) -> bool {
+        group.iter().all(|id| self.known.get(id).is_some_and(|known| known.lately && known.introduction.reads_orders))
     }
 
     /// The newest format that all members of the group speak.

@@ -119,6 +119,10 @@ impl Services {
                 self.hear_finding(finding);
                 None
             }
+            Ok(Message::Orders(orders)) => {
+                self.take_orders(now, from, stamp, orders);
+                None
+            }
             Err(unread) => {
                 self.passed_over(from, unread);
                 None

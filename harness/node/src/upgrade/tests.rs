@@ -21,7 +21,15 @@ fn warnings(node: &mut Node) -> Vec<String> {
 }
 
 fn introduction(newest: u32, confirmed: u32) -> Introduction {
-    Introduction { life: 1, release: "9.9".into(), oldest: 1, newest, confirmed, features: vec!["lease".into()] }
+    Introduction {
+        life: 1,
+        release: "9.9".into(),
+        oldest: 1,
+        newest,
+        confirmed,
+        features: vec!["lease".into()],
+        reads_orders: true,
+    }
 }
 
 fn stamp(life: u32) -> Option<Stamp> {

@@ -1,7 +1,7 @@
 //! Pins the formats byte for byte: one message of every kind, compared with its bytes in `format-N.txt`. Those of format 1 were written by commit
 //! 4bdb6c3.
 
-use super::{Confirmation, Envelope, Finding, Inquiry, Introduction, Message, Stamp};
+use super::{Confirmation, Envelope, Finding, Inquiry, Introduction, Message, Orders, Stamp};
 use crate::{RecordPart, RecordQuestion};
 use agents::fencer;
 use agents::standard::{ExecutionStatus, ExitStatus};
@@ -264,14 +264,28 @@ pub(super) fn samples() -> Vec<(String, Envelope)> {
     controller.chain(attributes).chain(fencers).chain(copies).collect()
 }
 
+/// The order among the samples, twice.
+pub(super) fn orders() -> Orders {
+    let is_order = |(kind, _, order)| (kind == "invoke").then_some(order);
+    Orders { to: 2, all: vec![controller().into_iter().find_map(is_order).expect("there is one"); 2] }
+}
+
 /// Numbers of one byte and of more.
 const STAMP: Stamp = Stamp { life: 300, count: 5, safe: true };
 
 /// A message of every kind in one format, each as the kind's name and its bytes.
 fn written(format: u32) -> Vec<String> {
     let features = vec!["lease".into()];
-    let introduction =
-        Introduction { life: 300, release: "0.1.0".into(), oldest: 1, newest: 2, confirmed: 1, features };
+    let introduction = Introduction {
+        life: 300,
+        release: "0.1.0".into(),
+        oldest: 1,
+        newest: 2,
+        confirmed: 1,
+        features,
+        reads_orders: false,
+    };
+    let later = Introduction { reads_orders: true, ..introduction.clone() };
     let question = RecordQuestion::new("events").between(Some(1_767_225_600_000), None).after(41);
     let part = RecordPart::new(vec![66, 90, 104], true, Some(42));
     let first = samples().into_iter().map(|(kind, envelope)| (kind, Message::First(envelope)));
@@ -281,6 +295,8 @@ fn written(format: u32) -> Vec<String> {
         ("inquiry".to_owned(), Message::Inquiry(Inquiry { to: 2, number: (300, 7), question })),
         ("finding".to_owned(), Message::Finding(Finding { to: 1, number: (300, 7), found: Ok(part) })),
         ("finding-none".to_owned(), Message::Finding(Finding { to: 1, number: (300, 7), found: Err("no".into()) })),
+        ("introduction-orders".to_owned(), Message::Introduction(later)),
+        ("orders".to_owned(), Message::Orders(orders())),
     ];
     let all = first.chain(newer.into_iter().filter(|_| format > 1));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|b| format!("{b:02x}")).collect::<String>();

@@ -1,12 +1,20 @@
 //! Old and new formats together, and messages that cannot be read.
 
-use super::golden::samples;
+use super::golden::{orders, samples};
 use super::*;
 
 const STAMP: Stamp = Stamp { life: 3, count: 9, safe: false };
 
 fn introduction() -> Introduction {
-    Introduction { life: 3, release: "0.2.0".into(), oldest: 1, newest: 2, confirmed: 1, features: vec!["x".into()] }
+    Introduction {
+        life: 3,
+        release: "0.2.0".into(),
+        oldest: 1,
+        newest: 2,
+        confirmed: 1,
+        features: vec!["x".into()],
+        reads_orders: true,
+    }
 }
 
 #[test]
@@ -29,6 +37,8 @@ fn every_kind_comes_back_in_every_format() {
     }
     for message in [
         Message::Introduction(introduction()),
+        Message::Introduction(Introduction { reads_orders: false, ..introduction() }),
+        Message::Orders(orders()),
         Message::Confirmation(Confirmation { format: 2, without: vec!["n3".into()] }),
     ] {
         assert_eq!(Message::decode(&message.encode(STAMP, 1), NEWEST), (Some(STAMP), Ok(message)));
@@ -37,6 +47,8 @@ fn every_kind_comes_back_in_every_format() {
 
 #[test]
 fn only_operations_of_other_nodes_are_left_unread() {
+    let several = Message::Orders(orders()).encode(STAMP, NEWEST);
+    assert_eq!([2, 99].map(|me| Message::order_for_another(&several, me)), [None, Some(STAMP)]);
     let mut orders = 0;
     for (format, (kind, envelope)) in (OLDEST..=NEWEST).flat_map(|f| samples().into_iter().map(move |s| (f, s))) {
         let receiver = match envelope {

@@ -15,8 +15,10 @@ use std::time::Duration;
 const SINGLY: usize = 8;
 /// A probe that takes so long gets its pending entry, and a pause so long ends a series.
 const LONG: Duration = Duration::from_secs(1);
-/// How long a result waits for those of probes that still run: so long for each [`FEW_MEMBERS`], since a write costs each of them.
+/// How long a result waits for those of probes that still run.
 const WAIT: Duration = Duration::from_millis(20);
+/// Among more than [`FEW_MEMBERS`] it waits this long for each, since a write costs each of them, and at most as long as a probe may take without a pending entry.
+const WAIT_FOR_EACH: Duration = Duration::from_millis(5);
 /// The most results of one write.
 const BATCH: usize = 256;
 
@@ -88,8 +90,9 @@ impl Controller {
         if unrecorded.is_empty() || results.len() >= BATCH {
             self.write_results();
         } else {
-            let times = self.peers.len().div_ceil(FEW_MEMBERS).clamp(1, 16) as u32;
-            self.start_timer(Timer::ProbeResults, now, WAIT * times);
+            let members = self.peers.len();
+            let wait = if members <= FEW_MEMBERS { WAIT } else { LONG.min(WAIT_FOR_EACH * members as u32) };
+            self.start_timer(Timer::ProbeResults, now, wait);
         }
     }
 
