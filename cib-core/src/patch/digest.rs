@@ -69,7 +69,12 @@ pub fn fingerprint(doc: &Document) -> u64 {
             doc.text(n).hash(&mut hasher);
         }
         for (name, value) in doc.attrs_ix(n).filter(|(name, _)| !omit.contains(name)) {
-            (doc.name_text(name), value).hash(&mut hasher);
+            if name.is_common() {
+                name.hash(&mut hasher);
+            } else {
+                doc.name_text(name).hash(&mut hasher);
+            }
+            hasher.write(value.as_bytes());
         }
     }
     hasher.finish()

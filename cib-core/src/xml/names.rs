@@ -21,6 +21,11 @@ impl Name {
         self.0 as usize
     }
 
+    /// Whether it has the same number in every document.
+    pub(crate) fn is_common(self) -> bool {
+        self.0 < OWN
+    }
+
     /// Marks comments in the node table.
     pub(super) const COMMENT: Name = Name(u32::MAX);
     /// Marks CDATA sections in the node table.
@@ -92,7 +97,7 @@ impl Names {
 
     /// Takes a name of any document, if it is a common one.
     pub(super) fn adopt(&mut self, name: Name) -> Option<Name> {
-        (name.0 < OWN).then(|| {
+        name.is_common().then(|| {
             self.common[name.index() / 8] |= 1 << (name.0 % 8);
             name
         })
