@@ -117,6 +117,8 @@ struct Watched {
     submitted: u32,
     /// Whether it joined in the middle of the present configuration.
     late: bool,
+    /// Whether it has yet to join the group, and gets no message until then.
+    unjoined: bool,
 }
 
 /// What a node delivered in a ring before it went on to the next one.
@@ -201,7 +203,7 @@ impl Evs {
             Event::Changed(change) => self.installed(node, change),
             Event::Joined => {
                 let watched = self.nodes.entry(node).or_default();
-                watched.late = true;
+                (watched.late, watched.unjoined) = (true, false);
                 if let Some((key, _)) = &watched.installed {
                     self.joined_late.insert((*key, node, watched.life));
                 }
@@ -274,6 +276,7 @@ impl Evs {
             _ => 0,
         };
         let place = (seq, k);
+        watched.unjoined = false;
         watched.last_place = Some((key, place));
         watched.in_configuration.push(token);
         if let Some((ring, after)) = *cause
@@ -352,8 +355,11 @@ impl Evs {
             transitional: transitional.members,
             messages: std::mem::take(&mut watched.in_configuration),
             before_transition: watched.before_transition,
-            late: std::mem::take(&mut watched.late),
+            late: std::mem::take(&mut watched.late) || watched.unjoined,
         };
+        if watched.unjoined {
+            self.joined_late.insert((key, node, watched.life));
+        }
         let old = watched.installed.replace((key, change.members.clone()));
         let members = self.members.entry(key).or_insert_with(|| change.members.clone());
         if *members != change.members {
@@ -406,6 +412,11 @@ impl Evs {
             let order = self.order.get(&key).into_iter().flatten();
             order.filter(|(place, _)| first.is_none_or(|first| *place < first)).any(|(_, other)| other == token)
         })
+    }
+
+    /// A node has started, and may pass through rings before it joins the group.
+    pub(crate) fn starts_outside(&mut self, node: NodeId) {
+        self.nodes.entry(node).or_default().unjoined = true;
     }
 
     /// A member of this ring takes no part in the group, and is owed no message.
@@ -464,6 +475,41 @@ impl Evs {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    /// Two nodes go through two rings together. Only the first gets a message in between.
+    fn passes(second_has_joined: bool) -> Result<(), Violation> {
+        let (mut evs, both) = (Evs::new(), vec![NodeId(1), NodeId(2)]);
+        let change = |kind, seq, members: &[NodeId], joined: &[NodeId]| ConfigurationChange {
+            kind,
+            ring: RingId::new(NodeId(1), seq),
+            members: members.to_vec(),
+            left: Vec::new(),
+            joined: joined.to_vec(),
+        };
+        both.iter().for_each(|&node| evs.starts_outside(node));
+        evs.observe(NodeId(1), Event::Joined)?;
+        if second_has_joined {
+            evs.observe(NodeId(2), Event::Joined)?;
+        }
+        for &node in &both {
+            evs.observe(node, Event::Changed(&change(ConfigurationKind::Transitional, 4, &[], &[])))?;
+            evs.observe(node, Event::Changed(&change(ConfigurationKind::Regular, 4, &both, &both)))?;
+        }
+        let (token, ring) = (Token { node: NodeId(1), life: 0, count: 0 }, RingId::new(NodeId(1), 4));
+        evs.observe(NodeId(1), Event::Submitted(token))?;
+        evs.observe(NodeId(1), Event::Delivered { token, from: NodeId(1), ring, seq: 1, safe: true })?;
+        for &node in &both {
+            evs.observe(node, Event::Changed(&change(ConfigurationKind::Transitional, 8, &both, &[])))?;
+            evs.observe(node, Event::Changed(&change(ConfigurationKind::Regular, 8, &both, &[])))?;
+        }
+        evs.finish(&both)
+    }
+
+    #[test]
+    fn a_node_is_owed_no_message_until_it_has_joined_the_group() {
+        assert_eq!(passes(false), Ok(()));
+        assert_eq!(passes(true).map_err(|violation| violation.invariant), Err(12));
+    }
 
     proptest! {
         #![proptest_config(ProptestConfig { cases: 64, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]

@@ -30,6 +30,7 @@ impl TotalOrder {
     pub(super) fn started(&mut self, node: NodeIx, life: u32) {
         let as_told = self.evs.life(NodeId(self.id(node)));
         self.lives.insert((self.id(node), life), as_told);
+        self.evs.starts_outside(NodeId(self.id(node)));
     }
 
     /// A node has ended. `forgot`: its stored ring sequence is lost, too.
