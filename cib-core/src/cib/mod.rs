@@ -156,6 +156,17 @@ impl Cib {
         self.guarded(|cib| perform::perform(cib, request, holder, described))
     }
 
+    /// Makes room for a history of each primitive on so many nodes, as probes are going to write it. Otherwise the document is copied each time it doubles.
+    pub(crate) fn expect_histories(&mut self, nodes: usize) {
+        const MOST: usize = 100_000;
+        let doc = &mut self.doc;
+        let Some(resources) = doc.path(doc.root(), &["configuration", "resources"]) else { return };
+        let primitives = doc.descendants(resources).filter(|&n| doc.name(n) == "primitive").count();
+        let histories = MOST.min(primitives * nodes);
+        // That of a probe has two elements with 21 attributes of 265 bytes together; the rest is for the configuration, and for what runs.
+        doc.make_room(histories * 5 / 2, histories * 25, histories * 320);
+    }
+
     fn guarded<T>(&mut self, work: impl FnOnce(&mut Cib) -> T) -> Result<T, String> {
         catch_unwind(AssertUnwindSafe(|| work(self))).map_err(|panic| {
             if self.doc.has_checkpoint() {

@@ -449,6 +449,9 @@ impl Replica {
                 rose || outcome.configuration || (request.operation.writes_through() && !is_of_status(request));
             self.unsaved |= writes;
             self.check_later(now);
+            if outcome.configuration {
+                self.make_room();
+            }
             if self.has_say() {
                 self.authority = self.sequence;
             }
@@ -464,6 +467,13 @@ impl Replica {
             }));
         }
         self.acknowledge(now, from, number, request, outcome.result, outcome.output);
+    }
+
+    /// The members or the resources have changed.
+    fn make_room(&mut self) {
+        if let Some(cib) = Arc::get_mut(&mut self.cib) {
+            cib.expect_histories(self.peers.len());
+        }
     }
 
     /// Answers a request, if necessary after the document is on disk.
@@ -554,6 +564,7 @@ impl Replica {
         self.phase = Phase::Synchronized;
         self.offers.clear();
         self.choice = None;
+        self.make_room();
         self.outputs.push_back(Output::Synchronized { version: self.cib.version(), owner });
         for (origin, number, request) in core::mem::take(&mut self.waiting) {
             self.apply(now, origin, number, &request);

@@ -99,6 +99,13 @@ impl Document {
         doc
     }
 
+    /// Makes room for so many nodes, attributes and bytes of values in all.
+    pub(crate) fn make_room(&mut self, nodes: usize, attributes: usize, bytes: usize) {
+        self.nodes.reserve(nodes.saturating_sub(self.nodes.len()));
+        self.attrs.reserve(attributes.saturating_sub(self.attrs.len()));
+        self.text.reserve(bytes.saturating_sub(self.text.len()));
+    }
+
     pub(super) fn empty() -> Document {
         Document {
             text: String::new(),
