@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 """Large clusters of real processes, on the machines of .ci/beneath. Their agent is a shell script that only keeps a file.
 
+    benches/large_clusters.py METRONOME-BINARY members [COUNT]  16 members with four services each, of which one is lost
     benches/large_clusters.py METRONOME-BINARY hosts [COUNT]    3 members and 500 remote hosts with a service each; 100 more services on a member, which is lost
+    benches/large_clusters.py METRONOME-BINARY probes [COUNT]   300 stopped resources are probed on 3 members: by this program, and by Debian's Pacemaker
     benches/large_clusters.py METRONOME-BINARY tools [COUNT]    how long tools take where 5,000 resources were probed on 3 members and 5 hosts
 
-Needs root, iproute2 and curl. All hosts are processes of a fourth machine. Nobody is fenced, and monitors run every 10 s, those of the connections every 30 s.
+Needs root, iproute2 and curl. All hosts are processes of one more machine. Nobody is fenced, and monitors run every 10 s, those of the connections every 30 s.
 All machines see the load of the real one, so `load-threshold` is out of reach.
 """
-import glob, importlib.machinery, importlib.util, os, re, statistics, sys, time
+import glob, importlib.machinery, importlib.util, os, re, shutil, statistics, sys, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 loader = importlib.machinery.SourceFileLoader("beneath", os.path.join(HERE, "../.ci/beneath"))
@@ -31,17 +33,17 @@ def running(pattern):
     return len(glob.glob(f"{RUNNING}/{pattern}"))
 
 
-def cluster(hosts, lines, services):
+def cluster(hosts, lines, services, size=3):
     """The members, once all services run."""
     beneath.write("/usr/lib/ocf/resource.d/bench/idle", AGENT, 0o755)
     os.mkdir(RUNNING)
-    beneath.configure(3)
-    *members, far = (beneath.Machine(number) for number in range(1, 5))
+    beneath.configure(size)
+    *members, far = (beneath.Machine(number) for number in range(1, size + 2))
     for host in range(hosts):
         far.start(f"h{host}", f"{PROGRAM} remote --key {KEY} --port {4000 + host} --state-dir /var/lib/h{host} --socket /run/h{host}.sock")
     for member in members:
         member.start("node", f"{PROGRAM} node --remote-key {KEY}")
-    beneath.expect("", lambda: members[0].says(f"{PROGRAM} crm_mon -1"), "Online: [ n1 n2 n3 ]")
+    beneath.expect("", lambda: members[0].says(f"{PROGRAM} crm_mon --output-as=xml").count(' online="true"'), size)
     beneath.expect("", lambda: len(far.says("ss -Htl").splitlines()), hosts)
     connections = [f"primitive h{host} ocf:pacemaker:remote params server=10.96.0.4 port={4000 + host} op monitor interval=30s" for host in range(hosts)]
     beneath.write("/tmp/configuration", "\n".join(["property stonith-enabled=false load-threshold=100000%", "rsc_defaults resource-stickiness=1", *connections, *lines]))
@@ -64,6 +66,17 @@ def coordinator(members):
     return next(member for member in members if member.name == name)
 
 
+def members(count="16"):
+    count = int(count)
+    *others, last = cluster(0, [f"primitive d{service} ocf:bench:idle op monitor interval=10s" for service in range(4 * count)], 4 * count, count)
+    lost, begin = running(f"*@{last.name}"), time.monotonic()
+    last.says("sh -c 'kill -9 -1'")
+    while running("*") < 4 * count + lost and time.monotonic() < begin + beneath.PATIENCE:
+        time.sleep(0.05)
+    print(f"{last.name} is killed with everything on it: {running('*') - 4 * count} of its {lost} services run elsewhere after {time.monotonic() - begin:.1f} s")
+    print(f"the others have used {sum(used(member)[0] for member in others):.1f} s of processor time")
+
+
 def hosts(count="500"):
     count, lines = int(count), []
     for host in range(count):
@@ -84,6 +97,32 @@ def hosts(count="500"):
     print(f"n3 is killed with everything on it: {running('m*@n[12]')} of its services run elsewhere after {time.monotonic() - begin:.1f} s", flush=True)
     members[0].must(f"{PROGRAM} crm_resource --wait")
     print(f"its connections to hosts have moved, and the cluster is at rest, after {time.monotonic() - begin:.1f} s")
+
+
+def probes(count="300"):
+    beneath.write("/usr/lib/ocf/resource.d/bench/idle", AGENT, 0o755)
+    beneath.configure(3)
+    resources = "".join(f'<primitive id="d{n}" class="ocf" provider="bench" type="idle"/>' for n in range(int(count)))
+    beneath.write("/tmp/resources.xml", f"<resources>{resources}</resources>")
+    machines = [beneath.Machine(number) for number in (1, 2, 3)]
+    for kind, tool in ("Metronome", f"{PROGRAM} "), ("Pacemaker", ""):
+        for machine in machines:
+            machine.must("mkdir -p /var/lib/pacemaker/cib /var/lib/pacemaker/pengine /var/lib/pacemaker/cores; chown -R hacluster:haclient /var/lib/pacemaker /var/log/pacemaker")
+            if not tool:
+                machine.start_ring("corosync")
+            machine.start("node", f"{PROGRAM} node" if tool else "pacemakerd")
+        first = machines[0]
+        beneath.expect("", lambda: first.says(f"{tool}crm_mon -1"), "Online: [ n1 n2 n3 ]")
+        for name, value in ("stonith-enabled", "false"), ("load-threshold", "100000%"), ("stop-all-resources", "true"):
+            first.must(f"{tool}crm_attribute --name {name} --update {value}")
+        begin = time.monotonic()
+        first.must(f"{tool}cibadmin --replace --scope resources --xml-file /tmp/resources.xml")
+        beneath.expect("", lambda: first.says(f"{tool}cibadmin --query --scope status").count('rc-code="7"'), 3 * int(count))
+        print(f"{kind} has the results of {3 * int(count)} probes after {time.monotonic() - begin:.1f} s", flush=True)
+        for machine in machines:
+            machine.power_off()
+            shutil.rmtree(f"/tmp/{machine.name}")
+            machine.boot()
 
 
 def tools(count="5000"):
@@ -122,7 +161,7 @@ def console(member):
 
 
 if __name__ == "__main__":
-    parts = {"hosts": hosts, "tools": tools}
+    parts = {"members": members, "hosts": hosts, "probes": probes, "tools": tools}
     if sys.argv[1:2] == ["--inside"]:
         beneath.move_in(sys.argv[2])
         parts[sys.argv[3]](*sys.argv[4:])
