@@ -30,11 +30,15 @@ struct Node {
 
 fn place(memory: &TempDir) -> Place {
     let prefix = format!("{}/", memory.path().file_name().unwrap().display());
-    Place { prefix, memory: memory.path().to_owned(), connections: CONNECTIONS, backlog: 2 << 20 }
+    Place { prefix, memory: memory.path().to_owned(), connections: CONNECTIONS, backlog: BACKLOG }
 }
 
 impl Node {
     fn new() -> Node {
+        Node::with_backlog(BACKLOG)
+    }
+
+    fn with_backlog(backlog: usize) -> Node {
         let user = rustix::process::geteuid().as_raw();
         let text = format!(
             "totem {{\nversion: 2\ntransport: udpu\n}}\nnodelist {{\nnode {{\nnodeid: 1\nname: a\nring0_addr: 10.0.0.1\n}}\n}}\nuidgid {{\nuid: {user}\n}}\n"
@@ -42,7 +46,8 @@ impl Node {
         let config = Config::read(&text, Mode::Strict, &Host::new("a", [])).unwrap();
         let (now, memory) = (Duration::ZERO, tempfile::tempdir().unwrap());
         let member = Member::new(member::Config::of(&config, None), Identity::new(NodeId(1), 1), now).unwrap();
-        let sockets = Sockets::at(Server::new(), Service::ALL.into_iter(), place(&memory)).unwrap();
+        let sockets =
+            Sockets::at(Server::new(), Service::ALL.into_iter(), Place { backlog, ..place(&memory) }).unwrap();
         let (desk, log) = (Desk::new(config), String::new());
         let mut node = Node { member, desk, sockets, now, turning: true, datagrams: Vec::new(), log, memory };
         let mut first = None;
@@ -208,7 +213,7 @@ impl Client {
 
 #[test]
 fn events_wait_behind_a_full_ring_and_a_client_that_never_reads_is_disconnected() {
-    let mut node = Node::new();
+    let mut node = Node::with_backlog(2 << 20);
     let (mut good, mut late) = (node.join(1), node.join(2));
     node.echo(&mut good, 15, 100_001);
     for n in 0..15 {
@@ -279,10 +284,11 @@ fn a_sender_is_held_back_while_the_ring_stands_and_loses_nothing_even_if_it_dies
     assert_eq!(hearer.requests.word(8240), 0);
     drop(sender);
     node.turning = true;
+    // The hearer is as late as it can be: some 8 MB wait for it.
+    node.until(|node| node.sockets.server.status().clients == 1);
     for n in 0..sent {
         node.until(|_| hearer.message().inspect(|message| assert_eq!(*message, vec![n; SIZE])).is_some());
     }
-    node.until(|node| node.sockets.server.status().clients == 1);
 }
 
 #[test]
