@@ -5,10 +5,11 @@ use clap::Parser;
 use harness_sim::scenario::{Script, at};
 use harness_sim::{Mutation, Outcome, RunOptions};
 use indicatif::{ProgressBar, ProgressStyle};
-use rayon::prelude::*;
+use std::num::NonZero;
 use std::process::ExitCode;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::thread;
 use std::time::{Duration, Instant};
 
 /// Runs a scenario with a range of seeds and random faults, and shows the events that lead to the first failure.
@@ -78,9 +79,7 @@ pub fn sweep(args: &[String]) -> ExitCode {
     }
     let (i, n) = args.shard.unwrap_or((1, 1));
     let seeds: Vec<u64> = (args.seeds.0..args.seeds.1).filter(|s| s % n == i - 1).collect();
-    let pool =
-        rayon::ThreadPoolBuilder::new().num_threads(args.jobs.unwrap_or(0)).build().expect("threads can be started");
-    let tally = pool.install(|| all(&args, &script, &options, &seeds));
+    let tally = all(&args, &script, &options, &seeds);
     summary(&args, &script, &options, tally)
 }
 
@@ -108,10 +107,9 @@ fn all(args: &Args, script: &Script, options: &RunOptions, seeds: &[u64]) -> Tal
     let first: Mutex<Option<Outcome>> = Mutex::new(None);
     let failing = Mutex::new(Vec::new());
     let begin = Instant::now();
-    seeds.par_iter().for_each(|&seed| {
-        if args.first && failed.load(Ordering::Relaxed) > 0 {
-            return;
-        }
+    let jobs = args.jobs.and_then(NonZero::new).or_else(|| thread::available_parallelism().ok());
+    let goes_on = || !args.first || failed.load(Ordering::Relaxed) == 0;
+    in_order(seeds, jobs.map_or(1, NonZero::get), goes_on, |seed| {
         runs.fetch_add(1, Ordering::Relaxed);
         let run = args.faults.script(script, seed).and_then(|script| script.run(seed, options));
         if let Ok(outcome) = run {
@@ -141,6 +139,19 @@ fn all(args: &Args, script: &Script, options: &RunOptions, seeds: &[u64]) -> Tal
         first: first.into_inner().expect("no thread panicked"),
         failing: failing.into_inner().expect("no thread panicked"),
     }
+}
+
+/// Hands the seeds to `jobs` threads in their order, while it `goes_on`. So all below one that ends the sweep are run, too.
+fn in_order(seeds: &[u64], jobs: usize, goes_on: impl Fn() -> bool + Sync, run: impl Fn(u64) + Sync) {
+    let taken = AtomicUsize::new(0);
+    let work = || {
+        while goes_on()
+            && let Some(&seed) = seeds.get(taken.fetch_add(1, Ordering::Relaxed))
+        {
+            run(seed);
+        }
+    };
+    thread::scope(|scope| (0..jobs.min(seeds.len())).for_each(|_| drop(scope.spawn(work))));
 }
 
 fn summary(args: &Args, script: &Script, options: &RunOptions, tally: Tally) -> ExitCode {
@@ -204,4 +215,22 @@ fn tell_failure(args: &Args, script: &Script, options: &RunOptions, first: &Outc
         println!("The short story: metronome replay {file}");
     }
     ExitCode::FAILURE
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_seed_is_left_out_below_one_that_ends_the_sweep() {
+        let seeds: Vec<u64> = (0..1000).collect();
+        for jobs in [1, 2, 7] {
+            let done = Mutex::new(Vec::new());
+            let goes_on = || done.lock().unwrap().iter().all(|&seed| seed < 500);
+            in_order(&seeds, jobs, goes_on, |seed| done.lock().unwrap().push(seed));
+            let mut done = done.into_inner().unwrap();
+            done.sort_unstable();
+            assert!(seeds.starts_with(&done) && (501..=500 + jobs).contains(&done.len()), "{jobs}: {done:?}");
+        }
+    }
 }
