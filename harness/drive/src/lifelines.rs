@@ -345,21 +345,21 @@ mod tests {
             let other = connect((here(), 0).into(), listener.local_addr().unwrap()).await.unwrap();
             (other, BTreeMap::from([(0, Arc::new(listener.accept().await.unwrap().0))]))
         };
-        let soon = Duration::from_millis(50);
-        let ends = async |other: &TcpStream| tokio::time::timeout(soon, other.peek(&mut [0])).await.is_ok();
+        let (soon, patience) = (Duration::from_millis(50), Duration::from_secs(20));
+        let ends = async |other: &TcpStream, within| tokio::time::timeout(within, other.peek(&mut [0])).await.is_ok();
         let mut kept = Kept::new().unwrap();
         let guardian = kept.held.try_clone().unwrap();
         let (first, line) = pair().await;
         kept.replace(&line).unwrap();
         drop(line);
-        assert!(!ends(&first).await);
+        assert!(!ends(&first, soon).await);
         let (second, line) = pair().await;
         kept.replace(&line).unwrap();
         drop(line);
-        assert!(ends(&first).await, "it was replaced");
+        assert!(ends(&first, patience).await, "it was replaced");
         drop(kept);
-        assert!(!ends(&second).await);
+        assert!(!ends(&second, soon).await);
         drop(guardian);
-        assert!(ends(&second).await);
+        assert!(ends(&second, patience).await);
     }
 }

@@ -563,12 +563,11 @@ mod tests {
     }
 
     fn pair() -> (RingSockets, RingSockets, SocketAddr) {
-        let open = |port| {
-            let own = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-            RingSockets::open(&RingSocketOptions { own, group: None, ttl: 1, dscp: 0, interface: 0 })
-        };
-        let free = std::net::UdpSocket::bind("127.0.0.1:0").and_then(|s| s.local_addr()).unwrap();
-        (open(0).unwrap(), open(free.port()).unwrap(), free)
+        let own = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let options = RingSocketOptions { own, group: None, ttl: 1, dscp: 0, interface: 0 };
+        let [a, b] = [(); 2].map(|()| RingSockets::open(&options).unwrap());
+        let to = b.receivers[0].local_addr().unwrap().as_socket().unwrap();
+        (a, b, to)
     }
 
     #[test]
@@ -604,12 +603,13 @@ mod tests {
     #[test]
     fn a_closed_port_is_reported_and_costs_no_datagram() {
         let (mut a, b, closed) = pair();
-        drop(b);
         let (_, mut c, open) = pair();
-        a.queue(closed, Bytes::from_static(b"to nobody"));
-        a.flush();
-        let refused = (0..100).find_map(|_| {
-            std::thread::sleep(std::time::Duration::from_millis(1));
+        drop(b);
+        // A program that another test starts has a copy of the socket for a moment.
+        let refused = (0..1000).find_map(|_| {
+            a.queue(closed, Bytes::from_static(b"to nobody"));
+            a.flush();
+            std::thread::sleep(std::time::Duration::from_millis(10));
             a.receive(|_, _| ()).unwrap();
             Some(a.refused()).filter(|refused| !refused.is_empty())
         });

@@ -95,7 +95,7 @@ mod tests {
     use super::*;
     use rustix::process::{Signal as Number, getpid, kill_process};
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn requests_are_counted_and_nothing_else_ends_a_service() {
         hold().unwrap();
         let (mut once, mut twice, mut hangup) = (ends(1).unwrap(), ends(2).unwrap(), hangup().unwrap());
