@@ -185,11 +185,10 @@ fn find_and_merge(
 }
 
 fn merge(editor: &mut Editor<'_>, target: XmlNode, input: &Document, update: XmlNode, options: CallOptions) {
+    merge_attributes(editor, target, input, update, options);
     // No recursion on foreign data, although the parser limits the depth of documents.
-    let mut open = vec![(target, update)];
+    let (mut open, mut below) = (vec![(target, update)], Vec::new());
     while let Some((target, update)) = open.pop() {
-        merge_attributes(editor, target, input, update, options);
-        let mut below = Vec::new();
         for child in input.nodes(update) {
             match input.kind(child) {
                 Kind::Element => {
@@ -210,7 +209,7 @@ fn merge(editor: &mut Editor<'_>, target: XmlNode, input: &Document, update: Xml
             }
         }
         // The attributes of these are merged; only their children are left.
-        open.extend(below.into_iter().rev().filter(|&(_, child)| input.has_nodes(child)));
+        open.extend(below.drain(..).rev().filter(|&(_, child)| input.has_nodes(child)));
     }
 }
 

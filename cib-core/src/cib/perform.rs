@@ -283,6 +283,23 @@ mod tests {
         }
     }
 
+    /// The results are those of `cibadmin --modify` of Pacemaker 2.1.5.
+    #[test]
+    fn attributes_of_an_element_with_children_are_merged_once() {
+        let mut cib = Cib::empty();
+        let steps = [
+            ("<a id='1' n='5'/>", "5"),
+            ("<a id='1' n='n++'><b id='2'/></a>", "6"),
+            ("<a id='1' n='1'><b id='2'/></a><a id='1' n='2'/>", "2"),
+        ];
+        for (content, value) in steps {
+            let input = Document::parse(&format!("<status>{content}</status>")).unwrap();
+            let request = Request::new(Operation::Modify).section("status").options(CallOptions::SCORE).input(input);
+            assert_eq!(cib.perform(&request, Holder::Member).result, Ok(()));
+            assert_eq!(cib.attr(cib.path(cib.root(), &["status", "a"]).unwrap(), "n"), Some(value), "{content}");
+        }
+    }
+
     #[test]
     fn a_document_stays_readable() {
         let mut cib = Cib::empty();
