@@ -2,7 +2,7 @@
 
 use super::children::ChildIndex;
 use crate::acl::{Mode, Permissions};
-use crate::patch::{AttrChange, Changes, Ordered, compare};
+use crate::patch::{AttrChange, AttrChanges, Changes, Ordered, compare};
 use crate::xml::{Document, XmlNode};
 
 /// A document under change. All changes of operations go through here, so that they are recorded and checked.
@@ -91,15 +91,22 @@ impl<'a> Editor<'a> {
     pub(super) fn only_adds_to_histories_beside(&self, node: u32) -> bool {
         let (doc, Changes { deletions, created, moved, attrs, .. }) = (&*self.doc, &self.changes);
         let Some(lrm) = doc.find_name("lrm") else { return false };
+        let is_other = |state: XmlNode| doc.id(state).is_some_and(|id| id.parse() != Ok(node));
         let is_foreign = |&n: &XmlNode| {
             let history =
                 core::iter::successors(doc.parent(n), |&n| doc.parent(n)).find(|&n| doc.name_ix(n) == Some(lrm));
-            history.and_then(|n| doc.id(doc.parent(n)?)).is_some_and(|id| id.parse() != Ok(node))
+            history.and_then(|n| doc.parent(n)).is_some_and(is_other)
+        };
+        // The first result after a join also changes the note on the node's state that says who wrote it last.
+        let is_note = |n: XmlNode, changed: &AttrChanges| {
+            let only_note = changed.unset.is_empty() && changed.set.iter().all(|(name, _)| name == "crm-debug-origin");
+            only_note && doc.name(n) == "node_state" && is_other(n)
         };
         !self.beyond_status
             && deletions.is_empty()
             && moved.is_empty()
-            && created.keys().chain(attrs.keys()).all(is_foreign)
+            && created.keys().all(is_foreign)
+            && attrs.iter().all(|(n, changed)| is_foreign(n) || is_note(*n, changed))
     }
 
     /// Sets an attribute; setting it to its present value is not a change.

@@ -31,7 +31,7 @@ mod path;
 
 pub use apply::PatchError;
 pub(crate) use apply::apply;
-pub(crate) use changes::{AttrChange, Changes};
+pub(crate) use changes::{AttrChange, AttrChanges, Changes};
 pub use compare::Ordered;
 pub(crate) use compare::compare;
 pub use path::path_of;

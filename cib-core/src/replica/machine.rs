@@ -639,6 +639,8 @@ mod tests {
             (result("2", "", 2), true),
             (result("remote", "", 2).replace("web", "new"), true),
             (result("1", "", 2), false),
+            (result("2", "crm-debug-origin='result'", 2), true),
+            (result("1", "crm-debug-origin='result'", 2), false),
             (result("2", "", 3) + &result("1", "", 3), false),
             (result("2", "in_ccm='0'", 4), false),
             ("<node_state id='2'><transient_attributes id='2'/></node_state>".to_owned(), false),
