@@ -30,10 +30,17 @@ impl Services {
     }
 
     fn gathers_orders(&self) -> bool {
-        !self.orders.is_empty()
-            || self.in_group.len() > FEW_MEMBERS
-                && !self.is_beside_pacemaker()
-                && self.releases.read_orders(&self.in_group)
+        !self.orders.is_empty() || self.sends_bulk()
+    }
+
+    /// Whether the group is large, and all its members read what such a group sends.
+    pub(super) fn sends_bulk(&self) -> bool {
+        self.in_group.len() > FEW_MEMBERS && !self.is_beside_pacemaker() && self.releases.read_bulk(&self.in_group)
+    }
+
+    /// The members have changed, or what is known of their releases.
+    pub(super) fn heed_bulk(&mut self) {
+        self.controller.send_probes_ahead(self.sends_bulk());
     }
 
     /// Sends the orders that wait: before any other message, and when the controller has nothing more to say.

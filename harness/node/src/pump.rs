@@ -169,7 +169,8 @@ impl Services {
         let format = self.releases.in_use(&self.in_group);
         let stamp = Stamp { life: self.config.life, count: self.sent, safe };
         self.sent += 1;
-        self.wishes.push_back(Wish::Send(Parcel::new(stamp, Bytes::from(message.encode(stamp, format)))));
+        let encode = if self.sends_bulk() { Message::encode_packed } else { Message::encode };
+        self.wishes.push_back(Wish::Send(Parcel::new(stamp, Bytes::from(encode(message, stamp, format)))));
     }
 
     pub(super) fn tell_controller(&mut self, to: NodeId, message: controller::Message) {
@@ -394,6 +395,7 @@ impl Services {
         self.attributes.handle_group(now, &named, left);
         self.heed_disks(now);
         self.tell_fencer_of_peers(now);
+        self.heed_bulk();
         self.controller.handle_group(now, joined, left);
     }
 

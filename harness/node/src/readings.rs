@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// So many bytes of messages are kept; then all are forgotten. The members of a ring get a message at nearly the same time.
-const KEPT: usize = 256 << 10;
+/// So many bytes of messages are kept for each sharer; then all are forgotten. A member of a ring gets at once what all others have sent in a round.
+const KEPT: usize = 64 << 10;
 
 /// The latest messages between copies of the CIB, by their bytes. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -35,7 +35,7 @@ impl Readings {
             return Ok(Arc::clone(message));
         }
         let message = Arc::new(decode(&key.1)?);
-        if kept.bytes > KEPT {
+        if kept.bytes > KEPT * Arc::strong_count(&self.0) {
             *kept = Kept::default();
         }
         kept.bytes += key.0;

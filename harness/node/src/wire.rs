@@ -11,6 +11,9 @@
 //! A node sends format 2 when the cluster was confirmed for it ([`upgrade`](super::upgrade)) and every member of the group speaks it. Elections
 //! and joins stay in format 1 for ever, so that a node that is refused can read the refusal.
 //!
+//! In a large group whose members all say in their [`Introduction`] that they read it, a long message of either format travels inside one of the kind
+//! `packed`.
+//!
 //! # Rules
 //!
 //! **A new kind of message** gets a `#[non_exhaustive]` type of its own, like [`Introduction`] and [`Confirmation`], because the enums of the core
@@ -26,6 +29,9 @@
 //! **A new format** is needed only if known kinds are to be written differently. [`NEWEST`] grows by one, the table gets a row, and
 //! [`Message::encode`] writes as the format says that it is given. `wire/format-N.txt` pins the format before.
 
+mod packed;
+
+use self::packed::Packed;
 use super::orders::Orders;
 use super::records::{Finding, Inquiry};
 use super::upgrade::{Confirmation, Introduction};
@@ -160,6 +166,13 @@ impl fmt::Display for Unread {
     }
 }
 
+/// Where a message is found. Only an outer one may be packed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Layer {
+    Outer,
+    Inner,
+}
+
 /// Names of unknown kinds are shown up to this length.
 const LONGEST_NAME: usize = 40;
 
@@ -173,7 +186,7 @@ impl Message {
             Message::First(Envelope::Attributes(message)) => framed(stamp, "attributes", message),
             Message::First(Envelope::Fencer(to, message)) => framed(stamp, "fencer", &(to, message)),
             Message::First(Envelope::Cib(bytes)) => frame(stamp, "cib", bytes),
-            Message::Introduction(introduction) if introduction.reads_orders => {
+            Message::Introduction(introduction) if introduction.reads_bulk => {
                 framed(stamp, "introduction", &(introduction, true))
             }
             Message::Introduction(introduction) => framed(stamp, "introduction", introduction),
@@ -184,12 +197,22 @@ impl Message {
         }
     }
 
+    /// The same, compressed if it is long, for members that [read bulk](Introduction::reads_bulk).
+    pub(super) fn encode_packed(&self, stamp: Stamp, format: u32) -> Vec<u8> {
+        let orders_for = if let Message::Orders(orders) = self { Some(orders.to) } else { None };
+        packed::pack(stamp, orders_for, self.encode(stamp, format))
+    }
+
     /// Reads a message, as a node does whose newest format is `newest`. Gives the stamp as well, unless not even that can be read.
     #[doc(hidden)]
     pub fn decode(bytes: &[u8], newest: u32) -> (Option<Stamp>, Result<Message, Unread>) {
+        Self::decode_layer(bytes, newest, Layer::Outer)
+    }
+
+    fn decode_layer(bytes: &[u8], newest: u32, layer: Layer) -> (Option<Stamp>, Result<Message, Unread>) {
         let Ok((stamp, rest)) = postcard::take_from_bytes::<Stamp>(bytes) else { return (None, Err(Unread::Format)) };
         let message = match postcard::take_from_bytes::<u32>(rest) {
-            Ok((FRAMED, frame)) if newest > 1 => Self::decode_frame(frame, newest),
+            Ok((FRAMED, frame)) if newest > 1 => Self::decode_frame(frame, newest, layer),
             Ok((kind, _)) if (kind as usize) < FIRST_KINDS.len() => {
                 let cut = |_| Unread::Cut(FIRST_KINDS[kind as usize].to_owned());
                 postcard::from_bytes(rest).map(Message::First).map_err(cut)
@@ -208,6 +231,9 @@ impl Message {
                 Frame { format: 2, kind: "orders", body } => {
                     return (postcard::take_from_bytes::<u32>(body).ok()?.0 != me).then_some(stamp);
                 }
+                Frame { format: 2, kind: packed::KIND, body } => {
+                    return (postcard::from_bytes::<Packed<'_>>(body).ok()?.orders_for? != me).then_some(stamp);
+                }
                 _ => return None,
             },
             _ => return None,
@@ -216,7 +242,7 @@ impl Message {
         (kind == INVOKE && matches!(to, controller::Receiver::Node(id) if id != me)).then_some(stamp)
     }
 
-    fn decode_frame(bytes: &[u8], newest: u32) -> Result<Message, Unread> {
+    fn decode_frame(bytes: &[u8], newest: u32, layer: Layer) -> Result<Message, Unread> {
         let shown = |kind: &str| kind.escape_debug().take(LONGEST_NAME).collect::<String>();
         let Ok(Frame { format, kind, body }) = postcard::from_bytes(bytes) else {
             let begins = postcard::take_from_bytes::<(u32, &str)>(bytes);
@@ -230,12 +256,16 @@ impl Message {
             "fencer" => fields.first().map(|(to, m)| Message::First(Envelope::Fencer(to, m))),
             "cib" => Ok(Message::First(Envelope::Cib(body.to_vec()))),
             "introduction" => fields.first().and_then(|first| {
-                Ok(Message::Introduction(Introduction { reads_orders: fields.next()?.unwrap_or(false), ..first }))
+                Ok(Message::Introduction(Introduction { reads_bulk: fields.next()?.unwrap_or(false), ..first }))
             }),
             "confirmation" => fields.first().map(Message::Confirmation),
             "inquiry" => fields.first().map(Message::Inquiry),
             "finding" => fields.first().map(Message::Finding),
             "orders" => fields.first().map(Message::Orders),
+            packed::KIND if layer == Layer::Outer => {
+                let inner = fields.first().ok().and_then(|packed: Packed<'_>| packed.unpack());
+                return Self::decode_layer(&inner.ok_or_else(|| Unread::Cut(kind.to_owned()))?, newest, Layer::Inner).1;
+            }
             _ => return Err(Unread::Kind(shown(kind))),
         };
         message.map_err(|_| Unread::Cut(kind.to_owned()))

@@ -27,9 +27,9 @@ pub struct Introduction {
     pub(crate) confirmed: u32,
     /// Features of the program that embeds the engine on the sender.
     pub(crate) features: Vec<String>,
-    /// Whether it reads several orders in one message. This is the second field of the body.
+    /// Whether it reads what large clusters send: several orders in one message, probes that are sent ahead, and packed messages. This is the second field of the body.
     #[serde(skip)]
-    pub(crate) reads_orders: bool,
+    pub(crate) reads_bulk: bool,
 }
 
 /// An administrator has confirmed the upgrade: the cluster gives up older formats.
@@ -112,7 +112,7 @@ impl Members {
             newest,
             confirmed,
             features,
-            reads_orders: true,
+            reads_bulk: true,
         })
     }
 
@@ -146,9 +146,9 @@ impl Members {
         if id == self.me { self.formats.newest } else { known.map_or(1, |known| known.introduction.newest) }
     }
 
-    /// Whether all members of the group are known to read several orders in one message.
-    pub(crate) fn read_orders(&self, group: &[u32]) -> bool {
-        group.iter().all(|id| self.known.get(id).is_some_and(|known| known.lately && known.introduction.reads_orders))
+    /// Whether all members of the group are known to [read bulk](Introduction::reads_bulk).
+    pub(crate) fn read_bulk(&self, group: &[u32]) -> bool {
+        group.iter().all(|id| self.known.get(id).is_some_and(|known| known.lately && known.introduction.reads_bulk))
     }
 
     /// The newest format that all members of the group speak.

@@ -104,6 +104,7 @@ impl Services {
                 let confirmed = introduction.confirmed;
                 self.releases.introduced(from, introduction);
                 self.heed_signs();
+                self.heed_bulk();
                 self.learn_format(now, confirmed, &self.name_of(from));
                 None
             }

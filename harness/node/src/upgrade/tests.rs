@@ -28,7 +28,7 @@ fn introduction(newest: u32, confirmed: u32) -> Introduction {
         newest,
         confirmed,
         features: vec!["lease".into()],
-        reads_orders: true,
+        reads_bulk: true,
     }
 }
 

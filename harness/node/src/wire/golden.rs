@@ -283,9 +283,9 @@ fn written(format: u32) -> Vec<String> {
         newest: 2,
         confirmed: 1,
         features,
-        reads_orders: false,
+        reads_bulk: false,
     };
-    let later = Introduction { reads_orders: true, ..introduction.clone() };
+    let later = Introduction { reads_bulk: true, ..introduction.clone() };
     let question = RecordQuestion::new("events").between(Some(1_767_225_600_000), None).after(41);
     let part = RecordPart::new(vec![66, 90, 104], true, Some(42));
     let first = samples().into_iter().map(|(kind, envelope)| (kind, Message::First(envelope)));

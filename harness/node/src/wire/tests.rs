@@ -13,7 +13,7 @@ fn introduction() -> Introduction {
         newest: 2,
         confirmed: 1,
         features: vec!["x".into()],
-        reads_orders: true,
+        reads_bulk: true,
     }
 }
 
@@ -37,7 +37,7 @@ fn every_kind_comes_back_in_every_format() {
     }
     for message in [
         Message::Introduction(introduction()),
-        Message::Introduction(Introduction { reads_orders: false, ..introduction() }),
+        Message::Introduction(Introduction { reads_bulk: false, ..introduction() }),
         Message::Orders(orders()),
         Message::Confirmation(Confirmation { format: 2, without: vec!["n3".into()] }),
     ] {

@@ -1,5 +1,6 @@
 //! The coordinator's loop: schedule, execute, abort, complete ([CT-5]).
 
+use super::ahead::TURN;
 use super::fsa::{Act, Input};
 use super::{
     ActionEnd, CallId, Clearing, Controller, Deletion, Event, Message, Output, Receiver, State, Timer, WriteEnd,
@@ -169,6 +170,7 @@ impl Controller {
             return;
         }
         self.limits.active = self.peers.active();
+        self.transition.send_ahead(self.sends_ahead);
         loop {
             if self.transition.is_complete() {
                 self.completed(now);
@@ -251,7 +253,7 @@ impl Controller {
             (ElementKind::Cluster | ElementKind::Resource, _) => {
                 let key = self.key_of(&action).to_string();
                 let feature_set = self.me.feature_set.to_string();
-                self.start_remote(now, &action, Message::Invoke { action: Box::new(action.clone()), key, feature_set });
+                self.start_remote(now, &action, Message::Invoke { action: self.order_of(&action), key, feature_set });
             }
         }
     }
@@ -282,7 +284,8 @@ impl Controller {
             0 => network,
             timeout => timeout,
         };
-        Duration::from_millis(own.saturating_add(network))
+        let turn = self.transition.probes_at_once(action.element.id).map_or(Duration::ZERO, |_| TURN);
+        Duration::from_millis(own.saturating_add(network)) + turn
     }
 
     pub(super) fn tell_initiating(&mut self, action: &Action, awaited: bool, within: Option<Duration>) {

@@ -1,5 +1,6 @@
 //! Membership, peers, quorum, messages and shutdown ([CT-1.5], [CT-1.6], [CT-7]).
 
+use super::ahead::gives_back;
 use super::coordinate::Abort;
 use super::fsa::{Act, Input};
 use super::record::is_notification;
@@ -336,7 +337,8 @@ impl Controller {
             }
             Message::ShutdownRequest => self.shutdown_requested(now, from),
             Message::DoShutdown => self.do_shutdown(from),
-            Message::Invoke { action, key, feature_set } => self.invoke(now, &action, &key, feature_set),
+            Message::Invoke { action, key, feature_set } => self.take_order(now, action, key, feature_set),
+            Message::Result { key, report, .. } if gives_back(&report) => self.take_back(&key),
             Message::Result { place, resource, key, operation_key, report } => {
                 // Nodes of the first release pass on what the agent has answered.
                 let heard = is_notification(&resource, &operation_key);

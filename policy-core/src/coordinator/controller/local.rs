@@ -188,7 +188,7 @@ impl Controller {
         operation.task = if legacy { "reload" } else { "reload-agent" }.to_owned();
     }
 
-    fn refusal_to_run(&self, task: &str) -> Option<&'static str> {
+    pub(super) fn refusal_to_run(&self, task: &str) -> Option<&'static str> {
         if task == "start" && self.shutting_down {
             return Some("Not attempting start due to shutdown in progress");
         }

@@ -27,6 +27,7 @@
 //! What differs from Pacemaker's controller, and why, is listed in `docs/libraries.md` of the repository.
 
 mod agent;
+mod ahead;
 mod alert;
 mod alert_targets;
 mod answers;
@@ -114,6 +115,7 @@ enum Timer {
     FencingHistory,
     ProbeResults,
     LongProbes,
+    ProbeTurn,
     PendingNode(NodeId),
     Action(u32),
 }
@@ -187,6 +189,10 @@ pub struct Controller {
     /// This node's executor.
     own: lrm::Lrm,
     probes: probes::Probes,
+    /// Probes that were sent ahead to this node, in order.
+    ahead: VecDeque<ahead::Waiting>,
+    /// Whether it sends probes ahead as coordinator.
+    sends_ahead: bool,
     counts: counts::Counts,
     /// Executors of remote nodes that are connected here, by name.
     remote_lrms: BTreeMap<String, lrm::Lrm>,
@@ -260,6 +266,8 @@ impl Controller {
             fencing: fencing::FencingBook::default(),
             own: lrm::Lrm::new(&me.name, &me.id.to_string()),
             probes: probes::Probes::default(),
+            ahead: VecDeque::new(),
+            sends_ahead: false,
             counts: counts::Counts::default(),
             remote_lrms: BTreeMap::new(),
             connections: connections::Connections::default(),
@@ -396,6 +404,7 @@ impl Controller {
             Timer::FencingHistory => self.outputs.push_back(Output::SyncFencing),
             Timer::ProbeResults => self.write_results(),
             Timer::LongProbes => self.record_long_probes(now),
+            Timer::ProbeTurn => self.take_turns(now),
             Timer::PendingNode(_) => self.abort(now, coordinate::Abort::restart("Node pending timed out")),
             Timer::Action(id) => self.action_lost(now, id),
         }

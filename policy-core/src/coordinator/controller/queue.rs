@@ -61,6 +61,7 @@ impl Controller {
     /// the CIB is handled as a whole.
     pub(super) fn run(&mut self, now: Duration) {
         self.delete_waiting(now);
+        self.take_turns(now);
         self.batch_results(now);
         self.connections.note_times();
         loop {

@@ -101,6 +101,12 @@ impl Action {
         self.element.operation == "monitor" && self.interval_ms() == 0
     }
 
+    /// Whether it is an awaited probe, for which a member runs an agent on its own machine.
+    pub(super) fn is_own_probe(&self) -> bool {
+        let is_local = self.element.kind == ElementKind::Resource && self.element.router.is_none();
+        is_local && self.is_probe() && !self.no_wait() && !self.connects()
+    }
+
     /// Whether it probes, starts or monitors the connection to a remote node.
     pub(super) fn connects(&self) -> bool {
         matches!(self.element.operation.as_str(), "start" | "monitor")

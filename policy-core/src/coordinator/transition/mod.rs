@@ -158,6 +158,8 @@ pub struct Transition {
     complete: bool,
     tally: Tally,
     batch_limit: i64,
+    /// Whether probes may be sent ahead.
+    sends_ahead: bool,
     network_delay_ms: u64,
     fencing_timeout_ms: u64,
     failed_stop_infinite: bool,
@@ -220,6 +222,7 @@ impl Transition {
             complete: false,
             tally: Tally::default(),
             batch_limit: header.batch_limit.trim().parse().unwrap_or(0),
+            sends_ahead: false,
             network_delay_ms,
             fencing_timeout_ms: parse(&header.fencing_timeout).unwrap_or(network_delay_ms),
             failed_stop_infinite: infinite(&header.failed_stop_offset),
@@ -334,8 +337,10 @@ impl Transition {
 
     /// One pass over the graph ([CT-5.4]). It costs as much as has changed since the last one, not as much as the graph is long.
     pub fn pass(&mut self, limits: &Limits) -> Pass {
-        self.queue.limit(limits);
         let batch = limits.batch(self.batch_limit);
+        // Probes that wait on one node would use up the limit of all.
+        self.queue.send_ahead(self.sends_ahead && batch == 0);
+        self.queue.limit(limits);
         let completed = self.counts.confirmed;
         let mut fired = Vec::new();
         let mut from = 0;
@@ -367,6 +372,26 @@ impl Transition {
         };
         self.complete |= matches!(progress, Progress::Complete | Progress::Terminated);
         Pass { fired, progress }
+    }
+
+    /// Whether passes may start more probes on a member than it takes at once, because it lets them wait for their turn.
+    pub(super) fn send_ahead(&mut self, may: bool) {
+        self.sends_ahead = may;
+    }
+
+    /// For a probe that the last pass has started: how many may run at once on its node, if that has to see to it.
+    pub(super) fn probes_at_once(&self, id: u32) -> Option<usize> {
+        self.queue.probes_at_once(*self.by_action.get(&id)?)
+    }
+
+    /// A probe in flight has not begun, and is to be started again. Returns whether there is such a probe.
+    pub(super) fn take_back(&mut self, id: u32) -> bool {
+        let is_probe = self.is_in_flight(id) && self.action(id).is_some_and(Action::is_probe);
+        let Some(i) = is_probe.then(|| self.end(id, Stage::Waiting)).flatten() else { return false };
+        self.states[i].executed = false;
+        self.queue.narrow(i);
+        self.note_inputs(i);
+        true
     }
 
     /// Puts a synapse into the queue once all its inputs are confirmed, unless an abort holds it back.
@@ -412,7 +437,7 @@ impl Transition {
         }
     }
 
-    /// Gives an action its last stage, and returns its index, unless it is unknown or has ended before.
+    /// Takes an action out of the queue or out of flight, gives it another stage, and returns its index, unless it is unknown or has ended before.
     fn end(&mut self, id: u32, last: Stage) -> Option<usize> {
         let i = self.by_action.get(&id).copied().filter(|&i| !self.states[i].has_ended())?;
         match std::mem::replace(&mut self.states[i].stage, last) {

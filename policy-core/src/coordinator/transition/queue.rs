@@ -8,6 +8,9 @@ use crate::scheduler::graph::{Action, ElementKind, Step};
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The most probes in flight on a node, if they are sent ahead.
+const WINDOW: usize = 64;
+
 /// What an action needs to start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Need {
@@ -30,6 +33,8 @@ struct Demand {
     loads: SmallVec<[usize; 2]>,
     /// The node that carries it out.
     receiver: usize,
+    /// Whether it is a probe that a member runs itself, and so can be sent ahead.
+    is_own_probe: bool,
 }
 
 /// A node, with what runs there and what waits for it.
@@ -40,11 +45,25 @@ struct Node {
     limit: usize,
     jobs: usize,
     migrations: usize,
+    /// Those of its jobs that can be sent ahead.
+    probes: usize,
+    /// How many probes it has given back.
+    given_back: usize,
     /// Jobs that run there or could start.
     open: usize,
     for_job: BTreeSet<usize>,
     for_migration: BTreeSet<usize>,
     for_rest: BTreeSet<usize>,
+    /// Probes that wait while they may be sent ahead. Otherwise they wait for a job.
+    for_probe: BTreeSet<usize>,
+}
+
+impl Node {
+    /// Whether a probe can be sent ahead. The node counts only its probes, so it must have no other jobs, and those that wait must not be overtaken.
+    fn takes_probe(&self) -> bool {
+        let only_probes = self.jobs == self.probes && self.for_job.is_empty();
+        self.jobs < self.limit || only_probes && self.jobs + self.given_back < WINDOW
+    }
 }
 
 /// Steps whose inputs are done, by their index in the graph.
@@ -58,6 +77,8 @@ pub(super) struct Queue {
     migration_limit: usize,
     /// The limits of nodes as of the last pass.
     limits: Option<(BTreeMap<String, NodeLimit>, usize)>,
+    /// Whether probes are sent ahead.
+    ahead: bool,
 }
 
 impl Queue {
@@ -75,13 +96,14 @@ impl Queue {
                 need: Need::of(action),
                 loads: action.loaded_nodes().into_iter().map(|name| number(name, action.connects())).collect(),
                 receiver: number(action.receiver().unwrap_or(""), false),
+                is_own_probe: action.is_own_probe(),
             });
         }
         let mut nodes = vec![Node::default(); rooms.len()];
         for ((name, _), at) in rooms {
             name.clone_into(&mut nodes[at].name);
         }
-        Queue { demands, nodes, next: BTreeSet::new(), migration_limit, limits: None }
+        Queue { demands, nodes, next: BTreeSet::new(), migration_limit, limits: None, ahead: false }
     }
 
     /// The inputs of a step are done.
@@ -119,8 +141,8 @@ impl Queue {
         self.next.remove(&step);
         let Demand { loads, receiver, .. } = &self.demands[step];
         for &node in loads.iter().chain([receiver]) {
-            let Node { for_job, for_migration, for_rest, .. } = &mut self.nodes[node];
-            for waiting in [for_job, for_migration, for_rest] {
+            let Node { for_job, for_migration, for_rest, for_probe, .. } = &mut self.nodes[node];
+            for waiting in [for_job, for_migration, for_rest, for_probe] {
                 waiting.remove(&step);
             }
         }
@@ -130,7 +152,7 @@ impl Queue {
 
     /// All steps that have not started.
     pub(super) fn iter(&self) -> impl Iterator<Item = usize> + '_ {
-        let waiting = self.nodes.iter().flat_map(|n| [&n.for_job, &n.for_migration, &n.for_rest]);
+        let waiting = self.nodes.iter().flat_map(|n| [&n.for_job, &n.for_migration, &n.for_rest, &n.for_probe]);
         std::iter::once(&self.next).chain(waiting).flatten().copied()
     }
 
@@ -146,10 +168,35 @@ impl Queue {
         }
     }
 
+    /// Whether probes are sent ahead from here on.
+    pub(super) fn send_ahead(&mut self, ahead: bool) {
+        if std::mem::replace(&mut self.ahead, ahead) != ahead {
+            for node in &mut self.nodes {
+                self.next.extend(std::mem::take(&mut node.for_job));
+                self.next.extend(std::mem::take(&mut node.for_probe));
+            }
+        }
+    }
+
+    /// The limit of the node of a probe, if more than that are in flight there.
+    pub(super) fn probes_at_once(&self, step: usize) -> Option<usize> {
+        let Demand { receiver, is_own_probe, .. } = self.demands[step];
+        let Node { jobs, limit, .. } = self.nodes[receiver];
+        (self.ahead && is_own_probe && jobs > limit).then_some(limit)
+    }
+
+    /// The node of a step has given it back, and gets one fewer ahead.
+    pub(super) fn narrow(&mut self, step: usize) {
+        self.nodes[self.demands[step].receiver].given_back += 1;
+    }
+
     /// Makes a step wait, if a node has no room for it.
     fn hold(&mut self, step: usize) -> bool {
-        let Demand { need, loads, receiver } = &self.demands[step];
+        let Demand { need, loads, receiver, is_own_probe } = &self.demands[step];
         let waiting = match need {
+            _ if self.ahead && *is_own_probe => {
+                Some(&mut self.nodes[*receiver]).filter(|n| !n.takes_probe()).map(|n| &mut n.for_probe)
+            }
             Need::Nothing => None,
             Need::Rest => Some(&mut self.nodes[*receiver]).filter(|n| n.open > 0).map(|n| &mut n.for_rest),
             Need::Room { migration, .. } => {
@@ -166,13 +213,17 @@ impl Queue {
 
     /// Counts a job that begins or ends.
     fn count(&mut self, step: usize, begins: bool) {
-        let Demand { need: Need::Room { awaited: true, migration }, loads, .. } = &self.demands[step] else { return };
+        let Demand { need, loads, is_own_probe, .. } = &self.demands[step];
+        let Need::Room { awaited: true, migration } = need else { return };
         for &node in loads {
             let node = &mut self.nodes[node];
             let step = |count: &mut usize| *count = if begins { *count + 1 } else { *count - 1 };
             step(&mut node.jobs);
             if *migration {
                 step(&mut node.migrations);
+            }
+            if *is_own_probe {
+                step(&mut node.probes);
             }
         }
     }
@@ -202,6 +253,9 @@ impl Queue {
         let node = &mut self.nodes[node];
         if node.jobs < node.limit {
             self.next.extend(node.for_job.pop_first());
+        }
+        if node.takes_probe() {
+            self.next.extend(node.for_probe.pop_first());
         }
         if node.migrations < self.migration_limit {
             self.next.extend(node.for_migration.pop_first());

@@ -1,0 +1,107 @@
+//! Probes that are sent ahead, and wait for their turn on their node.
+//!
+//! A node takes only a few jobs at once ([CT-5.7]). If the coordinator sent each probe only when another has ended, a first start would need an order and a
+//! write for every few probes, and every member receives each of those. So in a large cluster it sends a node many probes together, and tells it how many may
+//! run at once.
+//!
+//! An aborted transition has to wait for all that it has sent. Therefore a node gives a probe back that has not begun within [`TURN`]. The coordinator sends
+//! it again later, and sends that node one fewer ahead.
+
+use super::record::op_status;
+use super::{ActionEnd, Controller, Event, Message, Receiver, Report, Timer};
+use crate::coordinator::transition::TransitionKey;
+use crate::scheduler::graph::Action;
+use std::time::Duration;
+
+/// The longest wait of a probe for its turn.
+pub(super) const TURN: Duration = Duration::from_secs(1);
+
+/// The attribute of an action that says how many probes may run at once. Agents do not get it.
+const AT_ONCE: &str = "CRM_meta_probes_at_once";
+
+/// The reason in the answer that gives a probe back. Its status is that of any operation that was refused, so nobody can take it for a result.
+const GIVEN_BACK: &str = "The probe did not get its turn";
+
+/// A probe that waits on its node.
+#[derive(Debug)]
+pub(super) struct Waiting {
+    action: Box<Action>,
+    key: String,
+    feature_set: String,
+    at_once: usize,
+    /// When it is given back.
+    until: Duration,
+}
+
+/// Whether an answer gives a probe back.
+pub(super) fn gives_back(report: &Report) -> bool {
+    report.op_status == op_status::INVALID && report.exit_reason == GIVEN_BACK
+}
+
+impl Controller {
+    /// Whether this node, as coordinator, may send probes ahead: many at once, which wait for their turn on their node. It saves most messages of a first
+    /// start, and all members must run a release that knows it. At first it may not.
+    pub fn send_probes_ahead(&mut self, may: bool) {
+        self.sends_ahead = may;
+    }
+
+    /// An action as it is sent to its node.
+    pub(super) fn order_of(&self, action: &Action) -> Box<Action> {
+        let mut order = Box::new(action.clone());
+        let at_once = self.transition.probes_at_once(action.element.id);
+        order.attributes.extend(at_once.map(|number| (AT_ONCE.to_owned(), number.to_string())));
+        order
+    }
+
+    /// Takes an order of the coordinator. It is carried out at once, unless it was sent ahead.
+    pub(super) fn take_order(&mut self, now: Duration, mut action: Box<Action>, key: String, feature_set: String) {
+        let is_probe = action.is_probe();
+        match action.attributes.pop_if(|(name, _)| is_probe && name == AT_ONCE) {
+            None => self.invoke(now, &action, &key, feature_set),
+            Some((_, number)) => {
+                let at_once = number.parse().unwrap_or(1).max(1);
+                self.ahead.push_back(Waiting { action, key, feature_set, at_once, until: now + TURN });
+            }
+        }
+    }
+
+    /// Begins the probes whose turn it is, and gives back those that cannot wait any longer.
+    pub(super) fn take_turns(&mut self, now: Duration) {
+        while let Some(first) = self.ahead.front() {
+            let is_over = first.until <= now || self.refusal_to_run("monitor").is_some();
+            if !is_over && self.running_probes() >= first.at_once {
+                return self.timers.insert(Timer::ProbeTurn, first.until);
+            }
+            let Some(Waiting { action, key, feature_set, .. }) = self.ahead.pop_front() else { return };
+            self.timers.remove(&Timer::ProbeTurn);
+            if is_over {
+                self.give_back(*action, key);
+            } else {
+                self.invoke(now, &action, &key, feature_set);
+            }
+        }
+    }
+
+    fn running_probes(&self) -> usize {
+        self.own.operations.values().filter(|record| record.operation.is_probe()).count()
+    }
+
+    fn give_back(&mut self, action: Action, key: String) {
+        let report =
+            Report { rc: 1, op_status: op_status::INVALID, exit_reason: GIVEN_BACK.to_owned(), ..Report::default() };
+        let (resource, operation_key) = (action.primitive.unwrap_or_default().id, action.element.key);
+        self.send(Receiver::Dc, Message::Result { place: self.place_of(None), resource, key, operation_key, report });
+    }
+
+    /// A node has given back the probe with this transition key. If it is of another transition, nobody waits for it.
+    pub(super) fn take_back(&mut self, key: &str) {
+        let number = self.transition.number();
+        let is_own = |key: &TransitionKey| key.transition == number && key.uuid == self.me.uuid.trim_end();
+        let Some(id) = key.parse().ok().filter(is_own).and_then(|key| u32::try_from(key.action).ok()) else { return };
+        if self.transition.take_back(id) {
+            self.timers.remove(&Timer::Action(id));
+            self.log(Event::ActionEnded { number, action: id, end: ActionEnd::Confirmed });
+            self.pass_wanted = true;
+        }
+    }
+}
