@@ -272,3 +272,77 @@ impl Need {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Progress, Transition};
+    use super::*;
+    use crate::scheduler::graph::{Graph, Synapse};
+    use proptest::prelude::*;
+
+    const NODES: [&str; 2] = ["a", "b"];
+
+    /// For each step: its node, whether it is a start and not a probe, and how many steps before it the one is for which it waits.
+    fn transition(steps: &[(usize, bool, Option<usize>)]) -> Transition {
+        let mut graph = Graph::default();
+        for (id, &(node, starts, waits)) in steps.iter().enumerate() {
+            let task = if starts { "start" } else { "monitor" };
+            let action = Action::new(id as u32, ElementKind::Resource, task, task).on(NODES[node], NODES[node]);
+            let input = waits.and_then(|back| graph.synapses.get(id.checked_sub(back)?));
+            let inputs = input.map(|synapse| synapse.action.element.clone()).into_iter().collect();
+            graph.synapses.push(Synapse { id: id as u32, priority: 0, inputs, action });
+        }
+        Transition::new(graph)
+    }
+
+    #[test]
+    fn a_start_that_waits_for_room_is_not_overtaken_for_ever() {
+        let mut steps = [(0, false, None); 200];
+        steps[1] = (0, true, Some(1));
+        let mut transition = transition(&steps);
+        transition.send_ahead(true);
+        let mut pass = |ended: &[u32]| {
+            ended.iter().for_each(|&id| transition.confirm(id, false));
+            transition.pass(&Limits::default()).fired
+        };
+        let sent = pass(&[]);
+        assert_eq!(sent.len(), WINDOW);
+        assert_eq!(pass(&sent[..10]), [0; 0], "the start waits, and no probe fills the gaps");
+        assert_eq!(pass(&sent[10..]), [1, 65, 66, 67]);
+        assert_eq!(pass(&[1]).len(), WINDOW - 3);
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 48, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn only_probes_that_know_the_limit_exceed_it_and_all_end(
+            steps in prop::collection::vec((0..NODES.len(), prop::bool::weighted(0.05), prop::option::weighted(0.2, 1..9_usize)), 0..200),
+            turns in prop::collection::vec((any::<prop::sample::Index>(), 0..20_u8), 200),
+        ) {
+            let (mut transition, limits, mut turns) = (transition(&steps), Limits::default(), turns.into_iter());
+            let (limit, mut ahead) = (limits.jobs("a"), true);
+            loop {
+                transition.send_ahead(ahead);
+                let pass = transition.pass(&limits);
+                for id in pass.fired {
+                    let node = transition.action(id).unwrap().receiver();
+                    let there: Vec<&Action> = transition.in_flight().filter(|other| other.receiver() == node).collect();
+                    let may_exceed = transition.probes_at_once(id) == Some(limit) && there.iter().all(|job| job.is_probe());
+                    prop_assert!(there.len() <= if may_exceed { WINDOW } else { limit });
+                }
+                let flying: Vec<u32> = transition.in_flight().map(|action| action.element.id).collect();
+                match turns.next() {
+                    _ if flying.is_empty() => {
+                        prop_assert_eq!((pass.progress, transition.tally().completed), (Progress::Complete, steps.len()));
+                        break;
+                    }
+                    Some((_, 0)) => ahead = !ahead,
+                    Some((which, 1..6)) => _ = transition.take_back(*which.get(&flying)),
+                    Some((which, _)) => transition.confirm(*which.get(&flying), false),
+                    None => transition.confirm(flying[0], false),
+                }
+            }
+        }
+    }
+}
