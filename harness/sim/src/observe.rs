@@ -30,6 +30,16 @@ pub(super) struct Observer {
     planners: BTreeSet<NodeIx>,
 }
 
+/// Whether it is one of the details that each operation has. They are most of all events, and are not put into words unless somebody reads them.
+fn is_routine(event: &Event) -> bool {
+    use ControllerEvent::{ActionEnded, Executing, Initiating, Result};
+    match event {
+        Event::Controller(Result { report, target_rc, .. }) => report.rc == *target_rc,
+        Event::Controller(Initiating { .. } | Executing { .. } | ActionEnded { .. }) => true,
+        _ => false,
+    }
+}
+
 impl Simulation {
     /// Adds an event of a node to the timeline.
     pub(super) fn note_event(&mut self, at: NodeIx, event: &Event) {
@@ -59,6 +69,9 @@ impl Simulation {
                 return;
             }
             self.observer.ring_at = Some(self.now);
+        }
+        if !self.details && is_routine(event) {
+            return;
         }
         let (kind, text) = headline(event, self.is_dc(at));
         self.note(Some(at), kind, text);

@@ -15,6 +15,7 @@ use agents::executor::{self, Executor, KillScope};
 use agents::standard::{Call, Exit, RunId};
 use bytes::Bytes;
 use policy_core::coordinator::controller::Operation;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
@@ -324,11 +325,9 @@ impl RemoteExecutor {
 
     fn finished(&mut self, report: &executor::Report) {
         let Some((call, report)) = translate::report(report) else { return };
-        let Some(operation) = self.operations.get(&call).cloned() else { return };
-        if operation.interval_ms == 0 || report.op_status == policy_core::coordinator::controller::op_status::CANCELLED
-        {
-            self.operations.remove(&call);
-        }
+        let Entry::Occupied(known) = self.operations.entry(call) else { return };
+        let is_cancelled = report.op_status == policy_core::coordinator::controller::op_status::CANCELLED;
+        let operation = if known.get().interval_ms == 0 || is_cancelled { known.remove() } else { known.get().clone() };
         self.send(&FromRemote::Report { operation: Box::new(operation), report });
     }
 }

@@ -8,6 +8,7 @@ use crate::coordinator::attributes;
 use crate::coordinator::transition::TransitionKey;
 use crate::scheduler::graph::{Action, Place, Primitive};
 use cib_core::xml::{Document, XmlNode};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A recurring operation with a longer start delay than this is answered at once ([CT-6.1]).
@@ -127,7 +128,8 @@ impl Controller {
             node: self.place_of(remote.as_deref()).name,
         });
         let report = self.failed_now(now, 193, op_status::PENDING, "");
-        let record = Record { operation: operation.clone(), call_id: i64::from(operation.call), report, agent: None };
+        let record =
+            Record { operation: Arc::new(operation.clone()), call_id: i64::from(operation.call), report, agent: None };
         if let Some(lrm) = self.lrm(remote.as_deref()) {
             lrm.operations.insert(operation.call, record);
         }
@@ -167,7 +169,7 @@ impl Controller {
     /// The meta-data of an agent has arrived, or it has none: executes the operations that waited for it.
     pub fn handle_agent(&mut self, now: Duration, agent: super::AgentKey, meta: Option<super::AgentMeta>) {
         let waiting = self.waiting.remove(&agent).unwrap_or_default();
-        self.agents.insert(agent, meta.map(std::sync::Arc::new));
+        self.agents.insert(agent, meta.map(Arc::new));
         for operation in waiting {
             let active =
                 self.lrm(operation.remote.as_deref()).is_some_and(|l| l.operations.contains_key(&operation.call));
@@ -199,7 +201,7 @@ impl Controller {
     /// Reports the result of an operation that never reached an executor.
     fn synthesize(&mut self, operation: &Operation, report: Report) {
         if Record::is_recordable(&operation.task) {
-            let record = Record { operation: operation.clone(), call_id: 0, report, agent: None };
+            let record = Record { operation: Arc::new(operation.clone()), call_id: 0, report, agent: None };
             let place = self.place_of(operation.remote.as_deref());
             self.write_record(&record, &place);
         } else {
@@ -249,12 +251,12 @@ impl Controller {
         }
         let report = self.failed_now(now, 193, op_status::PENDING, "");
         let agent = self.known_agent(operation);
-        let record = Record { operation: operation.clone(), call_id: -1, report, agent };
+        let record = Record { operation: Arc::new(operation.clone()), call_id: -1, report, agent };
         let place = self.place_of(operation.remote.as_deref());
         self.write_record(&record, &place);
     }
 
-    fn known_agent(&self, operation: &Operation) -> Option<std::sync::Arc<super::AgentMeta>> {
+    fn known_agent(&self, operation: &Operation) -> Option<Arc<super::AgentMeta>> {
         agent_of(&operation.agent, &operation.task).and_then(|key| self.agents.get(&key)?.clone())
     }
 
@@ -310,7 +312,7 @@ impl Controller {
     pub(super) fn take_report(&mut self, remote: Option<&str>, call: u32, mut report: Report) {
         let Some(known) = self.lrm(remote).and_then(|lrm| lrm.operations.get(&call)) else { return };
         let removal_asked = known.is_awaited();
-        let operation = known.operation.clone();
+        let operation = Arc::clone(&known.operation);
         if report.op_status == op_status::ERROR && matches!(report.rc, 7 | 8 | 190 | 191) {
             report.op_status = op_status::DONE;
         }
@@ -434,7 +436,7 @@ impl Controller {
             shutdown_lock: None,
         };
         let report = self.failed_now(now, 1, op_status::DONE, "Simulated failure");
-        let record = Record { operation, call_id, report, agent: None };
+        let record = Record { operation: Arc::new(operation), call_id, report, agent: None };
         self.announce(&record);
         let place = self.place_of(remote);
         self.write_record(&record, &place);

@@ -7,6 +7,7 @@ use crate::coordinator::attributes::{self, Update};
 use crate::coordinator::transition::{Completion, INFINITY, TransitionKey};
 use crate::scheduler::graph::{Action, Place};
 use cib_core::xml::{Document, XmlNode};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The parts of an operation key: resource, task, interval in milliseconds.
@@ -190,7 +191,7 @@ impl Controller {
         let mut operation = Operation::of_action(&action, primitive, key, self.me.feature_set.to_string());
         operation.remote = self.is_remote(&place.name).then(|| place.name.clone());
         let report = self.failed_now(now, 1, op_status::TIMEOUT, &reason);
-        let record = Record { operation, call_id: -1, report, agent: None };
+        let record = Record { operation: Arc::new(operation), call_id: -1, report, agent: None };
         let place = place.clone();
         self.write_record(&record, &place);
     }

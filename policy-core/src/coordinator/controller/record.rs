@@ -153,7 +153,8 @@ pub(super) fn is_below(feature_set: &str, limit: &str) -> bool {
 /// An operation with its result.
 #[derive(Clone, Debug)]
 pub(crate) struct Record {
-    pub(crate) operation: Operation,
+    /// Shared by its pending entry, its results and the history.
+    pub(crate) operation: Arc<Operation>,
     pub(crate) call_id: i64,
     pub(crate) report: Report,
     /// The meta-data of its agent, if known.
@@ -192,7 +193,7 @@ impl Record {
     /// Ids of the entries it writes.
     pub(super) fn entries(&self) -> Vec<String> {
         let task = self.operation.recorded_task(self.report.op_status);
-        let Operation { resource, interval_ms, parameters, .. } = &self.operation;
+        let Operation { resource, interval_ms, parameters, .. } = &*self.operation;
         self.entry_ids(task, &operation_key(resource, task, *interval_ms, parameters))
     }
 
@@ -235,7 +236,7 @@ impl Record {
         if super::agent::agent_of(&self.operation.agent, task).is_none() {
             return Vec::new();
         }
-        let Operation { parameters, interval_ms, .. } = &self.operation;
+        let Operation { parameters, interval_ms, .. } = &*self.operation;
         let mut out = Vec::new();
         if let Some(names) = agent.restart().filter(|_| *interval_ms == 0) {
             let digest = digest_of(&digested(parameters, *interval_ms, |name| names.contains(&name)));
@@ -452,7 +453,7 @@ mod tests {
                 shutdown_lock: None,
             };
             let report = Report { rc: 5, op_status: op_status::NOT_INSTALLED, ..Report::default() };
-            let record = Record { operation, call_id: 7, report, agent: None };
+            let record = Record { operation: Arc::new(operation), call_id: 7, report, agent: None };
             let mut doc = Document::new("lrm_resource");
             let root = doc.root();
             record.write(&mut doc, root, "n1", "test");

@@ -5,6 +5,7 @@ use super::record::{Record, op_status};
 use super::{Alert, CibWrite, Controller, Event, Message, NodeId, Operation, Output, Receiver, Report, WriteEnd};
 use crate::coordinator::attributes;
 use crate::scheduler::graph::Place;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// If an executor has been running since this long before the loss of its host, the remote node was not restarted.
@@ -63,7 +64,12 @@ impl Controller {
             }
             lrm.next_call = lrm.next_call.max(call.saturating_add(1));
             lrm.resource(&operation.resource, &operation.agent);
-            let record = Record { operation, call_id: i64::from(call), report: Report::default(), agent: None };
+            let record = Record {
+                operation: Arc::new(operation),
+                call_id: i64::from(call),
+                report: Report::default(),
+                agent: None,
+            };
             lrm.operations.insert(call, record);
         }
         self.take_report(Some(name), call, report);
