@@ -100,6 +100,7 @@ impl Controller {
         let Some(id) = key.parse().ok().filter(is_own).and_then(|key| u32::try_from(key.action).ok()) else { return };
         if self.transition.take_back(id) {
             self.timers.remove(&Timer::Action(id));
+            // This order has its answer, like any that was refused. The probe gets a new one.
             self.log(Event::ActionEnded { number, action: id, end: ActionEnd::Confirmed });
             self.pass_wanted = true;
         }

@@ -329,7 +329,8 @@ mod tests {
                     let node = transition.action(id).unwrap().receiver();
                     let there: Vec<&Action> = transition.in_flight().filter(|other| other.receiver() == node).collect();
                     let may_exceed = transition.probes_at_once(id) == Some(limit) && there.iter().all(|job| job.is_probe());
-                    prop_assert!(there.len() <= if may_exceed { WINDOW } else { limit });
+                    let most = if may_exceed { WINDOW } else { limit };
+                    prop_assert!(there.len() <= most);
                 }
                 let flying: Vec<u32> = transition.in_flight().map(|action| action.element.id).collect();
                 match turns.next() {
