@@ -428,6 +428,8 @@ impl<'g> Driver<'g> {
         let end = self.end.take().expect("the loop ended");
         let code = end.as_ref().map_or_else(DriveError::exit_code, |()| 0);
         self.note(Kind::Fault, format!("cluster software has ended (code {code})"));
+        // The loop may not have had to wait since a tool asked it to leave. That tool's task has yet to write the answer, and ends with the runtime.
+        tokio::task::yield_now().await;
         end
     }
 
