@@ -164,7 +164,7 @@ pub enum Output {
     Persist(Step),
     /// The copy changed.
     Changed(Changed),
-    /// Operations of other nodes were recorded, and nothing else changed but the version. It stands for [`Output::Changed`] where
+    /// Operations of other nodes were recorded, and nothing else changed but the version and their `crm-debug-origin`. It stands for [`Output::Changed`] where
     /// [histories are not followed](Replica::follow_histories).
     Recorded,
     /// Answer a local request.
