@@ -4,8 +4,10 @@ use crate::executor::{CallId, CancelError, Executor, Operation, Options, Output,
 use crate::native::{Agent, Registry};
 use crate::standard::{AgentName, Exit, RunId, Standard};
 use core::time::Duration;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
+
+use sorted_runs::SortedSet;
 
 /// The agents of one machine, for a program with an event loop of its own. It does no I/O and reads no clock.
 ///
@@ -35,7 +37,7 @@ use std::sync::Arc;
 pub struct Host {
     executor: Executor,
     registry: Registry,
-    native_runs: BTreeSet<RunId>,
+    native_runs: SortedSet<RunId>,
     outputs: VecDeque<Output>,
 }
 
@@ -56,7 +58,7 @@ impl Host {
         Self {
             executor: Executor::new(options),
             registry: Registry::default(),
-            native_runs: BTreeSet::new(),
+            native_runs: SortedSet::new(),
             outputs: VecDeque::new(),
         }
     }

@@ -46,7 +46,10 @@ pub use status::{OperationStatus, ResourceStatus, Stage as StageStatus, Status};
 use crate::standard::{Exit, RunId};
 use core::time::Duration;
 use queue::{Op, OpKey, Resource};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
+
+use sorted_runs::{SortedMap, SortedSet};
+
 use timers::Timer;
 
 /// How much of an agent's standard output, and of its standard error, is kept [RA-8.5].
@@ -87,18 +90,18 @@ pub struct Executor {
     next_call: u64,
     next_run: u64,
     next_op: u64,
-    resources: BTreeMap<String, Resource>,
-    ops: BTreeMap<OpKey, Op>,
+    resources: SortedMap<String, Resource>,
+    ops: SortedMap<OpKey, Op>,
     /// Which operation a live run belongs to.
-    runs: BTreeMap<RunId, OpKey>,
+    runs: SortedMap<RunId, OpKey>,
     /// The run that each resource id has in flight: at most one, even across a new registration of the id.
-    in_flight: BTreeMap<String, RunId>,
+    in_flight: SortedMap<String, RunId>,
     /// Operations that were to start while another of their resource was in flight, in order of arrival.
     blocked: VecDeque<OpKey>,
-    alerts: BTreeMap<RunId, alert::Running>,
+    alerts: SortedMap<RunId, alert::Running>,
     alert_sequence: u64,
     alerts_closed: bool,
-    timers: BTreeSet<(Duration, Timer)>,
+    timers: SortedSet<(Duration, Timer)>,
     outputs: VecDeque<Output>,
 }
 
@@ -110,15 +113,15 @@ impl Executor {
             next_call: 1,
             next_run: 1,
             next_op: 1,
-            resources: BTreeMap::new(),
-            ops: BTreeMap::new(),
-            runs: BTreeMap::new(),
-            in_flight: BTreeMap::new(),
+            resources: SortedMap::new(),
+            ops: SortedMap::new(),
+            runs: SortedMap::new(),
+            in_flight: SortedMap::new(),
             blocked: VecDeque::new(),
-            alerts: BTreeMap::new(),
+            alerts: SortedMap::new(),
             alert_sequence: 0,
             alerts_closed: false,
-            timers: BTreeSet::new(),
+            timers: SortedSet::new(),
             outputs: VecDeque::new(),
         }
     }

@@ -1,5 +1,7 @@
 //! Chooses the next peer and device, and how long they may take [CT-9.6], [CT-9.7].
 
+use sorted_runs::Arrange;
+
 use super::message::{ActionOffer, DeviceOffer};
 use super::operation::{Owned, Phase, stretched};
 
@@ -99,7 +101,7 @@ impl Owned {
                 found.push(offer.id.clone());
             }
         }
-        found.sort();
+        found.arrange();
         found
     }
 

@@ -5,7 +5,8 @@ use super::{Destination, Fencer};
 use crate::standard::ExecutionStatus;
 use core::time::Duration;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+
+use sorted_runs::{Arrange, SortedSet};
 
 /// How many operations are kept, and how many finished ones remain when there are more.
 const KEPT: usize = 500;
@@ -17,7 +18,7 @@ impl Fencer {
     /// The history: pending operations first, then the newest completion first.
     pub fn history(&self) -> Vec<&Record> {
         let mut records: Vec<&Record> = self.operations.values().map(|o| &o.record).collect();
-        records.sort_by_key(|r| (r.state.is_final(), Reverse(r.completed), r.id.clone()));
+        records.arrange_by_key(|r| (r.state.is_final(), Reverse(r.completed), r.id.clone()));
         records
     }
 
@@ -64,7 +65,7 @@ impl Fencer {
         if self.is_me(from) {
             return;
         }
-        let theirs: BTreeSet<OperationId> = records.iter().map(|r| r.id.clone()).collect();
+        let theirs: SortedSet<OperationId> = records.iter().map(|r| r.id.clone()).collect();
         for record in records.into_iter().take(KEPT) {
             match self.operations.get(&record.id).map(|known| known.record.state.is_final()) {
                 Some(false) if record.state.is_final() => {

@@ -60,6 +60,7 @@ use crate::standard::{Exit, RunId};
 use core::time::Duration;
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, SeedableRng};
+use sorted_runs::{Arrange, SortedMap, SortedSet};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The internal name of the watchdog's device.
@@ -113,27 +114,27 @@ enum Timer {
 pub struct Fencer {
     options: Options,
     rng: ChaCha8Rng,
-    peers: BTreeSet<String>,
-    node_ids: BTreeMap<u32, String>,
+    peers: SortedSet<String>,
+    node_ids: SortedMap<u32, String>,
     attributes: BTreeMap<String, BTreeMap<String, String>>,
     watchdog: Option<Duration>,
     /// Who has a watchdog; `None` = everybody.
-    watchdog_nodes: Option<BTreeSet<String>>,
-    devices: BTreeMap<String, device::Device>,
-    agents: BTreeMap<String, device::Agent>,
+    watchdog_nodes: Option<SortedSet<String>>,
+    devices: SortedMap<String, device::Device>,
+    agents: SortedMap<String, device::Agent>,
     levels: Vec<Level>,
     /// Levels that somebody registered by hand.
     own_levels: Vec<Level>,
-    operations: BTreeMap<OperationId, operation::Operation>,
+    operations: SortedMap<OperationId, operation::Operation>,
     /// The request that was relayed under a place-holder, and the operation that took it over.
-    relayed: BTreeMap<OperationId, operation::Relayed>,
-    searches: BTreeMap<u64, search::Search>,
-    executions: BTreeMap<u64, execution::Execution>,
-    jobs: BTreeMap<u64, job::Job>,
-    runs: BTreeMap<RunId, job::Running>,
+    relayed: SortedMap<OperationId, operation::Relayed>,
+    searches: SortedMap<u64, search::Search>,
+    executions: SortedMap<u64, execution::Execution>,
+    jobs: SortedMap<u64, job::Job>,
+    runs: SortedMap<RunId, job::Running>,
     next_run: u64,
     next: u64,
-    timers: BTreeSet<(Duration, Timer)>,
+    timers: SortedSet<(Duration, Timer)>,
     outputs: VecDeque<Output>,
     found: VecDeque<(u64, Found)>,
     /// Messages of this fencer to itself, handled before a verb returns.
@@ -146,24 +147,24 @@ impl Fencer {
         let rng = ChaCha8Rng::seed_from_u64(options.seed);
         Self {
             rng,
-            peers: BTreeSet::from([options.node.clone()]),
-            node_ids: BTreeMap::new(),
+            peers: SortedSet::from([options.node.clone()]),
+            node_ids: SortedMap::new(),
             attributes: BTreeMap::new(),
             watchdog: None,
             watchdog_nodes: None,
-            devices: BTreeMap::new(),
-            agents: BTreeMap::new(),
+            devices: SortedMap::new(),
+            agents: SortedMap::new(),
             levels: Vec::new(),
             own_levels: Vec::new(),
-            operations: BTreeMap::new(),
-            relayed: BTreeMap::new(),
-            searches: BTreeMap::new(),
-            executions: BTreeMap::new(),
-            jobs: BTreeMap::new(),
-            runs: BTreeMap::new(),
+            operations: SortedMap::new(),
+            relayed: SortedMap::new(),
+            searches: SortedMap::new(),
+            executions: SortedMap::new(),
+            jobs: SortedMap::new(),
+            runs: SortedMap::new(),
             next_run: 1 << 63,
             next: 0,
-            timers: BTreeSet::new(),
+            timers: SortedSet::new(),
             outputs: VecDeque::new(),
             found: VecDeque::new(),
             inbox: VecDeque::new(),
@@ -192,7 +193,7 @@ impl Fencer {
 
     /// Numeric node ids, for requests that name their target so.
     pub fn set_node_ids(&mut self, ids: BTreeMap<u32, String>) {
-        self.node_ids = ids;
+        self.node_ids = ids.into_iter().collect();
     }
 
     /// Node attributes of the configuration, for levels that match by attribute.
@@ -220,11 +221,11 @@ impl Fencer {
 
     /// The nodes that are known to have a watchdog: no other is taken for reset. Without this call all are. To be followed by [`Self::set_watchdog`].
     pub fn set_watchdog_nodes(&mut self, nodes: BTreeSet<String>) {
-        self.watchdog_nodes = Some(nodes);
+        self.watchdog_nodes = Some(nodes.into_iter().collect());
     }
 
     pub(crate) fn has_watchdog(&self, node: &str) -> bool {
-        let named = |nodes: &BTreeSet<String>| nodes.iter().any(|name| name.eq_ignore_ascii_case(node));
+        let named = |nodes: &SortedSet<String>| nodes.iter().any(|name| name.eq_ignore_ascii_case(node));
         self.watchdog.is_some() && self.watchdog_nodes.as_ref().is_none_or(named)
     }
 
@@ -306,7 +307,7 @@ impl Fencer {
     /// Devices and operations.
     pub fn status(&self) -> Status {
         let mut operations: Vec<_> = self.operations.values().collect();
-        operations.sort_by_key(|o| o.serial);
+        operations.arrange_by_key(|o| o.serial);
         Status {
             devices: self.devices.values().map(device::Device::status).collect(),
             operations: operations.into_iter().map(|o| o.record.clone()).collect(),

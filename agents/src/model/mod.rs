@@ -58,8 +58,8 @@ use crate::standard::{Call, Exit, RunId, Standard};
 use core::time::Duration;
 use rand::Rng;
 use scene::Scene;
+use sorted_runs::SortedMap;
 use state::State;
-use std::collections::BTreeMap;
 
 /// When a run will end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,13 +90,13 @@ struct Running {
 pub struct World {
     state: State,
     cues: Vec<Cue>,
-    running: BTreeMap<(String, RunId), Running>,
+    running: SortedMap<(String, RunId), Running>,
 }
 
 impl World {
     /// An empty world of one cluster. Nodes are created when they are first mentioned. The name is only for the reader.
     pub fn new(_cluster: &str) -> Self {
-        Self { state: State::new(), cues: Vec::new(), running: BTreeMap::new() }
+        Self { state: State::new(), cues: Vec::new(), running: SortedMap::new() }
     }
 
     /// Makes matching runs that start from now on misbehave.

@@ -3,8 +3,10 @@
 use super::{Agent, Context, Progress, perform};
 use crate::standard::{AgentName, Call, Exit, RunId};
 use core::time::Duration;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
+
+use sorted_runs::SortedMap;
 
 type Maker = Box<dyn FnMut(&str) -> Box<dyn Agent> + Send>;
 
@@ -17,9 +19,9 @@ struct Going {
 /// The native agents of one node: made on first use, one per resource.
 #[derive(Default)]
 pub struct Registry {
-    makers: BTreeMap<AgentName, Maker>,
-    agents: BTreeMap<String, Box<dyn Agent>>,
-    going: BTreeMap<RunId, Going>,
+    makers: SortedMap<AgentName, Maker>,
+    agents: SortedMap<String, Box<dyn Agent>>,
+    going: SortedMap<RunId, Going>,
     done: VecDeque<(RunId, Exit)>,
 }
 

@@ -42,14 +42,14 @@ use crate::standard::Standard;
 use crate::standard::invocation::{Invocation, invocation};
 use crate::standard::{Call, Exit, RunId};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
-use std::collections::BTreeMap;
+use sorted_runs::SortedMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// The runs that were started and have not ended.
-type Living = Arc<Mutex<BTreeMap<RunId, Life>>>;
+type Living = Arc<Mutex<SortedMap<RunId, Life>>>;
 
 /// How far a run has got.
 #[derive(Debug, Clone, Copy)]
@@ -161,7 +161,7 @@ fn born(living: &Living, run: RunId, pid: i32) {
     }
 }
 
-fn lock(living: &Living) -> MutexGuard<'_, BTreeMap<RunId, Life>> {
+fn lock(living: &Living) -> MutexGuard<'_, SortedMap<RunId, Life>> {
     living.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -1,8 +1,9 @@
 //! Checking a configured resource against its agent's meta-data [RA-3.5].
 
+use sorted_runs::SortedSet;
+
 use super::metadata::{Action, Metadata};
 use super::{AgentName, Parameters, Standard, parse_interval_ms, readable_interval};
-use std::collections::BTreeSet;
 
 /// How serious a finding is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -106,7 +107,7 @@ pub fn check_operations(
 }
 
 fn check_monitor_intervals(monitors: &[&ConfiguredOperation], metadata: &Metadata, warn: &mut impl FnMut(String)) {
-    let mut intervals = BTreeSet::new();
+    let mut intervals = SortedSet::new();
     for operation in monitors {
         let ms = operation.interval.as_deref().and_then(parse_interval_ms).unwrap_or(0);
         let better = advised(metadata, operation).and_then(|a| a.attribute("interval")).unwrap_or("0");

@@ -2,6 +2,7 @@
 
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use sorted_runs::Arrange;
 use thiserror::Error;
 
 use super::path::{Step, steps};
@@ -200,7 +201,7 @@ impl Application<'_> {
                 }
             }
         }
-        self.remembered.sort_by_key(|(position, _)| *position);
+        self.remembered.arrange_by_key(|(position, _)| *position);
         let mut places = Places::default();
         for (position, later) in core::mem::take(&mut self.remembered) {
             self.carry_out(position, later, &mut places);

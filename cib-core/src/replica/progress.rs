@@ -1,6 +1,6 @@
 //! Records the requests of each member that a copy contains, so that a request that is sent twice is applied once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use sorted_runs::{SortedMap, SortedSet};
 
 use super::MemberId;
 
@@ -11,14 +11,14 @@ const MAX_MISSING: usize = 4096;
 /// within one, numbers grow by one.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Progress {
-    members: BTreeMap<MemberId, Numbers>,
+    members: SortedMap<MemberId, Numbers>,
 }
 
 /// All numbers up to `last` are applied, except for the missing ones.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub(super) struct Numbers {
     pub(super) last: u64,
-    pub(super) missing: BTreeSet<u64>,
+    pub(super) missing: SortedSet<u64>,
 }
 
 impl Numbers {
@@ -100,7 +100,7 @@ impl Progress {
             };
             let unknown = |n: &Numbers, number: u64| number > n.last || n.missing.contains(&number);
             let missing =
-                mine.missing.union(&theirs.missing).copied().filter(|&n| unknown(mine, n) && unknown(theirs, n));
+                mine.missing.iter().chain(&theirs.missing).copied().filter(|&n| unknown(mine, n) && unknown(theirs, n));
             *mine = Numbers { missing: missing.collect(), last: mine.last.max(theirs.last) };
         }
     }

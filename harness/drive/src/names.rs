@@ -2,7 +2,7 @@
 //!
 //! A name service may take its time, so nothing here may be called from the ring's loop.
 
-use std::collections::BTreeSet;
+use sorted_runs::SortedSet;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::thread;
 use totem_core::config::{
@@ -61,7 +61,7 @@ pub fn with_accounts<T>(
     accounts: &mut Accounts,
     mut read: impl FnMut(&Accounts) -> Result<T, ParseError>,
 ) -> Result<T, ParseError> {
-    let mut asked = BTreeSet::new();
+    let mut asked = SortedSet::new();
     loop {
         let error = match read(accounts) {
             Err(error) => error,

@@ -14,7 +14,8 @@ use super::view::Seen;
 use super::watcher::Asker;
 use super::{Config, Refusal, Trouble, door, names};
 use harness_drive::queues;
-use std::collections::{BTreeMap, VecDeque};
+use sorted_runs::SortedMap;
+use std::collections::VecDeque;
 use std::io;
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -246,15 +247,15 @@ pub(super) struct Core {
     pub(super) config: Config,
     pub(super) shared: Arc<Shared>,
     pub(super) review: Review,
-    pub(super) lanes: BTreeMap<String, to_runtime::UnboundedSender<Work>>,
+    pub(super) lanes: SortedMap<String, to_runtime::UnboundedSender<Work>>,
     /// Where a read-only member asks whether it is current.
     pub(super) upstream: Option<to_runtime::UnboundedSender<Asker>>,
     pub(super) troubles: watch::Sender<Vec<Trouble>>,
     position: watch::Sender<Position>,
     /// By rising ids, which is nearly the order of their answers.
     answers: VecDeque<(RequestId, Asked)>,
-    claims: BTreeMap<RequestId, watch::Sender<Claim>>,
-    takers: BTreeMap<RequestId, oneshot::Sender<Taken>>,
+    claims: SortedMap<RequestId, watch::Sender<Claim>>,
+    takers: SortedMap<RequestId, oneshot::Sender<Taken>>,
     watches: Vec<(bytes::Bytes, to_runtime::UnboundedSender<Change>)>,
     subscriptions: Vec<(String, to_runtime::UnboundedSender<Published>)>,
     view: watch::Sender<Option<View>>,
@@ -304,8 +305,8 @@ impl Core {
             services,
             clock,
             answers: VecDeque::new(),
-            claims: BTreeMap::new(),
-            takers: BTreeMap::new(),
+            claims: SortedMap::new(),
+            takers: SortedMap::new(),
             watches: Vec::new(),
             subscriptions: Vec::new(),
             view,
@@ -321,7 +322,7 @@ impl Core {
             config,
             shared: shared.clone(),
             review: Review::default(),
-            lanes: BTreeMap::new(),
+            lanes: SortedMap::new(),
             upstream: None,
             troubles,
             position,

@@ -2,6 +2,7 @@
 
 use super::config::{Config, ConfigError};
 use sha2::{Digest, Sha512};
+use sorted_runs::Arrange;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -72,7 +73,7 @@ impl Endpoint {
         let (resolver, host) = (config.resolver.clone(), self.host.clone());
         let found = tokio::task::spawn_blocking(move || resolver(&host)).await.map_err(|panic| panic.to_string())?;
         let mut found = found.map_err(|error| error.to_string())?;
-        found.sort();
+        found.arrange();
         found.dedup();
         if found.is_empty() {
             return Err("it has no address".to_owned());

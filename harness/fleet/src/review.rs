@@ -4,7 +4,8 @@ use super::engine::{Core, Shared};
 use super::roster::Roster;
 use super::tell::{Level, Reading};
 use super::{Outcome, Refusal, Token, Trouble, Why};
-use std::collections::{BTreeMap, BTreeSet};
+use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -63,15 +64,15 @@ impl Sources {
 pub(super) struct Review {
     /// When to look again.
     pub(super) due: Duration,
-    waiting: BTreeMap<RequestId, Waiting>,
+    waiting: SortedMap<RequestId, Waiting>,
     /// Turns that were granted.
-    turns: BTreeMap<RequestId, String>,
+    turns: SortedMap<RequestId, String>,
     /// Whether the lease had run out.
     lapsed: bool,
     /// The last view in words, and what it was made of.
     view: String,
     sources: Option<Sources>,
-    complained: BTreeMap<&'static str, Duration>,
+    complained: SortedMap<&'static str, Duration>,
 }
 
 impl Core {
@@ -253,7 +254,7 @@ impl Core {
     pub(super) fn set_troubles(&mut self, kind: fn(&Trouble) -> bool, new: impl IntoIterator<Item = Trouble>) {
         self.troubles.send_if_modified(|before| {
             let mut all: Vec<_> = before.iter().filter(|trouble| !kind(trouble)).cloned().chain(new).collect();
-            all.sort();
+            all.arrange();
             std::mem::replace(before, all) != *before
         });
     }

@@ -2,6 +2,7 @@
 
 use super::engine::Shared;
 use super::{Fleet, Primary, Why};
+use sorted_runs::Arrange;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
@@ -181,7 +182,7 @@ impl Shared {
         let roster = self.roster.borrow().clone();
         let sorted = |nodes: &mut dyn Iterator<Item = NodeId>| {
             let mut names: Vec<String> = nodes.map(|node| roster.name(node)).collect();
-            names.sort();
+            names.arrange();
             names
         };
         let view = self.view.borrow().clone();

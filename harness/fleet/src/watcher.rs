@@ -7,6 +7,7 @@ use super::errands::Errands;
 use super::plan::Endpoint;
 use super::roster::Roster;
 use super::{Bytes, Config, JoinError, Outcome, Refusal, Trouble};
+use sorted_runs::SortedMap;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -70,7 +71,7 @@ fn is_unfed(trouble: &Trouble) -> bool {
 
 /// Follows one member after the other, for ever.
 async fn watch(post: Post, mut askers: UnboundedReceiver<Asker>) {
-    let mut troubles = BTreeMap::new();
+    let mut troubles = SortedMap::new();
     loop {
         let roster = post.roster();
         let mut members: Vec<_> = roster.written.iter().collect();

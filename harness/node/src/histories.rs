@@ -5,6 +5,7 @@ use cib_core::xml::Document;
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, CibWrite};
 use policy_core::scheduler::graph::{Place, Primitive};
+use sorted_runs::Arrange;
 
 impl Services {
     /// Records a failure of a resource on a node, even if it never ran there ([CT-6.8]).
@@ -60,7 +61,7 @@ impl Services {
         let Some(status) = doc.child(doc.root(), "status") else { return Vec::new() };
         let histories = doc.descendants(status).filter(|&n| doc.name(n) == "lrm_resource");
         let mut names: Vec<String> = histories.filter_map(|n| doc.id(n)).map(str::to_owned).collect();
-        names.sort_unstable();
+        names.arrange();
         names.dedup();
         names
     }

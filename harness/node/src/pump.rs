@@ -18,6 +18,7 @@ use policy_core::coordinator::attributes::{self, Update};
 use policy_core::coordinator::controller::{
     self, ChangeKind, CibChange, CibWrite, NodeId, Receiver, Report, View, op_status,
 };
+use sorted_runs::Arrange;
 use std::time::Duration;
 use totem_core::config::Value;
 use totem_core::member::{self, DIFFERENCES};
@@ -370,7 +371,7 @@ impl Services {
 
     fn regroup(&mut self, now: Duration, members: Vec<NodeId>, joined: &[NodeId], left: &[NodeId]) {
         self.in_group = members;
-        self.in_group.sort_unstable();
+        self.in_group.arrange();
         if !joined.is_empty() {
             self.introduce(joined);
         }

@@ -3,7 +3,7 @@
 
 use super::Services;
 use cib_core::replica::{Decoded, MemberId, MessageError};
-use std::collections::BTreeMap;
+use sorted_runs::SortedMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub struct Readings(Arc<Mutex<Kept>>);
 #[derive(Debug, Default)]
 struct Kept {
     /// By their lengths first, since most begin alike.
-    messages: BTreeMap<(usize, Vec<u8>), Arc<Decoded>>,
+    messages: SortedMap<(usize, Vec<u8>), Arc<Decoded>>,
     bytes: usize,
 }
 

@@ -11,7 +11,7 @@ use policy_core::display::report::{Display, Report};
 use policy_core::scheduler::graph::CompactGraph;
 use policy_core::scheduler::model::{Level, Model};
 use policy_core::{Options, prepare, prepare_for};
-use std::collections::BTreeSet;
+use sorted_runs::SortedSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ pub struct Plan {
     /// The series in which its input is kept.
     pub(super) series: Series,
     /// What the scheduler finds wrong in the configuration.
-    complaints: BTreeSet<String>,
+    complaints: SortedSet<String>,
 }
 
 /// What a node keeps from one plan to the next.
@@ -51,7 +51,7 @@ pub(super) struct Planning {
     /// Local time against UTC, in seconds, positive to the east.
     pub(super) utc_offset: i32,
     /// What the last plan complained of.
-    complaints: BTreeSet<String>,
+    complaints: SortedSet<String>,
     /// The last plan, if the node is [observed](super::NodeConfig::observed).
     last: Option<Plan>,
 }

@@ -21,7 +21,8 @@ use cib_core::replica::{self, MemberId, Replica};
 use cib_core::xml::Document;
 use policy_core::coordinator::attributes::{Attribute, Attributes};
 use policy_core::coordinator::controller::{self, AgentKey, Controller, State};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use totem_core::wire::RingId;
 
@@ -72,20 +73,20 @@ pub struct Services {
     /// The signs that the ring takes for the end of a member.
     pub(super) signs: totem_core::member::Signs,
     /// Nodes that have left the ring since the services last synchronised, but not the group.
-    pub(super) departed: BTreeSet<u32>,
+    pub(super) departed: SortedSet<u32>,
     pub(super) next_request: u64,
-    pub(super) writing: BTreeMap<u64, Writer>,
+    pub(super) writing: SortedMap<u64, Writer>,
     pub(super) syncing: Option<u64>,
     pub(super) sent: u32,
     /// Orders of the controller that wait for others, by their nodes.
-    pub(super) orders: BTreeMap<u32, Vec<controller::Message>>,
+    pub(super) orders: SortedMap<u32, Vec<controller::Message>>,
     /// Number of changes of the CIB so far.
     pub(super) cib_changes: u64,
     /// The last of them, if it came from a request and the node is [observed](NodeConfig::observed).
     pub(super) last_patch: Option<Patch>,
     pub(super) runs: OwnRuns,
     /// Remote nodes whose connection this node takes over from another one.
-    pub(super) taking_over: BTreeSet<String>,
+    pub(super) taking_over: SortedSet<String>,
     /// Remote hosts that are connected.
     pub(super) remote_hosts: connections::RemoteHosts,
     /// Agents that were asked for their meta-data over a connection.
@@ -160,16 +161,16 @@ impl Services {
             coming: None,
             in_group: Vec::new(),
             signs: totem_core::member::Signs::default(),
-            departed: BTreeSet::new(),
+            departed: SortedSet::new(),
             next_request: 1,
-            writing: BTreeMap::new(),
+            writing: SortedMap::new(),
             syncing: None,
             runs: OwnRuns::default(),
-            taking_over: BTreeSet::new(),
+            taking_over: SortedSet::new(),
             remote_hosts: connections::RemoteHosts::default(),
             described_by: Vec::new(),
             sent: 0,
-            orders: BTreeMap::new(),
+            orders: SortedMap::new(),
             cib_changes: 0,
             last_patch: None,
             ending: None,

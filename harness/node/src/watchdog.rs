@@ -8,7 +8,7 @@ use super::services::Writer;
 use super::timeline::ATTENTION;
 use super::{Event, Services};
 use cib_core::rules::parse_milliseconds;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The node attribute by which a node promises that it is reset within so many seconds of losing its cluster.
@@ -120,7 +120,7 @@ impl Services {
     /// The nodes that have promised to be reset, with the time each needs.
     fn promised(&self) -> Vec<(String, Duration)> {
         let doc = self.cib();
-        let promise = |(name, attributes): (String, std::collections::BTreeMap<String, String>)| {
+        let promise = |(name, attributes): (String, BTreeMap<String, String>)| {
             let seconds = attributes.get(PROMISE)?.parse().ok()?;
             Some((name, Duration::from_secs(seconds)))
         };

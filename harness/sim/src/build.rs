@@ -24,6 +24,7 @@ use harness_fleet::Fleet;
 use harness_node::NodeConfig;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
+use sorted_runs::SortedMap;
 use std::any::Any;
 use std::collections::BinaryHeap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -607,7 +608,7 @@ impl Builder {
             hosts,
             remotes: self.remotes.iter().map(|(n, c)| RemoteHost::new(n, c.as_deref())).collect(),
             remote_index: super::remote::RemoteIndex::of(self.remotes.iter().map(|(name, _)| name)),
-            links: std::collections::BTreeMap::new(),
+            links: SortedMap::new(),
             next_connection: 0,
             alerts: Vec::new(),
             network,

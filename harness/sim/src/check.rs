@@ -14,7 +14,7 @@ use agents::model::Role;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::{Node, Order};
 use policy_core::coordinator::controller::{Event, State};
-use std::collections::{BTreeMap, BTreeSet};
+use sorted_runs::{SortedMap, SortedSet};
 use std::time::Duration;
 use totem_core::member;
 
@@ -89,12 +89,12 @@ const SETTLING: Duration = Duration::from_secs(3);
 pub(super) struct Checker {
     pub(super) violations: Vec<Violation>,
     /// Primitives that may run only once.
-    single: BTreeSet<String>,
+    single: SortedSet<String>,
     fencing: bool,
     ring_since: Vec<Duration>,
     fenced: Vec<bool>,
-    fenced_remotes: BTreeSet<String>,
-    marks: BTreeSet<u64>,
+    fenced_remotes: SortedSet<String>,
+    marks: SortedSet<u64>,
     copies: EqualCopies,
     pub(super) order: TotalOrder,
     pub(super) flights: Flights,
@@ -117,8 +117,8 @@ impl Checker {
             fencing: has_fencing(cib),
             ring_since: vec![Duration::ZERO; nodes.len()],
             fenced: vec![false; nodes.len()],
-            fenced_remotes: BTreeSet::new(),
-            marks: BTreeSet::new(),
+            fenced_remotes: SortedSet::new(),
+            marks: SortedSet::new(),
             copies: EqualCopies::new(nodes.len(), history_size(cib, nodes.len())),
             order: TotalOrder::default(),
             flights: Flights::default(),
@@ -222,14 +222,14 @@ impl Checker {
     }
 
     /// Invariant 10: a healthy node keeps its services. Invariant 3: a resource that may run only once runs only once.
-    pub(super) fn instances(&mut self, now: Duration, seen: &BTreeMap<(String, String), Role>) {
+    pub(super) fn instances(&mut self, now: Duration, seen: &SortedMap<(String, String), Role>) {
         if let Some(text) = self.steady.instances(now, seen) {
             self.broken(now, 10, text);
         }
         if !self.fencing {
             return;
         }
-        let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        let mut nodes: SortedMap<&str, Vec<&str>> = SortedMap::new();
         for (resource, node) in seen.keys() {
             nodes.entry(resource).or_default().push(node);
         }
@@ -337,7 +337,7 @@ fn resources(cib: &Document) -> impl Iterator<Item = XmlNode> + '_ {
     top.into_iter().flat_map(|t| cib.descendants(t)).filter(|&n| cib.name(n) == "primitive")
 }
 
-fn single_primitives(cib: &Document) -> BTreeSet<String> {
+fn single_primitives(cib: &Document) -> SortedSet<String> {
     let in_clone = |n: XmlNode| {
         let mut up = cib.parent(n);
         while let Some(p) = up {

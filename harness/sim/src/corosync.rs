@@ -1,8 +1,9 @@
 //! The `corosync.conf` of a simulated cluster.
 
+use sorted_runs::SortedSet;
+
 use super::NodeIx;
 use super::build::address_of;
-use std::collections::BTreeSet;
 
 /// What it is made of.
 #[derive(Clone, Debug, Default)]
@@ -11,7 +12,7 @@ pub(super) struct Corosync {
     /// Their ids.
     pub(super) ids: Vec<u32>,
     /// Those that were taken out of the cluster.
-    pub(super) removed: BTreeSet<NodeIx>,
+    pub(super) removed: SortedSet<NodeIx>,
     /// Redundant links; 0: one network of plain datagrams.
     pub(super) links: u8,
     pub(super) totem: Vec<(String, String)>,

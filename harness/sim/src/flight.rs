@@ -6,7 +6,7 @@
 use super::NodeIx;
 use agents::standard::RunId;
 use policy_core::coordinator::controller::{ActionEnd, Event, State};
-use std::collections::{BTreeMap, BTreeSet};
+use sorted_runs::{SortedMap, SortedSet};
 use std::time::Duration;
 
 /// How much later than its timer an action may end. Clocks drift, and a process that hung has much to catch up on.
@@ -30,17 +30,17 @@ type FlightName = (NodeIx, i64, u32);
 /// All actions that have not ended, and everything that may delay them.
 #[derive(Debug, Default)]
 pub(super) struct Flights {
-    open: BTreeMap<FlightName, Flight>,
+    open: SortedMap<FlightName, Flight>,
     /// Those that have a timer, by the time at which they are overdue.
-    dues: BTreeSet<(Duration, FlightName)>,
+    dues: SortedSet<(Duration, FlightName)>,
     /// When something last kept a machine from working, by name.
-    disturbed: BTreeMap<String, Duration>,
+    disturbed: SortedMap<String, Duration>,
     /// Agents that hang, by machine and run, with their resource.
-    hanging: BTreeMap<(String, RunId), String>,
+    hanging: SortedMap<(String, RunId), String>,
     /// When an agent of a resource last stopped hanging on a machine.
-    hung: BTreeMap<(String, String), Duration>,
+    hung: SortedMap<(String, String), Duration>,
     /// Machines that hang.
-    still: BTreeSet<String>,
+    still: SortedSet<String>,
 }
 
 impl Flights {

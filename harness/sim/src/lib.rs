@@ -197,6 +197,7 @@ use harness_node::{ConnectionId, RemoteEvent};
 use host::Host;
 use rand::rngs::ChaCha8Rng;
 use scenario::{Event, Step};
+use sorted_runs::SortedMap;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
@@ -298,7 +299,7 @@ pub struct Simulation {
     remotes: Vec<remote::RemoteHost>,
     remote_index: remote::RemoteIndex,
     /// Connections of nodes to remote hosts.
-    links: std::collections::BTreeMap<(NodeIx, String), ConnectionId>,
+    links: SortedMap<(NodeIx, String), ConnectionId>,
     next_connection: ConnectionId,
     alerts: Vec<Told>,
     network: Network,

@@ -11,7 +11,7 @@ use harness_node::Event;
 use harness_node::timeline::headline;
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
 use policy_core::display::report::DISK_FAILURE;
-use std::collections::{BTreeMap, BTreeSet};
+use sorted_runs::{SortedMap, SortedSet};
 use std::time::Duration;
 use totem_core::link::LinkStatus;
 use totem_core::wire::NodeId;
@@ -19,15 +19,15 @@ use totem_core::wire::NodeId;
 /// The last observations, to report only changes.
 #[derive(Debug, Default)]
 pub(super) struct Observer {
-    rings: BTreeSet<String>,
+    rings: SortedSet<String>,
     /// When the last of them formed.
     ring_at: Option<Duration>,
-    instances: BTreeMap<(String, String), Role>,
+    instances: SortedMap<(String, String), Role>,
     /// The changes of the agents' world up to then.
     changes: u64,
-    coordinators: BTreeSet<NodeIx>,
+    coordinators: SortedSet<NodeIx>,
     /// The nodes that have made a plan in this step.
-    planners: BTreeSet<NodeIx>,
+    planners: SortedSet<NodeIx>,
 }
 
 /// Whether it is one of the details that each operation has. They are most of all events, and are not put into words unless somebody reads them.
@@ -143,7 +143,7 @@ impl Simulation {
         if std::mem::replace(&mut self.observer.changes, self.world.changes()) == self.world.changes() {
             return;
         }
-        let seen: BTreeMap<(String, String), Role> =
+        let seen: SortedMap<(String, String), Role> =
             self.world.instances().map(|i| ((i.resource.to_owned(), i.node.to_owned()), i.role)).collect();
         if seen == self.observer.instances {
             return;
@@ -298,7 +298,7 @@ impl Simulation {
             return Some((2, format!("acknowledged writes are lost: {lost:?}")));
         }
         let copies = self.hosts.iter().filter_map(|h| h.node()).map(|node| fingerprint(node.cib()));
-        if copies.collect::<BTreeSet<u64>>().len() > 1 {
+        if copies.collect::<SortedSet<u64>>().len() > 1 {
             return Some((2, "copies of the CIB differ at the end".to_owned()));
         }
         if let Some(text) = self.untrue_status() {
@@ -355,8 +355,8 @@ impl Simulation {
 
 /// Whether each resource is active on a node, from its history in the CIB. Only for resources with a recurring monitor on that node. If the last
 /// operation has failed, the state is not known.
-fn active_by_history(cib: &Document) -> BTreeMap<(String, String), bool> {
-    let mut found = BTreeMap::new();
+fn active_by_history(cib: &Document) -> SortedMap<(String, String), bool> {
+    let mut found = SortedMap::new();
     let states = cib.path(cib.root(), &["status"]).into_iter().flat_map(|s| cib.children_named(s, "node_state"));
     for state in states {
         let Some(node) = cib.attr(state, "uname") else { continue };

@@ -5,7 +5,7 @@ use super::NodeIx;
 use super::host::Host;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::Event;
-use std::collections::BTreeSet;
+use sorted_runs::SortedSet;
 
 /// What each node has seen.
 #[derive(Debug, Default)]
@@ -17,9 +17,9 @@ pub(super) struct Starts {
 #[derive(Clone, Debug, Default)]
 struct Seen {
     /// Nodes that have asked it to shut down.
-    leaving: BTreeSet<String>,
+    leaving: SortedSet<String>,
     /// Nodes in standby in its copy of the CIB, as that was before the present input.
-    standby: BTreeSet<String>,
+    standby: SortedSet<String>,
     changes: u64,
     /// Starts ordered on nodes in standby, which are wrong unless the present input ended the standby.
     asked: Vec<(String, String)>,
@@ -71,10 +71,10 @@ impl Starts {
 }
 
 /// Names of the nodes with the attribute `standby`, in `nodes` or in `status`.
-fn in_standby(cib: &Document) -> BTreeSet<String> {
+fn in_standby(cib: &Document) -> SortedSet<String> {
     let configured = cib.path(cib.root(), &["configuration", "nodes"]);
     let transient = cib.path(cib.root(), &["status"]);
-    let mut found = BTreeSet::new();
+    let mut found = SortedSet::new();
     for node in configured.into_iter().chain(transient).flat_map(|top| cib.children(top)) {
         let sets = match cib.name(node) {
             "node_state" => cib.child(node, "transient_attributes"),

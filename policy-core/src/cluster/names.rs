@@ -2,13 +2,13 @@
 
 use super::ClusterError;
 use cib_core::{Document, XmlNode};
-use std::collections::BTreeMap;
+use sorted_runs::SortedMap;
 
 /// The nodes and resources of one document.
 pub(super) struct Names {
     /// Remote and guest nodes need no element of their own.
     nodes: Vec<(String, Option<XmlNode>)>,
-    resources: BTreeMap<String, XmlNode>,
+    resources: SortedMap<String, XmlNode>,
 }
 
 /// All elements in a section of the configuration.

@@ -1,8 +1,9 @@
 //! The key store: typed values with dotted names, and rules for which keys clients may write [QG-7.1].
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Bound;
+
+use sorted_runs::SortedMap;
 
 use super::CsError;
 
@@ -195,8 +196,8 @@ pub struct KeyChange {
 /// ```
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Cmap {
-    values: BTreeMap<String, Value>,
-    extra_read_only: BTreeMap<String, ()>,
+    values: SortedMap<String, Value>,
+    extra_read_only: SortedMap<String, ()>,
     changes: Vec<KeyChange>,
 }
 

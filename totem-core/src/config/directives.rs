@@ -1,7 +1,8 @@
 //! All keys of `corosync.conf`. Keys that do not exist, or have no effect here, are reported.
 
-use std::collections::BTreeSet;
 use std::fmt;
+
+use sorted_runs::{Arrange, SortedSet};
 
 use super::{Cmap, Config, Parsed, Transport, Value};
 
@@ -447,7 +448,7 @@ impl Parsed {
         }
         remarks.extend(self.mistyped(config));
         remarks.extend(self.unsafe_votes(config));
-        remarks.sort_by_key(Remark::line);
+        remarks.arrange_by_key(Remark::line);
         remarks
     }
 
@@ -455,8 +456,8 @@ impl Parsed {
     /// one, because they may belong to other programs.
     pub fn remarks(&self) -> Vec<Remark> {
         let mut lines: Vec<(u32, &str)> = self.lines.iter().map(|(key, line)| (*line, key.as_str())).collect();
-        lines.sort_unstable();
-        let mut told = BTreeSet::new();
+        lines.arrange();
+        let mut told = SortedSet::new();
         let mut remarks = Vec::new();
         for (line, key) in lines {
             let path: Vec<&str> = key.split('.').collect();

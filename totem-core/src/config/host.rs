@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use sorted_runs::Arrange;
+
 use super::Cmap;
 
 /// One address of this host.
@@ -134,7 +136,7 @@ pub fn names_to_resolve(map: &Cmap) -> Vec<String> {
         .filter_map(|(_, value)| if let super::Value::Str(text) = value { Some(text.clone()) } else { None })
         .filter(|text| literal(text).is_none())
         .collect();
-    names.sort();
+    names.arrange();
     names.dedup();
     names
 }

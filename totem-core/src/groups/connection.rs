@@ -1,9 +1,10 @@
 //! A local client of the service: its state, the messages that it still has to send, and the large messages that it is receiving
 //! [QG-5.2, QG-5.3].
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
+use sorted_runs::SortedMap;
 
 use super::{GroupName, Part};
 use crate::config::CsError;
@@ -48,7 +49,7 @@ pub(super) struct Connection {
     pub(super) group: Option<GroupName>,
     pub(super) wants_ring: bool,
     pub(super) sending: VecDeque<Sending>,
-    assemblies: BTreeMap<(NodeId, u32), BytesMut>,
+    assemblies: SortedMap<(NodeId, u32), BytesMut>,
 }
 
 impl Connection {
@@ -60,7 +61,7 @@ impl Connection {
             group: None,
             wants_ring: false,
             sending: VecDeque::new(),
-            assemblies: BTreeMap::new(),
+            assemblies: SortedMap::new(),
         }
     }
 

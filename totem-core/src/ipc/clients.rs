@@ -4,7 +4,9 @@ use super::reply::{self, Answer, Event};
 use super::{Guests, Message, Request, Service};
 use crate::config::{Cmap, CsError, Value};
 use crate::quorum::{Level, LogLine};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
+
+use sorted_runs::SortedMap;
 
 /// A [receipt](Output::Receipt) is given when requests of this [weight](Request::weight) have been served.
 pub const RECEIPT: usize = 64 * 1024;
@@ -80,7 +82,7 @@ struct Counters {
 
 #[derive(Debug, Default)]
 pub(super) struct Clients {
-    all: BTreeMap<ClientId, Client>,
+    all: SortedMap<ClientId, Client>,
     closed: u64,
     pub(super) outputs: VecDeque<Output>,
 }

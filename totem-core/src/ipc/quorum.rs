@@ -1,5 +1,7 @@
 //! `libquorum`: whether the partition may act, and who is in it [CI-10, QG-3.3].
 
+use sorted_runs::SortedMap;
+
 use super::ClientId;
 use super::clients::Clients;
 use super::reply::{Answer, Event};
@@ -9,7 +11,6 @@ use crate::config::CsError;
 use crate::member::{Output, QuorumChange};
 use crate::quorum::ViewOutput;
 use crate::wire::{NodeId, RingId};
-use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Session {
@@ -21,7 +22,7 @@ struct Session {
 /// The service.
 #[derive(Debug, Default)]
 pub(super) struct Quorum {
-    sessions: BTreeMap<ClientId, Session>,
+    sessions: SortedMap<ClientId, Session>,
     /// The ring and its members in the last node list, and in the last decision.
     listed: (RingId, Vec<NodeId>),
     decided: (RingId, Vec<NodeId>),

@@ -1,5 +1,7 @@
 //! `libvotequorum`: votes, and the requests of a quorum device [CI-11, QG-2.15, QG-4.2].
 
+use sorted_runs::SortedMap;
+
 use super::ClientId;
 use super::clients::Clients;
 use super::reply::{Answer, Event};
@@ -8,13 +10,12 @@ use super::server::{Call, Outcome};
 use crate::config::CsError;
 use crate::quorum::{Flags, Output, VoteQuorum};
 use crate::wire::NodeId;
-use std::collections::BTreeMap;
 
 /// The service.
 #[derive(Debug, Default)]
 pub(super) struct Votequorum {
     /// Clients that track, each with the context that it wants back.
-    trackers: BTreeMap<ClientId, u64>,
+    trackers: SortedMap<ClientId, u64>,
     /// The client that waits until its device is registered.
     registering: Option<ClientId>,
 }

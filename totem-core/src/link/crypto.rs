@@ -1,7 +1,12 @@
 //! Encryption and signature of packets as in Corosync [LK-13], and the two slots for changing keys while the ring runs [LK-14].
 
-use aes::cipher::block_padding::Pkcs7;
-use aes::cipher::{BlockModeDecrypt, BlockModeEncrypt, KeyIvInit};
+use aes::Block;
+use aes::cipher::block_padding::{Padding, Pkcs7};
+use aes::cipher::consts::U16;
+use aes::cipher::{
+    BlockCipherDecrypt, BlockModeDecBackend, BlockModeDecClosure, BlockModeDecrypt, BlockModeEncrypt, BlockSizeUser,
+    KeyIvInit,
+};
 use aes_gcm_siv::Aes256GcmSiv;
 use aes_gcm_siv::aead::{Aead, Payload};
 use bytes::{Bytes, BytesMut};
@@ -198,22 +203,43 @@ impl Protection {
             return Err(Refused::Altered);
         }
         let (salt, text) = (&packet[..SALT], &packet[SALT..signed]);
-        let clear = match self.crypto.cipher {
-            Cipher::None => Vec::new(),
-            Cipher::Aes128 => cbc::Decryptor::<aes::Aes128>::new_from_slices(&self.key[..16], salt)
-                .map_err(|_| Refused::Altered)?
-                .decrypt_padded_vec::<Pkcs7>(text)
-                .map_err(|_| Refused::Altered)?,
-            Cipher::Aes192 => cbc::Decryptor::<aes::Aes192>::new_from_slices(&self.key[..24], salt)
-                .map_err(|_| Refused::Altered)?
-                .decrypt_padded_vec::<Pkcs7>(text)
-                .map_err(|_| Refused::Altered)?,
-            Cipher::Aes256 => cbc::Decryptor::<aes::Aes256>::new_from_slices(&self.key[..32], salt)
-                .map_err(|_| Refused::Altered)?
-                .decrypt_padded_vec::<Pkcs7>(text)
-                .map_err(|_| Refused::Altered)?,
-        };
+        let mut clear = text.to_vec();
+        let (blocks, []) = Block::slice_as_chunks_mut(&mut clear) else { return Err(Refused::Altered) };
+        match self.crypto.cipher {
+            Cipher::None => Ok(()),
+            Cipher::Aes128 => InTurn(blocks).decrypt::<aes::Aes128>(&self.key[..16], salt),
+            Cipher::Aes192 => InTurn(blocks).decrypt::<aes::Aes192>(&self.key[..24], salt),
+            Cipher::Aes256 => InTurn(blocks).decrypt::<aes::Aes256>(&self.key[..32], salt),
+        }?;
+        let length = Pkcs7::unpad_blocks(blocks).map_err(|_| Refused::Altered)?.len();
+        clear.truncate(length);
         Ok(clear.into())
+    }
+}
+
+/// Blocks to decrypt one after the other, which the processor overlaps by itself. The code that `cbc` has for many blocks at once takes ten
+/// seconds to optimise.
+struct InTurn<'a>(&'a mut [Block]);
+
+impl InTurn<'_> {
+    fn decrypt<C>(self, key: &[u8], salt: &[u8]) -> Result<(), Refused>
+    where
+        C: BlockCipherDecrypt<BlockSize = U16> + KeyInit,
+    {
+        cbc::Decryptor::<C>::new_from_slices(key, salt).map_err(|_| Refused::Altered)?.decrypt_with_backend(self);
+        Ok(())
+    }
+}
+
+impl BlockSizeUser for InTurn<'_> {
+    type BlockSize = U16;
+}
+
+impl BlockModeDecClosure for InTurn<'_> {
+    fn call<B: BlockModeDecBackend<BlockSize = U16>>(self, backend: &mut B) {
+        for block in self.0 {
+            backend.decrypt_block_inplace(block);
+        }
     }
 }
 

@@ -1,8 +1,7 @@
 //! Recognises duplicates and reassembles messages, for each sender [LK-6, LK-7].
 
-use std::collections::BTreeMap;
-
 use bytes::{Bytes, BytesMut};
+use sorted_runs::SortedMap;
 
 use super::packet::Data;
 
@@ -50,7 +49,7 @@ impl Bits {
 
 /// Fragments of one message.
 struct Buffer {
-    fragments: BTreeMap<u8, Bytes>,
+    fragments: SortedMap<u8, Bytes>,
     total: u8,
     compress: u8,
     bytes: usize,
@@ -67,7 +66,7 @@ pub(super) struct Window {
     carried: u8,
     last_forced: Option<u16>,
     data_since_forced: bool,
-    buffers: BTreeMap<u16, Buffer>,
+    buffers: SortedMap<u16, Buffer>,
     arrivals: u64,
 }
 
@@ -93,7 +92,7 @@ impl Window {
             carried: 0,
             last_forced: None,
             data_since_forced: false,
-            buffers: BTreeMap::new(),
+            buffers: SortedMap::new(),
             arrivals: 0,
         }
     }
@@ -167,7 +166,7 @@ impl Window {
                 oldest.and_then(|number| self.buffers.remove(&number));
             }
             let fresh = Buffer {
-                fragments: BTreeMap::new(),
+                fragments: SortedMap::new(),
                 total: data.fragments,
                 compress: data.compress,
                 bytes: 0,

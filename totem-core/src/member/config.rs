@@ -4,8 +4,9 @@ use crate::config::Timers;
 use crate::quorum::Options;
 use crate::ring::{self, ConfigError};
 use crate::wire::NodeId;
-use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use sorted_runs::SortedSet;
 
 /// The number of a link, counting from 0.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -88,7 +89,7 @@ impl Config {
 
     /// Checks that `own` can form a ring with this list. With `plain` datagrams the addresses count, too; links have ports of their own.
     pub(super) fn check_nodes(&self, own: NodeId, plain: bool) -> Result<(), ConfigError> {
-        let (mut ids, mut addresses) = (BTreeSet::new(), BTreeSet::new());
+        let (mut ids, mut addresses) = (SortedSet::new(), SortedSet::new());
         for peer in &self.peers {
             if !ids.insert(peer.node) {
                 return Err(ConfigError::ListedTwice(peer.node));

@@ -34,7 +34,8 @@ use crate::ring::{self, Guarantee, Ring};
 use crate::sync::{Service, ServiceId, Synchroniser};
 use crate::wire::{Header, Kind, NodeId, RingId};
 use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use sorted_runs::SortedMap;
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 use stock::Stock;
@@ -96,7 +97,7 @@ pub struct Member {
     view: QuorumView,
     votes: Option<VoteQuorum>,
     /// The groups that [`Member::join`] has joined, by name.
-    joined: BTreeMap<GroupName, ConnectionId>,
+    joined: SortedMap<GroupName, ConnectionId>,
     process_id: u32,
     /// Messages that wait for room in the ring's queue.
     outgoing: VecDeque<Parcel>,
@@ -113,9 +114,9 @@ pub struct Member {
     announce_at: Option<Duration>,
     signs: Signs,
     /// Hosts that are silent, and when they count as gone.
-    silent: BTreeMap<NodeId, Duration>,
+    silent: SortedMap<NodeId, Duration>,
     /// The addresses of nodes that are in no node list, learnt from their messages to the group.
-    heard: BTreeMap<NodeId, SocketAddr>,
+    heard: SortedMap<NodeId, SocketAddr>,
     /// Redundant links; `None`: plain datagrams.
     links: Option<Knet>,
     lists: Lists,
@@ -184,7 +185,7 @@ impl Member {
             groups: Groups::new(me),
             view: QuorumView::new(provider),
             votes,
-            joined: BTreeMap::new(),
+            joined: SortedMap::new(),
             process_id: identity.process_id,
             outgoing: VecDeque::new(),
             held: VecDeque::new(),
@@ -194,8 +195,8 @@ impl Member {
             unlisted: 0,
             announce_at: None,
             signs: Signs::default(),
-            silent: BTreeMap::new(),
-            heard: BTreeMap::new(),
+            silent: SortedMap::new(),
+            heard: SortedMap::new(),
             links,
             lists: Lists::default(),
             lead: None,

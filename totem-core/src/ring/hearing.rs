@@ -6,8 +6,9 @@
 
 use super::Ring;
 use crate::wire::{Body, Datagram, Join, NodeId};
-use std::collections::BTreeMap;
 use std::time::Duration;
+
+use sorted_runs::SortedMap;
 
 /// How often an attempt is repeated because this node has not heard throughout. A ring must also form where much is lost.
 const REPEATS: u8 = 3;
@@ -25,7 +26,7 @@ pub(super) struct Hearing {
     /// Attempts that were repeated since the last ring.
     repeated: u8,
     /// Nodes that were given up and have been in no ring with this one since, and when each may be invited next.
-    given_up: BTreeMap<NodeId, Duration>,
+    given_up: SortedMap<NodeId, Duration>,
 }
 
 impl Hearing {

@@ -74,7 +74,8 @@ use hearing::Hearing;
 use outbox::Outbox;
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
-use std::collections::{BTreeMap, VecDeque};
+use sorted_runs::SortedMap;
+use std::collections::VecDeque;
 use std::time::Duration;
 use store::Store;
 use thiserror::Error;
@@ -159,7 +160,7 @@ pub struct Ring {
     consensus: Vec<NodeId>,
     hearing: Hearing,
     /// Nodes that run this engine, as their last join says, with the factor that they accept.
-    kin: BTreeMap<NodeId, u8>,
+    kin: SortedMap<NodeId, u8>,
     failed_to_recv: bool,
     /// When the driver called last, and when it was last found to have paused.
     last_alive: Duration,
@@ -253,7 +254,7 @@ impl Ring {
             leavers: Vec::new(),
             consensus: Vec::new(),
             hearing: Hearing::default(),
-            kin: BTreeMap::new(),
+            kin: SortedMap::new(),
             failed_to_recv: false,
             last_alive: now,
             paused_at: None,

@@ -1,15 +1,16 @@
 //! What comes due, on this member's clock.
 
 use super::ledger::Due;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use sorted_runs::{SortedMap, SortedSet};
 
 /// Things whose time every member measures, so that whoever is left can tell the others.
 #[derive(Default)]
 pub(super) struct Agenda {
-    times: BTreeSet<(Duration, Due)>,
+    times: SortedSet<(Duration, Due)>,
     /// Their time has come; true once the others were told.
-    late: BTreeMap<Due, bool>,
+    late: SortedMap<Due, bool>,
 }
 
 impl Agenda {

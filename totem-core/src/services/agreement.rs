@@ -1,10 +1,11 @@
 //! What the members of a view conclude from what each of them knows: all conclude the same. [SV-9.3] [SV-10] [SV-12.8]
 
+use sorted_runs::{SortedMap, SortedSet};
+
 use super::Primary;
 use super::ledger::{Arrival, Change, Founding, majority};
 use super::message::Hello;
 use crate::wire::{NodeId, RingId};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The conclusion, and what has become of it since.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -12,11 +13,11 @@ pub(super) struct Agreement {
     pub(super) ring: RingId,
     pub(super) members: Vec<Arrival>,
     /// Who has the best copy of the state.
-    pub(super) ready: BTreeSet<NodeId>,
+    pub(super) ready: SortedSet<NodeId>,
     /// Whose copy is sent to those who do not, and the serial of its message.
     pub(super) source: (NodeId, u64),
     pub(super) standing: Primary,
-    voters: BTreeSet<NodeId>,
+    voters: SortedSet<NodeId>,
     pub(super) unbroken: bool,
     /// Nobody here remembers anything, and not all voters are here: the others may. Locks and events need no memory; nothing is kept until all have been
     /// here, or those who remember are a majority.
@@ -26,15 +27,15 @@ pub(super) struct Agreement {
 
 impl Agreement {
     /// Takes what all members of a view have said; there is one at least.
-    pub(super) fn of(hellos: &BTreeMap<NodeId, Hello>) -> Option<Self> {
+    pub(super) fn of(hellos: &SortedMap<NodeId, Hello>) -> Option<Self> {
         let best = hellos.values().filter_map(|hello| hello.history).max();
         // never from the list of members alone: the smallest id may have started a moment ago
         let mut equals = hellos.iter().filter(|(_, hello)| hello.history == best);
         let failures = hellos.values().map(|hello| hello.failures as usize).max()?;
         let (&source, first) =
             equals.clone().nth(failures % equals.clone().count().max(1)).or_else(|| equals.next())?;
-        let members: BTreeSet<NodeId> = hellos.keys().copied().collect();
-        let who = |test: &dyn Fn(&Hello) -> bool| -> BTreeSet<NodeId> {
+        let members: SortedSet<NodeId> = hellos.keys().copied().collect();
+        let who = |test: &dyn Fn(&Hello) -> bool| -> SortedSet<NodeId> {
             hellos.iter().filter(|(_, hello)| test(hello)).map(|(node, _)| *node).collect()
         };
         let voters = &first.voters;

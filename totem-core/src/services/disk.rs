@@ -10,8 +10,10 @@ use super::{Output, Position, Services, Write};
 use crate::member::Signal;
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
+
+use sorted_runs::SortedMap;
 
 /// Bytes of a new copy that are laid out at once.
 const AT_ONCE: usize = 1024 * 1024;
@@ -36,7 +38,7 @@ pub(super) struct Disk {
     announced: Position,
     announcing: bool,
     /// What others have told in this era.
-    voters: BTreeMap<NodeId, Position>,
+    voters: SortedMap<NodeId, Position>,
     direct: Option<Direct>,
 }
 
@@ -46,7 +48,7 @@ struct Direct {
     /// How far this member's disk was when it last said so.
     told: Position,
     /// The members with commands behind that, each with its last one.
-    waiting: BTreeMap<NodeId, Position>,
+    waiting: SortedMap<NodeId, Position>,
     reminder: Option<Reminder>,
 }
 

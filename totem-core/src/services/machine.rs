@@ -20,7 +20,8 @@ use crate::member::{self, Member, Signal};
 use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee, Visit};
 use crate::wire::{NodeId, RingId};
 use bytes::{Buf, Bytes};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use sorted_runs::{SortedMap, SortedSet};
+use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
 
@@ -55,9 +56,9 @@ pub struct Services {
     pub(super) term: Option<u64>,
     /// That term is over, and the same holds for its last changes.
     pub(super) unsettled: bool,
-    participants: BTreeSet<NodeId>,
+    participants: SortedSet<NodeId>,
     serial: u64,
-    pub(super) hellos: BTreeMap<NodeId, Hello>,
+    pub(super) hellos: SortedMap<NodeId, Hello>,
     pub(super) agreement: Option<Agreement>,
     /// Members of the last view that was told.
     last_members: Vec<Participant>,
@@ -120,9 +121,9 @@ impl Services {
             stretch: false,
             term: None,
             unsettled: false,
-            participants: BTreeSet::new(),
+            participants: SortedSet::new(),
             serial: 0,
-            hellos: BTreeMap::new(),
+            hellos: SortedMap::new(),
             agreement: None,
             last_members: Vec::new(),
             found: false,
@@ -215,7 +216,7 @@ impl Services {
                 self.gather();
             }
             member::Output::Group(change) if Some(change.to) == self.connection => {
-                let participants: BTreeSet<_> = change.members.iter().map(|member| member.node).collect();
+                let participants: SortedSet<_> = change.members.iter().map(|member| member.node).collect();
                 if participants != self.participants || self.synchronised {
                     self.lease.note_absence(self.now, &self.participants, &participants);
                     self.participants = participants;

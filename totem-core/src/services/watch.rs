@@ -57,10 +57,12 @@ impl Services {
 
     /// Who votes, as this member knows it; the configured ones before there is a state.
     pub fn voters(&self) -> BTreeSet<NodeId> {
-        match self.replica.ledger.voters.is_empty() {
-            true => self.config.voters.iter().copied().collect(),
-            false => self.replica.ledger.voters.clone(),
+        let mut voters = BTreeSet::new();
+        voters.extend(&self.replica.ledger.voters);
+        if voters.is_empty() {
+            voters.extend(&self.config.voters);
         }
+        voters
     }
 
     /// Whether a node may still act under locks: as a member, or out of reach until its lease is over, also one that has been forgotten. By the last

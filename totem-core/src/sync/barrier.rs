@@ -3,7 +3,9 @@
 use super::ServiceId;
 use crate::ring::{ConfigurationChange, ConfigurationKind};
 use crate::wire::{Barrier, MAX_SERVICES, NodeId, RingId, ServiceBuild, SyncMessage};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
+
+use sorted_runs::{Arrange, SortedSet};
 
 /// A step that the member has to carry out, in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -44,12 +46,12 @@ enum Phase {
 #[derive(Debug)]
 pub struct Synchroniser {
     local: Vec<ServiceId>,
-    services: BTreeSet<u32>,
+    services: SortedSet<u32>,
     phase: Phase,
     ring: Option<RingId>,
     members: Vec<NodeId>,
     transitional: Vec<NodeId>,
-    reported: BTreeSet<NodeId>,
+    reported: SortedSet<NodeId>,
     steps: VecDeque<Step>,
 }
 
@@ -57,15 +59,15 @@ impl Synchroniser {
     /// A synchroniser of these local services.
     pub fn new(local: impl IntoIterator<Item = ServiceId>) -> Self {
         let mut local: Vec<_> = local.into_iter().collect();
-        local.sort_unstable();
+        local.arrange();
         Self {
             local,
-            services: BTreeSet::new(),
+            services: SortedSet::new(),
             phase: Phase::Idle,
             ring: None,
             members: Vec::new(),
             transitional: Vec::new(),
-            reported: BTreeSet::new(),
+            reported: SortedSet::new(),
             steps: VecDeque::new(),
         }
     }

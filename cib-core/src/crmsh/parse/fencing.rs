@@ -1,6 +1,6 @@
 //! The fencing topology [SH-4.15].
 
-use std::collections::BTreeMap;
+use sorted_runs::{Arrange, SortedMap};
 
 use super::cursor::{Fault, Parser};
 
@@ -49,13 +49,15 @@ pub(super) fn topology(p: &mut Parser<'_>) -> Result<(), Fault> {
     }
     if !devices.is_empty() {
         let mut nodes = p.dialect.nodes.clone();
-        nodes.sort_unstable();
+        nodes.arrange();
         let all = nodes.iter().flat_map(|node| devices.iter().map(|list| (Target::Node(node.clone()), list.clone())));
         levels.splice(0..0, all);
     }
-    let mut counters: BTreeMap<String, usize> = BTreeMap::new();
+    let mut counters: SortedMap<String, usize> = SortedMap::new();
     for (target, devices) in levels {
-        let index = counters.entry(target.counter()).and_modify(|count| *count += 1).or_insert(1).to_string();
+        let count = counters.entry(target.counter()).or_default();
+        *count += 1;
+        let index = count.to_string();
         let root = p.root();
         let level = p.doc.append(root, "fencing-level");
         if let Target::Node(node) = &target {

@@ -10,6 +10,8 @@ mod value;
 
 pub(super) use value::{glob, quote};
 
+use sorted_runs::SortedSet;
+
 use super::comment::hyphens_together;
 use super::keyword::Keyword;
 use super::parse::with_references;
@@ -23,7 +25,7 @@ pub(super) const HIDDEN: &str = "******";
 pub(super) struct Printer<'a> {
     pub(super) doc: &'a Document,
     /// Ids of rules that other rules refer to.
-    pub(super) referred_rules: &'a std::collections::BTreeSet<String>,
+    pub(super) referred_rules: &'a SortedSet<String>,
     /// How many nodes the cluster has.
     pub(super) node_count: usize,
     /// Patterns of names whose values are hidden.

@@ -1,6 +1,6 @@
 //! The semantic check of a resource's operations [SH-9.2].
 
-use std::collections::BTreeSet;
+use sorted_runs::SortedSet;
 
 use super::Configuration;
 use super::check::Findings;
@@ -57,7 +57,7 @@ impl Configuration<'_> {
         offered: &[&AgentAction],
         findings: &mut Findings,
     ) {
-        let mut intervals = BTreeSet::new();
+        let mut intervals = SortedSet::new();
         for &(op, _) in monitors {
             let interval = milliseconds(self.doc.attr(op, "interval").unwrap_or("0"));
             let fault = match interval {

@@ -102,8 +102,9 @@ pub(super) fn span(milliseconds: u64) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
     use std::path::Path;
+
+    use sorted_runs::SortedSet;
 
     #[test]
     fn the_browser_chooses() {
@@ -121,7 +122,7 @@ mod tests {
 
     #[test]
     fn every_language_has_every_text_with_its_words() {
-        let words = |text| pieces(text).filter(|piece| matches!(piece, Piece::Word(_))).collect::<BTreeSet<_>>();
+        let words = |text| pieces(text).filter(|piece| matches!(piece, Piece::Word(_))).collect::<SortedSet<_>>();
         let [(_, english), others @ ..] = &*LANGUAGES;
         for (tag, texts) in others {
             for (key, text) in english.all() {

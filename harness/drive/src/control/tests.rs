@@ -3,9 +3,10 @@
 use super::line::{self, Lines};
 use super::*;
 use crate::cluster;
-use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
+
+use sorted_runs::SortedSet;
 
 /// Reads a line of either side and writes it again.
 fn again(golden: &str) -> String {
@@ -30,7 +31,7 @@ fn kind(golden: &str) -> String {
 
 #[test]
 fn every_request_and_answer_of_format_1_is_as_it_was_released() {
-    let mut kinds = BTreeSet::new();
+    let mut kinds = SortedSet::new();
     for golden in lines(include_str!("format1.txt")) {
         assert_eq!(again(golden), golden);
         kinds.insert(kind(golden));

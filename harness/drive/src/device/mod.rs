@@ -28,6 +28,7 @@ use std::time::Duration;
 use crate::certificates::{self, DAY, OF_NODE, Summary};
 use crate::priority;
 use bytes::Bytes;
+use sorted_runs::Arrange;
 use totem_core::config::{Config, CsError, DeviceModel, DeviceSettings, HeuristicsSettings, NetSettings};
 use totem_core::member::{Member, Output};
 use totem_core::quorum::arbiter::{ArbiterClient, ClientOptions};
@@ -428,7 +429,7 @@ fn client_options(config: &Config, settings: &DeviceSettings, net: &NetSettings)
 fn connect(net: &NetSettings) -> io::Result<TcpStream> {
     let mut all: Vec<SocketAddr> = (net.host.as_str(), net.port).to_socket_addrs()?.collect();
     all.retain(|a| net.ip_version == 0 || a.is_ipv6() == (net.ip_version == 6));
-    all.sort_by_key(SocketAddr::is_ipv4);
+    all.arrange_by_key(SocketAddr::is_ipv4);
     let mut last = io::Error::new(io::ErrorKind::NotFound, format!("{} has no address", net.host));
     for address in all {
         match TcpStream::connect_timeout(&address, net.connect_timeout) {

@@ -106,7 +106,7 @@ pub async fn guardian(
             line = next(&mut words, &mut held) => match line {
                 Some(line) => {
                     // Both ends run the same release, so a line that cannot be read was cut short when the node ended.
-                    if let Ok(word) = serde_json::from_str::<Word>(&line) {
+                    if let Ok(word) = serde_json::from_slice::<Word>(line.as_bytes()) {
                         watch.handle_word(origin.elapsed(), word);
                     }
                 }

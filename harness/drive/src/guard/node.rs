@@ -5,7 +5,7 @@ use crate::ports;
 use crate::watchdog::Watchdog;
 use agents::standard::outcome::outcome;
 use agents::standard::{Call, Exit, ExitStatus, RunId, Standard};
-use std::collections::BTreeMap;
+use sorted_runs::SortedMap;
 use std::io::{self, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream as StdStream;
@@ -30,7 +30,7 @@ pub(super) type Launch = Arc<dyn Fn() -> io::Result<StdStream> + Send + Sync>;
 #[derive(Default)]
 pub struct Guard {
     line: Option<(UnboundedSender<Word>, JoinHandle<()>)>,
-    running: BTreeMap<RunId, Call>,
+    running: SortedMap<RunId, Call>,
     /// Resets this machine if the node hangs.
     pub watchdog: Option<Watchdog>,
 }
@@ -41,7 +41,7 @@ impl Guard {
     pub fn open(started_by: Option<StdStream>, ports: Vec<OwnedFd>, launch: Launch) -> Guard {
         let (words, received) = unbounded_channel();
         let task = tokio::spawn(talk(received, started_by, ports, launch));
-        Guard { line: Some((words, task)), running: BTreeMap::new(), watchdog: None }
+        Guard { line: Some((words, task)), running: SortedMap::new(), watchdog: None }
     }
 
     fn say(&self, word: Word) {
@@ -123,7 +123,7 @@ pub fn step_aside(mut guardian: &StdStream) -> io::Result<()> {
 
 /// Passes messages to a guardian until the node ends, and starts a new one if needed.
 async fn talk(mut words: UnboundedReceiver<Word>, started_by: Option<StdStream>, ports: Vec<OwnedFd>, launch: Launch) {
-    let mut services = BTreeMap::new();
+    let mut services = SortedMap::new();
     let mut next = started_by;
     loop {
         let stream = match next.take() {
@@ -155,7 +155,7 @@ async fn talk(mut words: UnboundedReceiver<Word>, started_by: Option<StdStream>,
 /// Sends everything to one guardian. Returns true when there is nothing more to send, false if the guardian has gone.
 async fn keep_informed(
     words: &mut UnboundedReceiver<Word>,
-    services: &mut BTreeMap<String, Service>,
+    services: &mut SortedMap<String, Service>,
     mut stream: UnixStream,
 ) -> bool {
     let known = services.values().cloned().map(Word::Runs).collect::<Vec<_>>();

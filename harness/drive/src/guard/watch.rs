@@ -1,8 +1,10 @@
 //! Decides what a guardian does, and when.
 
 use super::{Service, Word};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
+
+use sorted_runs::SortedMap;
 
 /// How long to wait before starting the node again. If everything on the machine is being ended, the guardian is, too, within this time.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -32,7 +34,7 @@ pub(super) enum Step {
 /// One node under guard.
 #[derive(Debug, Default)]
 pub(super) struct Watch {
-    services: BTreeMap<String, Service>,
+    services: SortedMap<String, Service>,
     /// The node's last message, if it has ended on its own decision.
     farewell: Option<Word>,
     /// Since when the node is up and working.
@@ -114,6 +116,8 @@ impl Watch {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
     use agents::standard::AgentName;
 

@@ -3,7 +3,7 @@
 use super::connection::{Connection, FOLDER, Rings};
 use super::files::Owner;
 use rustix::process::{Resource, getrlimit};
-use std::collections::BTreeMap;
+use sorted_runs::SortedMap;
 use std::fs;
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::linux::net::SocketAddrExt;
@@ -71,9 +71,9 @@ pub(super) struct Door {
     pub(super) place: Place,
     pub(super) listeners: Vec<(Service, UnixListener)>,
     pub(super) guests: Guests,
-    callers: BTreeMap<ClientId, Caller>,
+    callers: SortedMap<ClientId, Caller>,
     /// The user of each connection, until the server has forgotten it.
-    seats: BTreeMap<ClientId, u32>,
+    seats: SortedMap<ClientId, u32>,
 }
 
 impl Door {
@@ -88,7 +88,7 @@ impl Door {
         };
         let listeners = services.map(listen).collect::<io::Result<_>>()?;
         place.sweep();
-        Ok(Door { place, listeners, guests: Guests::default(), callers: BTreeMap::new(), seats: BTreeMap::new() })
+        Ok(Door { place, listeners, guests: Guests::default(), callers: SortedMap::new(), seats: SortedMap::new() })
     }
 
     /// Takes the next caller of a listener, under the name `id`. Returns its stream, to wait for.

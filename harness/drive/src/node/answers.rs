@@ -13,7 +13,7 @@ use harness_node::{
 };
 use policy_core::coordinator::attributes::{Request as Change, Update};
 use policy_core::coordinator::controller::State;
-use std::collections::BTreeMap;
+use sorted_runs::SortedMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -34,7 +34,7 @@ pub(super) struct Parts<'d> {
 /// Answers tools, and keeps those that wait for a result.
 #[derive(Default)]
 pub(super) struct Answers {
-    waiting: BTreeMap<u64, oneshot::Sender<control::Reply>>,
+    waiting: SortedMap<u64, oneshot::Sender<control::Reply>>,
     last: u64,
 }
 

@@ -62,7 +62,7 @@ use harness_node::{Event, Node, Output, SavedInput, Series, Services};
 use policy_core::coordinator::controller::Load;
 use records::Reading;
 use ring_loop::{Ring, Said};
-use std::collections::BTreeMap;
+use sorted_runs::SortedMap;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -282,7 +282,7 @@ struct Driver<'g> {
     on_reset: OnReset,
     runner: Runner,
     ends: UnboundedReceiver<(RunId, Exit)>,
-    running: BTreeMap<RunId, Running>,
+    running: SortedMap<RunId, Running>,
     counter: Counter,
     remotes: Connections,
     answers: Answers,
@@ -347,7 +347,7 @@ impl<'g> Driver<'g> {
             on_reset: io.on_reset,
             runner,
             ends,
-            running: BTreeMap::new(),
+            running: SortedMap::new(),
             remotes: Connections::new(io.remote_key, counter.asks()),
             counter,
             answers: Answers::default(),

@@ -8,7 +8,8 @@ use crate::control::{self, Question, Reply, line};
 use crate::node::Ask;
 use bytes::Bytes;
 use harness_node::{Asker, RemoteEvent, RemoteOutput};
-use std::collections::{BTreeMap, VecDeque};
+use sorted_runs::SortedMap;
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
@@ -26,7 +27,7 @@ const QUESTIONS: usize = 16;
 pub(crate) struct Connections {
     key: Option<Key>,
     asks: mpsc::Sender<Ask>,
-    open: BTreeMap<String, Open>,
+    open: SortedMap<String, Open>,
     events: mpsc::Receiver<Report>,
     tell: mpsc::Sender<Report>,
     next: u64,
@@ -57,7 +58,7 @@ impl Connections {
         Connections {
             key,
             asks,
-            open: BTreeMap::new(),
+            open: SortedMap::new(),
             events,
             tell,
             next: 1,
@@ -202,7 +203,7 @@ async fn receive_all(line: &Line, mut receiver: Receiver, asks: mpsc::Sender<Ask
 /// Answers a tool on a remote host, as if it ran on a node of that name. Requests and answers of format 1 are sent without the frame of their
 /// line.
 async fn answer(remote: &str, asker: Asker, text: &str, asks: &mpsc::Sender<Ask>) -> String {
-    let question = match serde_json::from_str(text) {
+    let question = match serde_json::from_slice(text.as_bytes()) {
         Ok(Request::Leave) => return refused("a remote host does not leave by itself"),
         Ok(request) => Question::Request(control::Request::Cluster(of_host(remote, request))),
         Err(_) => match line::question(text.as_bytes()) {

@@ -10,7 +10,7 @@ use agents::process::{Places, Runner};
 use agents::standard::{Exit, RunId};
 use harness_node::timeline::{Kind, Line};
 use harness_node::{Asker, ConnectionId, RemoteExecutor, RemoteHostOutput};
-use std::collections::BTreeMap;
+use sorted_runs::SortedMap;
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -92,8 +92,8 @@ struct Host {
     abandon: Pin<Box<dyn Future<Output = ()>>>,
     accepting: AbortHandle,
     heard: mpsc::Receiver<(ConnectionId, Heard)>,
-    connections: BTreeMap<ConnectionId, mpsc::Sender<Frame>>,
-    asked: BTreeMap<u64, oneshot::Sender<Reply>>,
+    connections: SortedMap<ConnectionId, mpsc::Sender<Frame>>,
+    asked: SortedMap<u64, oneshot::Sender<Reply>>,
     next: u64,
     /// Whether the host is moving its resources away.
     leaving: bool,
@@ -115,8 +115,8 @@ impl Host {
             abandon: io.abandon,
             accepting,
             heard,
-            connections: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            connections: SortedMap::new(),
+            asked: SortedMap::new(),
             next: 1,
             leaving: false,
         })
@@ -257,7 +257,7 @@ impl Host {
 
 /// Reads the node's answer to a tool.
 fn reply(text: &str) -> Option<Reply> {
-    match serde_json::from_str(text) {
+    match serde_json::from_slice(text.as_bytes()) {
         Ok(Answer::Refused { reason }) if reason == NOT_UNDERSTOOD => Some(line::refusal(
             "the node that is connected to this host has an older release, which cannot do this. Upgrade that node first",
         )),

@@ -1,7 +1,8 @@
 //! Finds out from a journal how long the cluster needed to recover from faults.
 
+use sorted_runs::SortedMap;
+
 use super::{Entry, Kind, Severity, Step};
-use std::collections::BTreeMap;
 
 /// A fault, and the time until the cluster had dealt with it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,7 +27,7 @@ pub struct Recoveries {
     /// Whether anything was started since the fault.
     started: bool,
     /// Resources that have failed and were not started since.
-    failed: BTreeMap<String, Failure>,
+    failed: SortedMap<String, Failure>,
 }
 
 /// The last failure of a resource.

@@ -1,9 +1,10 @@
 //! Tells entries of journals as a person would: a failure and its recovery are one sentence, and the engine's own steps are left out.
 
+use sorted_runs::{SortedMap, SortedSet};
+
 use super::sentence::{Sentence, Word};
 use super::{Entry, Kind, Outcome, Severity};
 use crate::timeline::ATTENTION;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Two nodes that report the same failure within this many milliseconds mean one.
 const TOGETHER: i64 = 10_000;
@@ -86,12 +87,12 @@ pub(super) struct Teller {
     count: usize,
     /// The resource that was started last, until something else is told.
     started: Option<String>,
-    down: BTreeMap<String, Down>,
+    down: SortedMap<String, Down>,
     /// The resources that are known to run on each node.
-    places: BTreeMap<String, BTreeSet<String>>,
-    leaving: BTreeSet<String>,
+    places: SortedMap<String, SortedSet<String>>,
+    leaving: SortedSet<String>,
     /// Nodes that have said that they have no quorum.
-    inquorate: BTreeSet<String>,
+    inquorate: SortedSet<String>,
     /// The last event that makes resources stop and start: when it was, and a sentence that lacks the word `what`.
     cause: Option<(i64, Sentence)>,
 }

@@ -19,6 +19,7 @@ use crate::wire::Envelope;
 use crate::{Event, Services, Wish};
 use policy_core::coordinator::attributes::{self, Attributes};
 use policy_core::coordinator::controller::{self, Controller, FeatureSet, NodeId, Receiver};
+use sorted_runs::Arrange;
 use std::time::Duration;
 use totem_core::groups::Address;
 
@@ -144,7 +145,7 @@ impl Services {
     /// Takes a change of Metronome's own group while this node speaks Pacemaker's tongue.
     pub(crate) fn neighbours_changed(&mut self, members: Vec<NodeId>, joined: &[NodeId]) {
         self.neighbours.own = members;
-        self.neighbours.own.sort_unstable();
+        self.neighbours.own.arrange();
         if !joined.is_empty() {
             self.introduce(joined);
         }

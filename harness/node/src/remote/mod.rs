@@ -15,8 +15,9 @@ use agents::executor::{self, Executor, KillScope};
 use agents::standard::{Call, Exit, RunId};
 use bytes::Bytes;
 use policy_core::coordinator::controller::Operation;
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use sorted_runs::map::Entry;
+use sorted_runs::{SortedMap, SortedSet};
+use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
 
@@ -135,13 +136,13 @@ pub struct RemoteExecutor {
     standby: Option<bool>,
     serving: Option<ConnectionId>,
     next_call: u32,
-    operations: BTreeMap<u32, Operation>,
+    operations: SortedMap<u32, Operation>,
     outputs: VecDeque<RemoteHostOutput>,
     /// The introduction of the node that is served.
     node: Option<Introduction>,
     notices: VecDeque<RemoteHostNotice>,
     /// Kinds of unreadable messages from that node, to report each once.
-    passed_over: BTreeSet<Unread>,
+    passed_over: SortedSet<Unread>,
 }
 
 impl RemoteExecutor {
@@ -155,11 +156,11 @@ impl RemoteExecutor {
             standby: None,
             serving: None,
             next_call: 1,
-            operations: BTreeMap::new(),
+            operations: SortedMap::new(),
             outputs: VecDeque::new(),
             node: None,
             notices: VecDeque::new(),
-            passed_over: BTreeSet::new(),
+            passed_over: SortedSet::new(),
         }
     }
 

@@ -4,7 +4,8 @@ use super::super::wire::Unread;
 use super::status::{Release, Status};
 use policy_core::coordinator::controller::Formats;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use sorted_runs::{SortedMap, SortedSet};
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 /// The most kinds of unreadable messages that are logged for one sender.
@@ -58,11 +59,11 @@ pub(crate) struct Members {
     release: String,
     features: Vec<String>,
     formats: Formats,
-    known: BTreeMap<u32, Known>,
+    known: SortedMap<u32, Known>,
     /// Kinds of unreadable messages that were logged, by sender.
-    unread: BTreeMap<u32, BTreeSet<Unread>>,
+    unread: SortedMap<u32, SortedSet<Unread>>,
     /// Nodes that cannot be members and were logged as such, with their start.
-    refused: BTreeSet<(u32, u32)>,
+    refused: SortedSet<(u32, u32)>,
 }
 
 impl Members {
@@ -78,9 +79,9 @@ impl Members {
             release: release.to_owned(),
             features: features.to_vec(),
             formats: Formats::new(*formats.start(), *formats.end()).confirmed(confirmed),
-            known: BTreeMap::new(),
-            unread: BTreeMap::new(),
-            refused: BTreeSet::new(),
+            known: SortedMap::new(),
+            unread: SortedMap::new(),
+            refused: SortedSet::new(),
         }
     }
 

@@ -10,7 +10,7 @@ use clap::Parser;
 use harness_drive::control::{Answer, MapName, Question, Reply, Request};
 use harness_node::RecordQuestion;
 use harness_node::journal::{Entry, Kind, Recoveries, Severity, Step};
-use std::collections::BTreeMap;
+use sorted_runs::SortedMap;
 use std::fmt::Write as _;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -132,14 +132,14 @@ fn answer(mut stream: TcpStream, text: impl FnOnce() -> String) -> io::Result<()
 }
 
 /// A metric's labels and its value.
-type Rows = BTreeMap<String, f64>;
+type Rows = SortedMap<String, f64>;
 
 /// The metrics so far.
 struct Counts {
     live: Live,
     /// Number of the last entry that was counted.
     seen: u64,
-    totals: BTreeMap<&'static str, Rows>,
+    totals: SortedMap<&'static str, Rows>,
     recoveries: Recoveries,
     /// Since when there is no quorum.
     without_quorum: Option<i64>,
@@ -171,7 +171,7 @@ impl Counts {
         Counts {
             live: Live::at(None),
             seen: 0,
-            totals: BTreeMap::new(),
+            totals: SortedMap::new(),
             recoveries: Recoveries::default(),
             without_quorum: None,
             tokens: None,

@@ -3,7 +3,7 @@
 use super::regex;
 use cib_core::xml::{Document, Limits};
 use regex::{Captures, Regex};
-use std::collections::{BTreeMap, BTreeSet};
+use sorted_runs::{Arrange, SortedMap, SortedSet};
 use std::sync::LazyLock;
 
 /// Parts of the names of secrets, in any letter case.
@@ -34,9 +34,9 @@ pub fn is_secret(name: &str) -> bool {
 pub(super) struct Secrets {
     names: Regex,
     pairs: Regex,
-    values: BTreeSet<String>,
+    values: SortedSet<String>,
     /// How often each secret was hidden, by name.
-    pub(super) hidden: BTreeMap<String, usize>,
+    pub(super) hidden: SortedMap<String, usize>,
 }
 
 impl Secrets {
@@ -56,8 +56,8 @@ impl Secrets {
         Ok(Secrets {
             names: build(&format!("(?i:{names})"))?,
             pairs: build(&format!(r"([\w.-]+)(\s*=\s*|:[ \t]+)({value})"))?,
-            values: BTreeSet::new(),
-            hidden: BTreeMap::new(),
+            values: SortedSet::new(),
+            hidden: SortedMap::new(),
         })
     }
 
@@ -121,7 +121,7 @@ impl Secrets {
     /// Replaces remembered values, the longest first, because one may be part of another.
     fn replaced(&mut self, mut text: String) -> String {
         let mut values: Vec<String> = self.values.iter().cloned().collect();
-        values.sort_by_key(|value| std::cmp::Reverse(value.len()));
+        values.arrange_by_key(|value| std::cmp::Reverse(value.len()));
         for value in values {
             let escaped = value.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;");
             for form in [value, escaped] {

@@ -5,6 +5,7 @@ mod system;
 use agents::process::{Found, Listing, Places};
 use agents::standard::document::Element;
 use agents::standard::{AgentName, Metadata, Standard, info, templates};
+use sorted_runs::Arrange;
 use std::process::{ExitCode, Stdio};
 use std::time::Instant;
 
@@ -112,7 +113,7 @@ async fn plugin(places: &Places, name: &str) -> Option<String> {
 pub fn classes(places: &Places) -> String {
     let listing = Listing::new(places);
     let mut standards = listing.standards();
-    standards.sort_unstable();
+    standards.arrange();
     let mut text = String::new();
     for standard in standards {
         if standard != "ocf" {
@@ -120,7 +121,7 @@ pub fn classes(places: &Places) -> String {
             continue;
         }
         let mut providers = listing.providers();
-        providers.sort();
+        providers.arrange();
         providers.dedup();
         if !providers.is_empty() {
             text.push_str(&format!("ocf / {}\n", providers.join(" ")));
@@ -135,7 +136,7 @@ pub fn providers(places: &Places, type_name: &str, class: &str) -> String {
         return "\n".to_owned();
     }
     let mut providers = Listing::new(places).providers_of(type_name);
-    providers.sort();
+    providers.arrange();
     providers.dedup();
     providers.join(" ") + "\n"
 }
@@ -152,7 +153,7 @@ pub fn list(places: &Places, class: &str, provider: Option<&str>) -> Result<Stri
         return Err(format!("ra.list: there is no provider {provider} for class {class}"));
     }
     let mut names = listing.agents(&Standard::parse(class), provider);
-    names.sort();
+    names.arrange();
     names.dedup();
     Ok(info::columns(&names, screen_width()))
 }
@@ -160,7 +161,7 @@ pub fn list(places: &Places, class: &str, provider: Option<&str>) -> Result<Stri
 /// All OCF agents by provider, and the fence agents. Init scripts and units are too many, and only mentioned.
 fn all(places: &Places) -> String {
     let mut providers = Listing::new(places).providers();
-    providers.sort();
+    providers.arrange();
     providers.dedup();
     let mut text = String::new();
     for (class, provider) in

@@ -1,12 +1,12 @@
 //! The resource agents of this machine, for the crm language.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 
 use agents::process::{Listing, Places};
 use agents::standard::{AgentName, Standard};
 use cib_core::crmsh::{AgentAction, AgentMetaData, AgentParameter, Agents};
 use cib_core::xml::{Document, XmlNode};
+use sorted_runs::{Arrange, SortedMap};
 
 use super::{Lacking, metadata, places};
 
@@ -14,7 +14,7 @@ use super::{Lacking, metadata, places};
 #[derive(Debug)]
 pub struct SystemAgents {
     places: Places,
-    known: RefCell<BTreeMap<String, Option<AgentMetaData>>>,
+    known: RefCell<SortedMap<String, Option<AgentMetaData>>>,
 }
 
 impl Default for SystemAgents {
@@ -58,7 +58,7 @@ impl SystemAgents {
 }
 
 fn sorted(mut names: Vec<String>) -> Vec<String> {
-    names.sort_unstable();
+    names.arrange();
     names.dedup();
     names
 }

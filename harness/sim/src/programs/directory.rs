@@ -89,7 +89,7 @@ impl Directory {
 mod tests {
     use super::*;
     use rand::SeedableRng;
-    use std::collections::BTreeSet;
+    use sorted_runs::SortedSet;
 
     #[test]
     fn only_what_was_synchronised_is_sure_to_survive() {
@@ -102,6 +102,6 @@ mod tests {
             directory.interrupt(&disk, &mut rand::rngs::ChaCha8Rng::seed_from_u64(seed));
             directory.open()
         };
-        assert_eq!((0..40).map(left).collect::<BTreeSet<_>>(), ["a", "ab", "abc"].map(Bytes::from).into());
+        assert_eq!((0..40).map(left).collect::<SortedSet<_>>(), ["a", "ab", "abc"].map(Bytes::from).into());
     }
 }

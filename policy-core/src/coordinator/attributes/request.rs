@@ -1,9 +1,10 @@
 //! Requests to attribute managers, and the messages between them ([CT-8.2], [CT-8.3]).
 
+use std::collections::BTreeMap;
+
 use super::values::Attribute;
 use crate::coordinator::controller::{Ballot, NodeId};
 use cib_core::xml::{TextError, check_text};
-use std::collections::BTreeMap;
 
 /// One value for one node.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]

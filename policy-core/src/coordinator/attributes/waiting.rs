@@ -2,8 +2,9 @@
 
 use super::{Attributes, Output, SyncPoint};
 use crate::coordinator::controller::NodeId;
-use std::collections::BTreeSet;
 use std::time::Duration;
+
+use sorted_runs::SortedSet;
 
 /// How long a client waits at most.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -13,13 +14,13 @@ const PATIENCE: Duration = Duration::from_secs(15);
 pub(super) struct Waiting {
     pub(super) until: Duration,
     /// Nodes whose confirmation is missing.
-    missing: BTreeSet<NodeId>,
+    missing: SortedSet<NodeId>,
 }
 
 impl Attributes {
     pub(super) fn await_answer(&mut self, now: Duration, ticket: u64, until: SyncPoint) {
         let missing = match until {
-            SyncPoint::Local => BTreeSet::new(),
+            SyncPoint::Local => SortedSet::new(),
             SyncPoint::Cluster => self.nodes.iter().filter(|(_, n)| n.active).map(|(id, _)| *id).collect(),
         };
         self.waiting.insert(ticket, Waiting { until: now + PATIENCE, missing });

@@ -3,8 +3,9 @@
 use super::record::{Record, Remembered};
 use super::{Controller, Operation, Output, Report, op_status, operation_key};
 use crate::scheduler::graph::{Place, Primitive};
-use std::collections::BTreeMap;
 use std::time::Duration;
+
+use sorted_runs::SortedMap;
 
 /// The active operations and the history of one executor.
 #[derive(Clone, Debug)]
@@ -12,18 +13,18 @@ pub(super) struct Lrm {
     /// The node, by its names in the CIB.
     pub(super) place: Place,
     /// Active operations by call.
-    pub(super) operations: BTreeMap<u32, Record>,
+    pub(super) operations: SortedMap<u32, Record>,
     pub(super) next_call: u32,
-    pub(super) remembered: BTreeMap<String, Remembered>,
+    pub(super) remembered: SortedMap<String, Remembered>,
 }
 
 impl Lrm {
     pub(super) fn new(name: &str, uuid: &str) -> Self {
         Lrm {
             place: Place { name: name.to_owned(), uuid: uuid.to_owned() },
-            operations: BTreeMap::new(),
+            operations: SortedMap::new(),
             next_call: 1,
-            remembered: BTreeMap::new(),
+            remembered: SortedMap::new(),
         }
     }
 

@@ -95,9 +95,11 @@ use crate::coordinator::transition::{Limits, Transition};
 use fsa::{Act, Acts, Input};
 use peers::Peers as PeerTable;
 use queue::Entry;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
+
+use sorted_runs::{SortedMap, SortedSet};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
@@ -165,7 +167,7 @@ pub struct Controller {
     /// Ids in `nodes` that an earlier node of a known name had.
     stale_nodes: Vec<String>,
     /// Nodes for which the CIB has an expected state.
-    expectations: BTreeSet<NodeId>,
+    expectations: SortedSet<NodeId>,
     sequence: u64,
     seen_view: bool,
     quorate: bool,
@@ -175,16 +177,16 @@ pub struct Controller {
     joined_before: bool,
     since_confirmed: confirmed::SinceConfirmed,
     calls: CallId,
-    writing: BTreeMap<CallId, WriteEnd>,
+    writing: SortedMap<CallId, WriteEnd>,
     syncing: Option<CallId>,
     transition: Transition,
     schedule: coordinate::Scheduling,
     repetitions: repetition::Repetitions,
     limits: Limits,
-    throttle: BTreeMap<NodeId, crate::coordinator::transition::NodeLimit>,
+    throttle: SortedMap<NodeId, crate::coordinator::transition::NodeLimit>,
     /// The load that this node announced last.
     load_mode: Option<crate::coordinator::transition::LoadMode>,
-    handled_outside: BTreeSet<i64>,
+    handled_outside: SortedSet<i64>,
     fencing: fencing::FencingBook,
     /// This node's executor.
     own: lrm::Lrm,
@@ -195,15 +197,15 @@ pub struct Controller {
     sends_ahead: bool,
     counts: counts::Counts,
     /// Executors of remote nodes that are connected here, by name.
-    remote_lrms: BTreeMap<String, lrm::Lrm>,
+    remote_lrms: SortedMap<String, lrm::Lrm>,
     connections: connections::Connections,
     /// All remote nodes that were ever known, by name.
-    remotes: BTreeMap<String, RemoteNode>,
+    remotes: SortedMap<String, RemoteNode>,
     agents: agent::Known,
     /// Operations that wait for the meta-data of their agent.
-    waiting: BTreeMap<AgentKey, Vec<Operation>>,
+    waiting: SortedMap<AgentKey, Vec<Operation>>,
     /// As coordinator: the nodes that want to leave, with the epoch second of their request.
-    leaving: BTreeMap<NodeId, u64>,
+    leaving: SortedMap<NodeId, u64>,
     roll_call: roll_call::RollCall,
     /// Deletions of histories that wait for an operation, with the node that requested them.
     deleting: Vec<(NodeId, Deletion)>,
@@ -244,7 +246,7 @@ impl Controller {
             cluster_name_known: false,
             options_from: None,
             stale_nodes: Vec::new(),
-            expectations: BTreeSet::new(),
+            expectations: SortedSet::new(),
             sequence: 0,
             seen_view: false,
             quorate: false,
@@ -254,27 +256,27 @@ impl Controller {
             joined_before: false,
             since_confirmed: confirmed::SinceConfirmed::default(),
             calls: 0,
-            writing: BTreeMap::new(),
+            writing: SortedMap::new(),
             syncing: None,
             transition: Transition::blank(),
             schedule: coordinate::Scheduling::default(),
             repetitions: repetition::Repetitions::default(),
             limits: Limits { default_max: me.max_jobs, ..Limits::default() },
-            throttle: BTreeMap::new(),
+            throttle: SortedMap::new(),
             load_mode: None,
-            handled_outside: BTreeSet::new(),
+            handled_outside: SortedSet::new(),
             fencing: fencing::FencingBook::default(),
             own: lrm::Lrm::new(&me.name, &me.id.to_string()),
             probes: probes::Probes::default(),
             ahead: VecDeque::new(),
             sends_ahead: false,
             counts: counts::Counts::default(),
-            remote_lrms: BTreeMap::new(),
+            remote_lrms: SortedMap::new(),
             connections: connections::Connections::default(),
-            remotes: BTreeMap::new(),
-            agents: BTreeMap::new(),
-            waiting: BTreeMap::new(),
-            leaving: BTreeMap::new(),
+            remotes: SortedMap::new(),
+            agents: SortedMap::new(),
+            waiting: SortedMap::new(),
+            leaving: SortedMap::new(),
             roll_call: roll_call::RollCall::default(),
             deleting: Vec::new(),
             unfit: unfit::Unfit::default(),

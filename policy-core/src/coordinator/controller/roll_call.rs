@@ -4,14 +4,15 @@
 //! nodes are present and none of them is coordinator, no other node can come, and the election begins.
 
 use super::{Controller, Message, NodeId, Peer, State, Timer};
-use std::collections::BTreeSet;
 use std::time::Duration;
+
+use sorted_runs::SortedSet;
 
 /// The expected nodes, and those that have announced that they are not coordinator.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RollCall {
-    listed: BTreeSet<NodeId>,
-    free: BTreeSet<NodeId>,
+    listed: SortedSet<NodeId>,
+    free: SortedSet<NodeId>,
 }
 
 impl Controller {

@@ -1,14 +1,15 @@
 //! The controller's timers. There is one for each action in flight, so the next one is not searched for.
 
 use super::Timer;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use sorted_runs::{SortedMap, SortedSet};
 
 /// Timers that run, each with the time at which it is due.
 #[derive(Debug, Default)]
 pub(super) struct Timers {
-    by_name: BTreeMap<Timer, Duration>,
-    by_time: BTreeSet<(Duration, Timer)>,
+    by_name: SortedMap<Timer, Duration>,
+    by_time: SortedSet<(Duration, Timer)>,
 }
 
 impl Timers {

@@ -1,9 +1,10 @@
 //! Nodes that were configured differently.
 
+use sorted_runs::SortedSet;
+
 use super::scope::View;
 use super::text::Report;
 use crate::scheduler::model::Model;
-use std::collections::BTreeSet;
 
 /// The node attribute in which a node says what differs between its configuration of the ring and that of others, in words for an administrator, with "; " between them.
 pub const CONFIGURATION_DIFFERS: &str = "configuration-differs";
@@ -11,7 +12,8 @@ pub const CONFIGURATION_DIFFERS: &str = "configuration-differs";
 /// Writes a line for each difference, whoever says it.
 pub(super) fn section(m: &Model, view: View<'_>, printed: &mut bool, report: &mut Report) {
     let said = |n| m.attribute(n, CONFIGURATION_DIFFERS).filter(|_| m[n].online());
-    let differences: BTreeSet<_> = view.nodes(m).into_iter().filter_map(said).flat_map(|all| all.split("; ")).collect();
+    let differences: SortedSet<_> =
+        view.nodes(m).into_iter().filter_map(said).flat_map(|all| all.split("; ")).collect();
     if differences.is_empty() || report.elements().is_some() {
         return;
     }

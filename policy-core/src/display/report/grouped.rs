@@ -1,11 +1,12 @@
 //! Resources grouped by node, or only their numbers [SM-12.4].
 
+use sorted_runs::SortedMap;
+
 use super::nodes::line;
 use super::resources::{agent, displayed_id, primitive};
 use super::scope::View;
 use super::text::Report;
 use crate::scheduler::model::{Model, NodeIx, ResourceFlags, ResourceIx};
-use std::collections::BTreeMap;
 
 /// Writes each node with its resources.
 pub(super) fn nodes(m: &Model, view: View<'_>, report: &mut Report) {
@@ -45,7 +46,7 @@ pub(super) fn brief(
     totals: bool,
     report: &mut Report,
 ) {
-    let mut agents: BTreeMap<String, (usize, BTreeMap<&str, usize>)> = BTreeMap::new();
+    let mut agents: SortedMap<String, (usize, SortedMap<&str, usize>)> = SortedMap::new();
     for &r in primitives.iter().filter(|&&r| is_counted(m, r, view)) {
         let (all, places) = agents.entry(agent(m, r)).or_default();
         *all += 1;

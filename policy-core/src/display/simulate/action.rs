@@ -9,6 +9,7 @@ use crate::scheduler::graph::{Action, ElementKind, Header};
 use crate::scheduler::model::Model;
 use crate::scheduler::status::digest;
 use cib_core::rules::parse_integer;
+use sorted_runs::Arrange;
 
 /// Carries out one action.
 pub(super) fn perform(
@@ -179,6 +180,6 @@ fn digest_of(action: &Action, interval_ms: u32) -> String {
         .map(|(name, value)| (name.as_str(), value.as_str()))
         .filter(|(name, _)| !digest::is_excluded(name) || (interval_ms > 0 && *name == "CRM_meta_timeout"))
         .collect();
-    pairs.sort_unstable();
+    pairs.arrange();
     digest::hash_text(pairs.into_iter())
 }

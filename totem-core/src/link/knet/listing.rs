@@ -97,7 +97,9 @@ impl Knet {
                 host.paths.retain(|key, _| *key < FORMER);
                 moved.push(*id);
             } else if now >= since.saturating_add(wait) {
-                host.paths.range_mut(FORMER..).for_each(|(_, path)| path.beats.rest_until(now.saturating_add(wait)));
+                for (_, path) in host.paths.iter_mut().filter(|(link, _)| **link >= FORMER) {
+                    path.beats.rest_until(now.saturating_add(wait));
+                }
             }
         }
         for id in moved {

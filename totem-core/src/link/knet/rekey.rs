@@ -13,8 +13,9 @@ use super::Knet;
 use crate::link::crypto::Guard;
 use crate::quorum::Level;
 use crate::wire::NodeId;
-use std::collections::BTreeSet;
 use std::time::Duration;
+
+use sorted_runs::SortedSet;
 
 /// How long a change of keys may take in the own mode, and how long the old ones are accepted after it.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -24,13 +25,13 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub(super) struct Rekeying {
     slot: usize,
     /// Hosts that have sent with the new keys.
-    heard: BTreeSet<NodeId>,
+    heard: SortedSet<NodeId>,
     /// Whether this node's phase 2 has come back.
     finishing: bool,
     /// Name of the new key in the own mode.
     name: Option<u32>,
     /// Nodes that have announced it.
-    announced: BTreeSet<NodeId>,
+    announced: SortedSet<NodeId>,
     /// Whether this node's phase 2 was requested.
     requested: bool,
     /// When to give up, or to forget the old keys even if they are still used. Only in the own mode.
@@ -56,7 +57,7 @@ impl Knet {
         let early = early.filter(|(_, (theirs, at))| Some(*theirs) == name && now < *at + PATIENCE / 2);
         self.rekeying = Some(Rekeying {
             slot,
-            heard: BTreeSet::new(),
+            heard: SortedSet::new(),
             finishing: false,
             name,
             announced: early.map(|(by, _)| by).collect(),

@@ -18,7 +18,7 @@ use crate::ring::Guarantee;
 use crate::wire::NodeId;
 use bytes::Bytes;
 use note::Note;
-use std::collections::{BTreeMap, BTreeSet};
+use sorted_runs::{SortedMap, SortedSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use term::{Bounds, Step, Term};
@@ -67,14 +67,14 @@ enum Stage {
 pub(super) struct Lead {
     /// The services' group, and its members with their process ids.
     group: (ConnectionId, GroupName),
-    members: BTreeMap<NodeId, u32>,
+    members: SortedMap<NodeId, u32>,
     /// The group of those who know the short way, and its members.
     signals: ConnectionId,
-    knowing: BTreeSet<NodeId>,
+    knowing: SortedSet<NodeId>,
     /// Whether a leader that sends alone may let the others wait for a moment.
     leisurely: bool,
     /// The term for which each member is ready.
-    begun: BTreeMap<NodeId, u64>,
+    begun: SortedMap<NodeId, u64>,
     term: Option<(Term, Stage)>,
     /// The services' present term, if its messages go through the ring.
     through_ring: Option<u64>,
@@ -114,11 +114,11 @@ impl Member {
         let connection = self.join(group.clone())?;
         self.lead = Some(Box::new(Lead {
             group: (connection, group),
-            members: BTreeMap::new(),
+            members: SortedMap::new(),
             signals,
-            knowing: BTreeSet::new(),
+            knowing: SortedSet::new(),
             leisurely,
-            begun: BTreeMap::new(),
+            begun: SortedMap::new(),
             term: None,
             through_ring: None,
             quit: None,
@@ -193,7 +193,7 @@ impl Member {
             }
             Output::GroupRing { to, .. } if *to == lead.signals => return None,
             Output::Group(GroupChange { to, members, .. }) if *to == lead.group.0 => {
-                let members: BTreeMap<_, _> = members.iter().map(|member| (member.node, member.pid)).collect();
+                let members: SortedMap<_, _> = members.iter().map(|member| (member.node, member.pid)).collect();
                 lead.begun.retain(|node, _| members.contains_key(node));
                 self.end_term();
                 self.lead.as_mut()?.members = members;

@@ -22,6 +22,7 @@ use crate::ring::State;
 use crate::wire::{Body, Datagram, Header, Kind, MAX_NODES, MergeDetect, NodeId};
 use bytes::Bytes;
 use list::{Nodes, Own, Word};
+use sorted_runs::{SortedMap, SortedSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -122,12 +123,12 @@ pub struct Lists {
     fresh: Duration,
     /// How often it is still to be sent to each of them: of a ring at rest only one member announces anything.
     retell: u8,
-    others: BTreeMap<NodeId, Other>,
+    others: SortedMap<NodeId, Other>,
     /// All lists of this member and the others, by digest. Nearly always, there is one.
-    known: BTreeMap<u128, Known>,
+    known: SortedMap<u128, Known>,
     /// When to ask those of the ring again that were never heard.
     unheard: Duration,
-    strange: BTreeMap<SocketAddr, Stranger>,
+    strange: SortedMap<SocketAddr, Stranger>,
     /// Counts what users may want to know, and how far they and the log do.
     news: u64,
     polled: u64,
@@ -166,7 +167,7 @@ impl Lists {
     /// Forgets the lists that nobody has any more.
     fn tidy(&mut self) {
         let words = self.others.values().filter_map(|other| other.word.as_ref()).map(|word| word.digest);
-        let used: BTreeSet<u128> = words.chain(self.own.as_ref().map(|own| own.digest)).collect();
+        let used: SortedSet<u128> = words.chain(self.own.as_ref().map(|own| own.digest)).collect();
         self.known.retain(|digest, _| used.contains(digest));
     }
 

@@ -4,7 +4,8 @@ use super::{Claim, Effect, Seat, bounds};
 use crate::services::codec::wire;
 use crate::services::{Limits, Position, Refusal, Session};
 use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use sorted_runs::SortedMap;
+use std::collections::VecDeque;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(in crate::services) struct Letter {
@@ -19,7 +20,7 @@ wire!(struct Letter { payload, attempts, taken });
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Queue {
     /// By place in the order: what is given back stands where it stood.
-    letters: BTreeMap<Position, Letter>,
+    letters: SortedMap<Position, Letter>,
     receivers: VecDeque<Claim>,
 }
 
@@ -28,13 +29,13 @@ wire!(struct Queue { letters, receivers });
 /// All queues. One without messages and receivers is forgotten.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Queues {
-    queues: BTreeMap<String, Queue>,
+    queues: SortedMap<String, Queue>,
     bytes: u64,
 }
 
 wire!(struct Queues { queues, bytes });
 
-type Seats = BTreeMap<Session, Seat>;
+type Seats = SortedMap<Session, Seat>;
 
 impl Queues {
     /// Messages in a queue, those included that are being worked on.

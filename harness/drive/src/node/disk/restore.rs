@@ -8,6 +8,7 @@ use super::backup::{ABOUT, About, Digested, LAYOUT, STATE, SUMS, version};
 use super::format::{FORMAT, Format, NEWEST, remove};
 use super::{Disk, DiskError, LIVES, LOCK, first_life};
 use harness_node::Persist;
+use sorted_runs::Arrange;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -210,7 +211,7 @@ fn text(content: &mut impl Read) -> Result<String, RestoreError> {
 }
 
 fn read_about(text: &str) -> Result<About, RestoreError> {
-    let about: About = match serde_json::from_str(text) {
+    let about: About = match serde_json::from_slice(text.as_bytes()) {
         Ok(about) => about,
         Err(error) => return unsound(format!("{ABOUT}: {error}")),
     };
@@ -348,7 +349,7 @@ fn steps(present: &BTreeSet<String>, new: &BTreeSet<String>) -> Vec<Persist> {
         _ => 3,
     };
     let mut ordered: Vec<&String> = new.iter().collect();
-    ordered.sort_by_key(place);
+    ordered.arrange_by_key(place);
     let into_place = |name: &String| Persist::Rename { from: format!("{UNPACKED}/{name}"), to: name.clone() };
     let mut steps: Vec<Persist> = Vec::new();
     for name in ordered {

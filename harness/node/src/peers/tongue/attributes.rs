@@ -1,11 +1,12 @@
 //! The messages between attribute managers ([PP-7]).
 
+use std::collections::BTreeMap;
+
 use super::controller::hear_ballot;
 use super::element::{Draft, Element};
 use super::{Codec, Said, Scene, Unreadable};
 use cib_core::rules::parse_interval;
 use policy_core::coordinator::attributes::{Attribute, Message, Request, SyncPoint, Update, Value};
-use std::collections::BTreeMap;
 
 /// The protocol of Pacemaker 2.1.5. Later managers expect no confirmations from a node that announces it.
 const PROTOCOL: &str = "4";

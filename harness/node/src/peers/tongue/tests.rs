@@ -1,5 +1,6 @@
 use super::*;
 use cib_core::cib::Cib;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Attributes that are free text, count messages, or that Metronome sets to its own values.

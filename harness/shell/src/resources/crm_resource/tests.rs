@@ -1,8 +1,9 @@
 //! Tests of the whole tool, on a small cluster in a file.
 
+use std::collections::BTreeMap;
+
 use super::*;
 use cib_core::xml::Document;
-use std::collections::BTreeMap;
 
 /// Two nodes, a group with one running member on n1, a resource on n2, and a clone on both.
 pub(super) const CLUSTER: &str = r#"<cib have-quorum="1" validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration>

@@ -1,0 +1,29 @@
+//! An ordered map and set for the private state of Metronome's crates, with the methods and the order of `BTreeMap` and `BTreeSet`.
+//!
+//! ```
+//! use sorted_runs::SortedMap;
+//!
+//! let mut votes = SortedMap::from([(3, 1), (1, 1)]);
+//! *votes.entry(1).or_default() += 1;
+//! assert_eq!(format!("{votes:?}"), "{1: 2, 3: 1}");
+//! ```
+//!
+//! The engine has some hundred pairs of key and value types. The standard library's tree is compiled anew for each, and again in
+//! every crate that drops a value with such a tree inside. These types are a fraction of that code, and [`Arrange`] is the same for sorting.
+//!
+//! Entries lie in sorted vectors, the runs, which follow each other in a vector of their own. A look-up is two binary searches. A change
+//! moves the entries of one run, of which there are at most 64; a run that is split, joined or emptied also moves the list of runs,
+//! 24 bytes for each. Unlike in one flat vector, a million entries can thus be put in and taken out in any order.
+//!
+//! Public signatures of the other crates have the standard library's types, never these.
+
+mod arrange;
+mod iter;
+pub mod map;
+pub mod set;
+#[cfg(test)]
+mod tests;
+
+pub use arrange::Arrange;
+pub use map::SortedMap;
+pub use set::SortedSet;
