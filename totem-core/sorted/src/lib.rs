@@ -1,4 +1,4 @@
-//! An ordered map and set for the private state of Metronome's crates, with the methods and the order of `BTreeMap` and `BTreeSet`.
+//! An ordered map and set for the private state of Metronome's crates, which behave as `BTreeMap` and `BTreeSet`.
 //!
 //! ```
 //! use sorted_runs::SortedMap;
@@ -13,9 +13,9 @@
 //!
 //! Entries lie in sorted vectors, the runs, which follow each other in a vector of their own. A look-up is two binary searches. A change
 //! moves the entries of one run, of which there are at most 64; a run that is split, joined or emptied also moves the list of runs,
-//! 24 bytes for each. Unlike in one flat vector, a million entries can thus be put in and taken out in any order.
+//! 24 bytes for each. So they serve large maps, too, which the crates with one flat vector (`litemap`) do not.
 //!
-//! Public signatures of the other crates have the standard library's types, never these.
+//! They have only the methods that the engine calls. Public signatures of the other crates have the standard library's types, never these.
 
 mod arrange;
 mod iter;

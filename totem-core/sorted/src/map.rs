@@ -66,12 +66,6 @@ impl<K, V> SortedMap<K, V> {
         if self.is_empty() { None } else { Some(self.take(Place::default())) }
     }
 
-    /// Takes out the entry with the greatest key.
-    pub fn pop_last(&mut self) -> Option<(K, V)> {
-        let at = self.runs.last()?.len().checked_sub(1)?;
-        Some(self.take(Place { run: self.runs.len() - 1, at }))
-    }
-
     /// Keeps the entries for which `keep` is true. It is asked in the order of the keys.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.sift(&mut keep);

@@ -106,16 +106,6 @@ impl<T: Ord> SortedSet<T> {
         let (fewer, more) = if self.len() <= other.len() { (self, other) } else { (other, self) };
         fewer.iter().filter(|value| more.contains(value))
     }
-
-    /// Whether `other` has all of its values.
-    pub fn is_subset(&self, other: &Self) -> bool {
-        self.len() <= other.len() && self.difference(other).next().is_none()
-    }
-
-    /// Whether `other` has none of its values.
-    pub fn is_disjoint(&self, other: &Self) -> bool {
-        self.intersection(other).next().is_none()
-    }
 }
 
 impl<T> IntoIterator for SortedSet<T> {

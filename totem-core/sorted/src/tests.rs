@@ -7,12 +7,12 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-use crate::map::Entry;
+use crate::map::{Entry, OccupiedEntry};
 use crate::{Arrange, SortedMap, SortedSet};
 
 const KEYS: u8 = 48;
 
-/// What `steps` does to a map: the number of a method, a key and a value.
+/// Changes of a map: the number of a method, a key and a value.
 fn steps() -> impl Strategy<Value = Vec<(u8, u8, u8)>> {
     vec((0..16_u8, 0..KEYS, any::<u8>()), 0..200)
 }
@@ -22,7 +22,9 @@ fn change(ours: &mut SortedMap<u8, u8>, theirs: &mut BTreeMap<u8, u8>, (method, 
         0 => assert_eq!(ours.remove(&key), theirs.remove(&key)),
         1 => assert_eq!(ours.remove_entry(&key), theirs.remove_entry(&key)),
         2 => assert_eq!(ours.pop_first(), theirs.pop_first()),
-        3 => assert_eq!(ours.pop_last(), theirs.pop_last()),
+        3 => {
+            assert_eq!(ours.first_entry().map(OccupiedEntry::remove), theirs.first_entry().map(|entry| entry.remove()))
+        }
         4 => match ours.entry(key) {
             Entry::Occupied(entry) => assert_eq!(Some(entry.remove_entry()), theirs.remove_entry(&key)),
             Entry::Vacant(entry) => assert_eq!(entry.insert(value), theirs.entry(key).or_insert(value)),
@@ -99,8 +101,6 @@ proptest! {
             let theirs: [BTreeSet<_>; 2] = [a, b].map(|values| values.iter().collect());
             assert!(ours[0].difference(&ours[1]).eq(theirs[0].difference(&theirs[1])));
             assert!(ours[0].intersection(&ours[1]).eq(theirs[0].intersection(&theirs[1])));
-            assert_eq!(ours[0].is_subset(&ours[1]), theirs[0].is_subset(&theirs[1]));
-            assert_eq!(ours[0].is_disjoint(&ours[1]), theirs[0].is_disjoint(&theirs[1]));
             assert_eq!(format!("{ours:?}"), format!("{theirs:?}"));
         }
     }

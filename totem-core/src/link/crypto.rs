@@ -385,6 +385,24 @@ impl Slots {
 mod tests {
     use super::*;
 
+    #[test]
+    fn only_whole_blocks_with_their_padding_open() {
+        for cipher in [Cipher::Aes128, Cipher::Aes192, Cipher::Aes256] {
+            let protection = Protection::new(Crypto { cipher, hash: Hash::Sha1 }, (0..128).collect()).unwrap();
+            for length in (0..40).chain([1400]) {
+                let clear: Vec<u8> = (b'a'..=b'z').cycle().take(length).collect();
+                let packet = protection.seal(&clear, &[1; SALT]);
+                assert_eq!(protection.open(&packet).unwrap(), clear);
+                // Rightly signed, but without the last byte, or without the block that has the padding.
+                for cut in [1, SALT] {
+                    let text = &packet[..packet.len() - protection.hash_len() - cut];
+                    let signed = [text, &protection.signer.sign(text)].concat();
+                    assert_eq!(protection.open(&signed.into()), Err(Refused::Altered));
+                }
+            }
+        }
+    }
+
     /// The random numbers of a machine that was set back repeat.
     #[test]
     fn a_salt_repeats_only_with_the_packet() {
