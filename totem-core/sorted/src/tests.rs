@@ -32,7 +32,7 @@ fn change(ours: &mut SortedMap<u8, u8>, theirs: &mut BTreeMap<u8, u8>, (method, 
         5 if value < 64 => {
             let keep = |other: &u8, kept: &mut u8| {
                 *kept ^= 1;
-                other.abs_diff(key) > value / 4 && *kept % 7 != 0
+                other.abs_diff(key) > value / 4 && !kept.is_multiple_of(7)
             };
             ours.retain(keep);
             theirs.retain(keep);
