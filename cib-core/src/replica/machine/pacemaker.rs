@@ -117,12 +117,14 @@ impl Replica {
         outcome.result
     }
 
-    /// Takes the whole document of a manager as it is ([PP-6.6]), or with `None` keeps its own as the cluster's.
+    /// Takes the whole document of a manager as it is ([PP-6.6]), or with `None` keeps its own as the cluster's. A document with the digest of its own
+    /// is no change: managers differ in such things as the time of their last write.
     pub fn handle_copy(&mut self, owner: MemberId, document: Option<Document>) {
         let first = core::mem::replace(&mut self.company, Company::Peer) == Company::Newcomer;
         self.unsaved |= first;
         if let Some(fresh) = document.map(Cib::from_document) {
-            let patch = patch_set(&self.cib, &fresh, Ordered::Yes);
+            let is_same = fresh.version() == self.cib.version() && fresh.digest_as_peer() == self.cib.digest_as_peer();
+            let patch = if is_same { None } else { patch_set(&self.cib, &fresh, Ordered::Yes) };
             // Also without a patch: the order of attributes counts for the digest.
             (self.cib, self.usable) = (Arc::new(fresh), true);
             if patch.is_some() {

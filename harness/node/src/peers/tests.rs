@@ -205,6 +205,26 @@ fn an_older_copy_is_taken_only_as_a_repair() {
     assert_eq!(ash.services.cib_version().1, 6);
 }
 
+/// When two nodes join shortly after each other, one of them may name a later version of the coordinator's own document than the coordinator did.
+#[test]
+fn a_coordinator_that_gets_its_own_document_back_calls_no_election() {
+    let mut ash = Ash::joined();
+    let (group, members, left) = (Group::Controllers.name(), processes(&[1]), processes(&[2]));
+    ash.take(member::Output::Group(GroupChange { to: ConnectionId(0), group, members, left, joined: Vec::new() }));
+    assert!(ash.services.is_dc());
+    let mut votes_after = |attribute: &str, value: &str| {
+        let mut copy = ash.services.cib().clone();
+        copy.set_attr(copy.root(), attribute, value);
+        let (envelope, _) = sample("<copy").1.split_once("<cib ").unwrap();
+        ash.said.clear();
+        ash.hear((Group::Cib, &format!("{envelope}{copy}</cib_calldata></copy>")));
+        assert_eq!(ash.services.cib().attr(ash.services.cib().root(), attribute), Some(value));
+        ash.has_said("/*[@crm_task='vote']/@election-id").is_some()
+    };
+    assert!(!votes_after("cib-last-written", "Thu Jan  1 00:00:05 1970"));
+    assert!(votes_after("admin_epoch", "1"));
+}
+
 #[test]
 fn it_says_what_it_cannot_run_and_what_the_others_do_not_know() {
     let mut ash = Ash::joined();
