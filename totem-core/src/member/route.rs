@@ -161,6 +161,9 @@ impl Member {
         self.end_term();
         self.synchronising = true;
         self.watch_links();
+        if change.kind == ring::ConfigurationKind::Regular {
+            self.lists.note_ring(&change.joined);
+        }
         let now = self.now;
         self.versions.handle_configuration(now, &change);
         self.control.handle_configuration(now, &change);

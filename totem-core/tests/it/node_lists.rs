@@ -53,6 +53,8 @@ struct World {
     /// How many packets told which list somebody has, and how many the list itself.
     words: usize,
     lists: usize,
+    /// From whom to whom packets are lost that tell which list somebody has.
+    words_lost: Option<(u32, u32)>,
 }
 
 impl World {
@@ -80,6 +82,9 @@ impl World {
                 Output::Transmit { to, datagram, .. } => {
                     let IpAddr::V4(ip) = to.ip() else { panic!("{to}") };
                     let from = SocketAddr::from(([10, 0, 0, node as u8], 5405));
+                    if datagram.ends_with(b"mtl") && self.words_lost == Some((node, ip.octets()[3].into())) {
+                        continue;
+                    }
                     self.order += 1;
                     self.words += usize::from(datagram.ends_with(b"mtl"));
                     self.lists += usize::from(datagram.windows(5).any(|part| part == b"\x02n2\x01\0"));
@@ -164,6 +169,24 @@ fn who_fits_is_let_in() {
     // one more in the list, who is not there yet; another timeout, but not by much
     assert_eq!(joined_by(&file(&[1, 2, 3, 4])).members(1), [1, 2, 3]);
     assert_eq!(joined_by(&File { token: 2000, ..file(&[1, 2, 3]) }).members(2), [1, 2, 3]);
+}
+
+/// The joins that reach one member are enough to form a ring.
+#[test]
+fn who_returns_with_another_list_is_asked_by_those_who_missed_its_joins() {
+    let mut world = joined_by(&file(&[1, 2, 3, 4]));
+    let differences =
+        |world: &World| world.members[&2].lists().differences().iter().map(ToString::to_string).collect::<Vec<_>>();
+    assert_eq!(differences(&world), ["n2 does not list n4"]);
+    world.stop(3);
+    world.run(seconds(5));
+    world.words_lost = Some((3, 2));
+    world.start(3, &file(&[1, 2, 3, 5]));
+    world.run(seconds(5));
+    assert_eq!(world.members(2), [1, 2, 3]);
+    world.words_lost = None;
+    world.run(seconds(5));
+    assert_eq!(differences(&world), ["n2 does not list n5"]);
 }
 
 /// A node with an old list was there first: the one with the list of most takes its place.

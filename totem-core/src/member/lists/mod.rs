@@ -64,6 +64,10 @@ struct Gist {
 struct Other {
     /// `None`: it says nothing.
     word: Option<Gist>,
+    /// Whether it was heard since this member's ring was formed.
+    spoke: bool,
+    /// It has entered the ring unheard, perhaps after a restart with another list.
+    outdated: bool,
     /// Whether it can be reached.
     here: bool,
     /// Since when the ring does not hear of it, and whether that has lasted.
@@ -269,6 +273,14 @@ impl Lists {
         all.iter().copied().max_by_key(|token| (all.iter().filter(|other| *other == token).count(), *token))
     }
 
+    /// A ring has been formed, in which these members are new.
+    pub(super) fn note_ring(&mut self, joined: &[NodeId]) {
+        for (id, other) in &mut self.others {
+            let spoke = std::mem::take(&mut other.spoke);
+            other.outdated |= !spoke && other.word.is_some() && joined.contains(id);
+        }
+    }
+
     fn hear(&mut self, from: NodeId, word: Option<&Word>) {
         if self.others.len() >= MAX_NODES && !self.others.contains_key(&from) {
             return;
@@ -278,6 +290,7 @@ impl Lists {
         let (before, new) = (other.word, word.map(|word| Gist { digest: word.digest, configured: word.configured }));
         self.news += u64::from(!other.here || before != new);
         (other.word, other.here) = (new, true);
+        (other.spoke, other.outdated) = (true, false);
         if let Some(Gist { digest, .. }) = new.filter(|_| before != new) {
             self.known.entry(digest).or_default();
             self.tidy();
@@ -504,7 +517,8 @@ impl Member {
         }
         self.lists.unheard = self.now + AGAIN;
         let (me, ring) = (self.node(), self.ring.members());
-        let unheard = ring.iter().copied().filter(|node| *node != me && !self.lists.others.contains_key(node));
+        let is_unheard = |node: &NodeId| self.lists.others.get(node).is_none_or(|other| other.outdated);
+        let unheard = ring.iter().copied().filter(|node| *node != me && is_unheard(node));
         for node in unheard.collect::<Vec<_>>() {
             self.answer(node, Purpose::Ask);
         }
@@ -532,7 +546,8 @@ impl Member {
     /// A host can be reached, or no longer.
     pub(super) fn note_host(&mut self, host: NodeId, reachable: bool) {
         if let Some(other) = self.lists.others.get_mut(&host).filter(|other| other.here != reachable) {
-            *other = Other { word: other.word.take(), here: reachable, ..Other::default() };
+            let Other { word, spoke, outdated, .. } = *other;
+            *other = Other { word, spoke: spoke && reachable, outdated, here: reachable, ..Other::default() };
             self.lists.news += 1;
         }
         if reachable && !self.lists.strange.is_empty() {
