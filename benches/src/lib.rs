@@ -1,4 +1,11 @@
 //! Shared parts of the benchmarks: generators of inputs.
+//!
+//! ```sh
+//! cargo bench -p benches                                            # ring, documents and scheduler
+//! cargo bench -p benches --no-default-features --features schedule  # compiles only what this group measures
+//! ```
+//!
+//! [`cluster`] and [`shapes`] write configurations of any size. `metronome bench` runs the released programs beside this engine.
 
 #![forbid(unsafe_code)]
 

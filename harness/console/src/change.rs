@@ -4,6 +4,7 @@ use super::snapshot::{HIDDEN, option_in, set_options};
 use super::tasks::option_complaint;
 use super::texts::t;
 use agents::process::Places;
+use cib_core::cib::pairs;
 use cib_core::crmsh::{
     Agents, Checked, Children, Circumstances, Configuration, Keyword, Level, Line, Message, Object, Preferences,
     Running, Said, Strictness, command, logical_lines,
@@ -234,17 +235,14 @@ impl Draft {
         if !fences(&options, "fencing-enabled") || !(has_device || has_watchdog) {
             return Err(t!("fence-impossible"));
         }
-        let pair = ["transient_attributes", "instance_attributes"].into_iter().fold(state, |above, part| {
+        let set = ["transient_attributes", "instance_attributes"].into_iter().fold(state, |above, part| {
             cib.child(above, part).unwrap_or_else(|| {
                 let made = cib.append(above, part);
                 cib.set_attr(made, "id", &format!("{part}-{name}"));
                 made
             })
         });
-        let pair = cib.append(pair, "nvpair");
-        for (attribute, value) in [("id", &*format!("terminate-{name}")), ("name", "terminate"), ("value", "true")] {
-            cib.set_attr(pair, attribute, value);
-        }
+        pairs::append(cib, set, &format!("terminate-{name}"), "terminate", "true");
         let (node, value) = (Some(name.to_owned()), Some("true".to_owned()));
         self.orders.push(Request::SetAttribute {
             node,

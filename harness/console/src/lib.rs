@@ -1,7 +1,7 @@
 //! The web console: what a cluster does and why, on pages that are always of this moment or say that they are not, and changes that show what
 //! they would do before they are made.
 //!
-//! A `source` gives a `snapshot`, `watch` keeps it young, `pages` are functions from it to HTML, and `server` is a thin adapter around them.
+//! A [`Console`] says which nodes or which report to show, and to whom; [`Running`] is its server.
 //! Whoever starts a console acts with their own rights, as the control socket of the node sees them.
 //!
 //! ```no_run
@@ -16,6 +16,7 @@
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
 
+// A `source` gives a `snapshot`, `watch` keeps it young, `pages` are functions from it to HTML, and `server` is a thin adapter around them.
 mod accounts;
 mod certificate;
 mod change;

@@ -76,7 +76,7 @@ impl RingStore {
         }
     }
 
-    /// Makes a sequence durable.
+    /// Writes a sequence, which then outlasts the process. It does not wait for the disk, because the ring's loop calls it: a loss of power may lose it.
     ///
     /// # Errors
     /// If the file cannot be written.

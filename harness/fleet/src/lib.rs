@@ -9,13 +9,9 @@
 //!
 //! # async fn invoice(token: harness::fleet::Token, until_lost: impl Future<Output = ()>) {}
 //! # async fn run(key: [u8; 32]) -> Result<(), harness::fleet::JoinError> {
-//! let fleet = Fleet::join(
-//!     Config::new("n1")
-//!         .members([("n1", "10.0.0.1"), ("n2", "10.0.0.2"), ("n3", "10.0.0.3")])
-//!         .secret(key)
-//!         .state_dir("/var/lib/billing"),
-//! )
-//! .await?;
+//! let members = [("n1", "10.0.0.1"), ("n2", "10.0.0.2"), ("n3", "10.0.0.3")];
+//! let config = Config::new("n1").members(members).secret(key).state_dir("/var/lib/billing");
+//! let fleet = Fleet::join(config).await?;
 //! let mut billing = fleet.exactly_one("billing");
 //! while let Some(turn) = billing.turn().await {
 //!     // this process is the one; the token fences what it writes to

@@ -1,4 +1,11 @@
 //! `simulate`, `replay` and `sweep`: run scenarios in the deterministic simulator.
+//!
+//! ```sh
+//! cargo run -p simulate -- harness/scenarios/web.scenario
+//! cargo run --release -p simulate -- sweep --scenario harness/scenarios/web-faults.scenario --faults standard --seeds 0..200
+//! ```
+//!
+//! They are commands of `metronome`, too; this program has them without compiling the tools. For simulations in a test, begin at `harness::sim`.
 
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]

@@ -46,7 +46,7 @@ pub(super) struct Disk {
 #[derive(Default)]
 struct Direct {
     /// How far this member's disk was when it last said so.
-    told: Position,
+    reported: Position,
     /// The members with commands behind that, each with its last one.
     waiting: SortedMap<NodeId, Position>,
     reminder: Option<Reminder>,
@@ -151,8 +151,8 @@ impl Services {
     pub(super) fn tell_stored(&mut self) {
         let stored = self.stored();
         let (Some(term), Some(direct)) = (self.term, &mut self.disk.direct) else { return self.announce_stored() };
-        let Some(at) = stored.filter(|at| *at > direct.told) else { return };
-        direct.told = at;
+        let Some(at) = stored.filter(|at| *at > direct.reported) else { return };
+        direct.reported = at;
         direct.waiting.retain(|&to, last| {
             if to != self.me {
                 self.sends.push_back(Parcel::signal(Signal::Stored { term, to, number: at.number }));

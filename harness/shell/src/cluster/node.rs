@@ -248,8 +248,8 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let beside = Beside {
         reader: Some(again.clone()),
         conf: Some(file),
-        ring_log: Some(told(&book, Logbook::ring)),
-        reconfigured: Some(told(&book, Logbook::reconfigure)),
+        ring_log: Some(to_log(&book, Logbook::ring)),
+        reconfigured: Some(to_log(&book, Logbook::reconfigure)),
         journal: journal(arguments, &own_name, life),
         shelf: Shelf {
             journal: Some(arguments.state_dir.join(JOURNAL)),
@@ -270,7 +270,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         desk: Desk::new(config),
         control,
         remote_key: Some(Key::in_file(&arguments.remote_key)),
-        log: told(&book, Logbook::node),
+        log: to_log(&book, Logbook::node),
         reread: {
             let again = again.clone();
             Box::new(move || again().map(|read| read.config))
@@ -339,7 +339,7 @@ fn inputs(arguments: &Arguments) -> Option<Inputs> {
 }
 
 /// Makes a function that passes news to the log.
-fn told<T: ?Sized + 'static>(book: &Rc<RefCell<Logbook>>, take: fn(&mut Logbook, &T)) -> Box<dyn FnMut(&T)> {
+fn to_log<T: ?Sized + 'static>(book: &Rc<RefCell<Logbook>>, take: fn(&mut Logbook, &T)) -> Box<dyn FnMut(&T)> {
     let book = book.clone();
     Box::new(move |said| take(&mut book.borrow_mut(), said))
 }
