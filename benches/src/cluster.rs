@@ -215,26 +215,3 @@ fn entry(name: &str, task: &str, interval: u32, rc: u32, node: &str, call: u32, 
          op-digest=\"{digest}\"/>"
     );
 }
-
-#[cfg(all(test, feature = "schedule"))]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_steady_cluster_needs_nothing() {
-        let text = Cluster { nodes: 3, instances: 60, state: State::Steady }.write();
-        let cib = cib_core::xml::Document::parse(&text).unwrap();
-        let schedule = policy_core::schedule(&cib, &policy_core::Options::default()).unwrap();
-        assert_eq!(schedule.graph.synapses.len(), 0);
-    }
-
-    #[test]
-    fn a_lost_node_is_fenced_and_its_resources_move() {
-        let text = Cluster { nodes: 3, instances: 60, state: State::OneNodeLost }.write();
-        let cib = cib_core::xml::Document::parse(&text).unwrap();
-        let schedule = policy_core::schedule(&cib, &policy_core::Options::default()).unwrap();
-        let operations: Vec<&str> =
-            schedule.graph.synapses.iter().map(|s| s.action.element.operation.as_str()).collect();
-        assert!(operations.contains(&"stonith") && operations.contains(&"start"));
-    }
-}

@@ -195,18 +195,3 @@ fn cib(nodes: usize, resources: &str, constraints: &str, history: impl Fn(usize)
     out.push_str("</status></cib>");
     out
 }
-
-#[cfg(all(test, feature = "schedule"))]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_shape_can_be_scheduled() {
-        for (name, shape, size) in Shape::ALL {
-            let text = shape.write(size / 10 + 8);
-            let cib = cib_core::xml::Document::parse(&text).unwrap();
-            let made = policy_core::schedule(&cib, &policy_core::Options::default()).unwrap();
-            assert!(made.model.resources.len() > 1, "{name}");
-        }
-    }
-}

@@ -62,6 +62,7 @@ pub mod node;
 #[cfg(feature = "node")]
 #[doc(hidden)]
 pub mod notify;
+#[cfg(feature = "node")]
 mod ports;
 #[cfg(feature = "node")]
 #[doc(hidden)]
@@ -73,6 +74,8 @@ pub mod remote;
 pub mod ring;
 pub mod ring_udp;
 mod sealed;
+#[doc(hidden)]
+pub mod threads;
 #[cfg(feature = "node")]
 mod traced;
 pub mod transport;

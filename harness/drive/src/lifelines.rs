@@ -7,17 +7,17 @@
 //!
 //! The guardian of a node [holds](Kept) the same ends, because services may run as long as it lives.
 
-use super::ports::give as hand_over;
 use super::queues::{self, Ordered, Orders};
-use nix::sys::socket::{setsockopt, sockopt};
+use crate::threads;
+use nix::sys::socket::{ControlMessage, MsgFlags, sendmsg, setsockopt, sockopt};
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 use sorted_runs::{SortedMap, SortedSet};
 use std::io::{self, Read};
 use std::net::{IpAddr, SocketAddr};
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
@@ -92,7 +92,7 @@ impl Lifelines {
             super::priority::ordinary();
             runtime.block_on(look_after(inbox, say, kept));
         };
-        let thread = Some(thread::Builder::new().name("lifelines".to_owned()).spawn(run)?);
+        let thread = Some(threads::spawn("lifelines", run)?);
         let (ports, others) = Default::default();
         let mut lifelines =
             Lifelines { links: SortedMap::new(), ports, others, tell: Some(tell), ended, kept: copy, thread };
@@ -311,6 +311,14 @@ impl Kept {
         }
         Ok(())
     }
+}
+
+/// Sends copies of descriptors, with an empty line (unix(7), `SCM_RIGHTS`).
+pub(crate) fn hand_over(stream: &UnixStream, descriptors: &[impl AsFd]) -> io::Result<()> {
+    let numbers: Vec<_> = descriptors.iter().map(|descriptor| descriptor.as_fd().as_raw_fd()).collect();
+    let rights = (!numbers.is_empty()).then_some(ControlMessage::ScmRights(&numbers));
+    sendmsg::<()>(stream.as_raw_fd(), &[io::IoSlice::new(b"\n")], rights.as_slice(), MsgFlags::empty(), None)?;
+    Ok(())
 }
 
 #[cfg(test)]

@@ -4,35 +4,19 @@
 //! services at once. So the guardian holds them, too, and the node's ports, from whose end nodes of older releases conclude the same. The node passes them on as
 //! the first thing on the connection, with an empty line.
 
-#![cfg_attr(not(feature = "node"), expect(dead_code, reason = "only a whole node has a guardian"))]
-
 use rustix::cmsg_space;
-use rustix::net::{
-    RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags,
-    recvmsg, sendmsg,
-};
+use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use socket2::SockRef;
-use std::io::{self, IoSlice, IoSliceMut};
+use std::io::{self, IoSliceMut};
 use std::mem::MaybeUninit;
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::os::unix::net::UnixStream as StdStream;
+use std::os::fd::OwnedFd;
 use tokio::io::Interest;
 use tokio::net::UnixStream;
 
+pub(crate) use crate::lifelines::hand_over as give;
+
 /// A node has one socket for each of at most eight links, and one that holds its lifelines.
 const MOST: usize = 9;
-
-/// Sends copies of descriptors, with an empty line.
-pub(crate) fn give(stream: &StdStream, ports: &[impl AsFd]) -> io::Result<()> {
-    let ports: Vec<BorrowedFd<'_>> = ports.iter().map(AsFd::as_fd).collect();
-    let mut space = vec![MaybeUninit::uninit(); cmsg_space!(ScmRights(ports.len()))];
-    let mut with = SendAncillaryBuffer::new(&mut space);
-    if !ports.is_empty() {
-        with.push(SendAncillaryMessage::ScmRights(&ports));
-    }
-    sendmsg(stream, &[IoSlice::new(b"\n")], &mut with, SendFlags::empty())?;
-    Ok(())
-}
 
 /// Takes the sockets of a node.
 pub(crate) async fn take(stream: &UnixStream) -> io::Result<Vec<OwnedFd>> {

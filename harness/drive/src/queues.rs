@@ -3,7 +3,7 @@
 //! Orders go to the ring, which waits for its sockets and is woken by a [bell](Orders::wake). Back goes what the ring has heard, and a [`Backlog`]
 //! counts it: if the services are too far behind, the ring stops listening, so that the others go on without this member.
 
-use rustix::event::{EventfdFlags, eventfd};
+use nix::sys::eventfd::{EfdFlags, EventFd};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -36,7 +36,7 @@ struct Bell(OwnedFd);
 impl Bell {
     fn ring(&self) {
         // If the counter is full, the loop is going to wake anyway.
-        let _ = rustix::io::write(&self.0, &1u64.to_ne_bytes());
+        let _ = nix::unistd::write(&self.0, &1u64.to_ne_bytes());
     }
 }
 
@@ -57,7 +57,7 @@ pub struct Ordered<T> {
 
 /// Makes the two ends.
 pub fn orders<T>() -> io::Result<(Orders<T>, Ordered<T>)> {
-    let woken = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
+    let woken = OwnedFd::from(EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?);
     let bell = Bell(woken.try_clone()?);
     let (give, take) = mpsc::channel();
     let rung = Arc::new(AtomicBool::new(false));
@@ -101,7 +101,7 @@ impl<T> Ordered<T> {
     /// Call this when the descriptor is readable, and then take all orders.
     pub fn silence(&mut self) {
         // It fails if the counter is 0 already.
-        let _ = rustix::io::read(&self.woken, &mut [0; 8]);
+        let _ = nix::unistd::read(&self.woken, &mut [0; 8]);
         // This must come after resetting the counter and before reading the orders. Orders given from here on wake the loop again, and earlier ones are read
         // next. In another order, a wake-up could be lost, and no later order would be noticed.
         self.rung.swap(false, Ordering::AcqRel);

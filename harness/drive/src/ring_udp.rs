@@ -429,7 +429,7 @@ impl RingSockets {
     }
 
     /// Receives as many datagrams as there are slots. Returns how many slots were filled.
-    fn receive_batch(&mut self, i: usize, hand: &mut impl FnMut(SocketAddr, Bytes)) -> io::Result<usize> {
+    fn receive_batch(&mut self, i: usize, hand: &mut dyn FnMut(SocketAddr, Bytes)) -> io::Result<usize> {
         let offered = self.offered;
         for slot in &mut self.slots[..offered] {
             if slot.len() < SLOT {

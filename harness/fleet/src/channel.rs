@@ -9,8 +9,6 @@
 //! survives a machine that is set back, and with their number as nonce: none can be repeated, left out or taken from another connection.
 
 use super::Config;
-use aes_gcm_siv::aead::Aead;
-use aes_gcm_siv::{Aes256GcmSiv, KeyInit};
 use bytes::Bytes;
 use harness_drive::transport::random;
 use hkdf::Hkdf;
@@ -22,6 +20,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::time::timeout;
+use totem_core::link::Siv;
 
 const MARK: &[u8; 4] = b"mfd\x01";
 /// Bytes of the first frame, before the other side has shown that it knows the secret.
@@ -78,7 +77,7 @@ pub(super) fn foreign() -> io::Error {
 /// One direction of a connection.
 pub(super) struct Half<S> {
     stream: S,
-    cipher: Aes256GcmSiv,
+    cipher: Siv,
     frames: u64,
 }
 
@@ -91,7 +90,7 @@ impl<S> Half<S> {
         let keys =
             Hkdf::<Sha256>::new(Some(&[sender, receiver].concat()), config.secret.as_deref().unwrap_or_default());
         keys.expand(config.cluster.as_bytes(), &mut key).expect("the key is as long as one digest");
-        Half { stream, cipher: Aes256GcmSiv::new(&key.into()), frames: 0 }
+        Half { stream, cipher: Siv::new(&key), frames: 0 }
     }
 
     fn next_nonce(&mut self) -> [u8; 12] {
@@ -111,8 +110,8 @@ impl Reader {
         }
         let (mut sealed, nonce) = (vec![0; length], self.next_nonce());
         self.stream.read_exact(&mut sealed).await?;
-        let clear = self.cipher.decrypt(&nonce.into(), &sealed[..]);
-        Frame::decode(clear.map_err(|_| io::Error::other("it has another secret, or another cluster name"))?.into())
+        let clear = self.cipher.open(nonce, &[], &sealed);
+        Frame::decode(clear.ok_or_else(|| io::Error::other("it has another secret, or another cluster name"))?.into())
             .ok_or_else(foreign)
     }
 }
@@ -120,8 +119,7 @@ impl Reader {
 impl Writer {
     pub(super) async fn write(&mut self, frame: Frame) -> io::Result<()> {
         let nonce = self.next_nonce();
-        let sealed =
-            self.cipher.encrypt(&nonce.into(), &frame.encode()[..]).map_err(|_| io::ErrorKind::InvalidInput)?;
+        let sealed = self.cipher.seal(nonce, &[], &frame.encode()).ok_or(io::ErrorKind::InvalidInput)?;
         let length = u32::try_from(sealed.len()).map_err(io::Error::other)?;
         self.stream.write_all(&[&length.to_be_bytes(), &sealed[..]].concat()).await
     }

@@ -1,6 +1,6 @@
 //! The clock that leases are measured with.
 
-use rustix::time::{ClockId, clock_gettime};
+use nix::time::{ClockId, clock_gettime};
 #[cfg(feature = "sim")]
 use std::sync::{
     Arc,
@@ -13,9 +13,7 @@ use tokio::time::Instant;
 /// The time since this machine was started, the time that it was suspended included: a lease must not last longer because its holder slept.
 /// [SV-12.10]
 pub(super) fn now() -> Duration {
-    let time = clock_gettime(ClockId::Boottime);
-    // It counts from 0, and nanoseconds are below a second.
-    Duration::new(time.tv_sec.unsigned_abs(), u32::try_from(time.tv_nsec).unwrap_or(0))
+    clock_gettime(ClockId::CLOCK_BOOTTIME).expect("Linux has had this clock since 2.6.39").into()
 }
 
 /// What a member and its handles read.

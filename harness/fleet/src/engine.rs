@@ -14,6 +14,7 @@ use super::view::Seen;
 use super::watcher::Asker;
 use super::{Config, Refusal, Trouble, door, names};
 use harness_drive::queues;
+use harness_drive::threads;
 use sorted_runs::SortedMap;
 use std::collections::VecDeque;
 use std::io;
@@ -647,7 +648,7 @@ impl Engine {
         let ring = Ring::start(self.ring, connection, rung, disk.as_ref().and_then(Writer::jobs), rings)?;
         let (end, ended) = mpsc::channel();
         let serve = Loop { core, inbox, ring, shared, disk, errands, calendar: Calendar::read() };
-        let thread = thread::Builder::new().name("fleet".to_owned()).spawn(move || serve.run(end))?;
+        let thread = threads::spawn("fleet", move || serve.run(end))?;
         Ok(Line::new(post, ended, thread.thread().id()))
     }
 }

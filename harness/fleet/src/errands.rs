@@ -1,8 +1,9 @@
 //! A thread for what waits for other machines outside of the ring: the name service, and connections between members and watchers.
 
+use harness_drive::threads;
 use std::io;
 use std::pin::Pin;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use tokio::sync::oneshot;
 
 pub(super) type Errand = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -14,7 +15,7 @@ impl Errands {
     pub(super) fn start(errands: Vec<Errand>) -> io::Result<Errands> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (stop, stopped) = oneshot::channel();
-        let thread = thread::Builder::new().name("fleet-errands".to_owned()).spawn(move || {
+        let thread = threads::spawn("fleet-errands", move || {
             errands.into_iter().for_each(|errand| drop(runtime.spawn(errand)));
             let _ = runtime.block_on(stopped);
             // A name server that does not answer is not waited for.

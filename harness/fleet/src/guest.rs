@@ -7,13 +7,12 @@
 
 use super::clock;
 use harness_drive::transport::random;
-use rustix::time::{ClockId, clock_gettime};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::PoisonError;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 /// The page of the host.
 const PAGE: &str = "/dev/vmclock0";
@@ -96,8 +95,7 @@ pub(super) struct Calendar(Duration);
 
 impl Calendar {
     pub(super) fn read() -> Calendar {
-        let time = clock_gettime(ClockId::Realtime);
-        let time = Duration::new(time.tv_sec.unsigned_abs(), u32::try_from(time.tv_nsec).unwrap_or(0));
+        let time = UNIX_EPOCH.elapsed().unwrap_or_default();
         Calendar(time.saturating_sub(clock::now()))
     }
 

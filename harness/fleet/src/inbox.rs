@@ -94,7 +94,7 @@ mod tests {
 
     /// Whether the bell has rung since the last call.
     fn has_rung(rung: &Ordered<()>) -> bool {
-        rustix::io::read(rung, &mut [0; 8]).is_ok()
+        nix::unistd::read(rung, &mut [0; 8]).is_ok()
     }
 
     #[test]

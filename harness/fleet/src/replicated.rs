@@ -6,6 +6,7 @@ use super::errands::Errand;
 use super::lane::{Blocking, Lane, Work};
 use super::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State};
 use bytes::Bytes;
+use harness_drive::threads;
 use std::any::Any;
 use std::fmt;
 use std::io;
@@ -193,5 +194,5 @@ fn in_thread(mut lane: Errand) -> io::Result<()> {
             thread::park();
         }
     };
-    thread::Builder::new().name("fleet-slow".to_owned()).spawn(work).map(drop)
+    threads::spawn("fleet-slow", work).map(drop)
 }

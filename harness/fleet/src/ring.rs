@@ -10,6 +10,7 @@ use bytes::Bytes;
 use harness_drive::keys;
 use harness_drive::queues::{Backlog, Ordered, Orders};
 use harness_drive::ring::RingError;
+use harness_drive::threads;
 use harness_drive::transport::Transport;
 use harness_drive::turn::{self, Attention, Driver, Woken};
 use std::collections::BTreeMap;
@@ -172,7 +173,7 @@ impl Ring {
         };
         let place = Arc::new(Mutex::new(Place { driver, transport, failed: None }));
         let (served, seen) = (place.clone(), shared.clone());
-        let deputy = thread::Builder::new().name("fleet-deputy".to_owned()).spawn(move || stand_by(&served, &seen))?;
+        let deputy = threads::spawn("fleet-deputy", move || stand_by(&served, &seen))?;
         Ok(Ring { place, shared, stored: stored.0, deputy: Some(deputy) })
     }
 

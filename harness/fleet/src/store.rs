@@ -7,7 +7,7 @@
 //! ```
 
 use harness_drive::locked::Locked;
-use rustix::fs::fsync;
+use harness_drive::threads;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write as _};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
@@ -122,7 +122,7 @@ impl Store {
         file.write_all(content)?;
         file.sync_all()?;
         fs::rename(&new, &path)?;
-        fsync(File::open(&self.path)?)?;
+        File::open(&self.path)?.sync_all()?;
         OpenOptions::new().append(true).open(&path)
     }
 
@@ -186,7 +186,7 @@ impl Store {
                 }
             }
         };
-        let thread = thread::Builder::new().name("fleet-disk".to_owned()).spawn(work)?;
+        let thread = threads::spawn("fleet-disk", work)?;
         Ok(Writer { jobs: Some(jobs), thread: Some(thread) })
     }
 }

@@ -7,11 +7,11 @@ use super::errands::Errands;
 use super::plan::Endpoint;
 use super::roster::Roster;
 use super::{Bytes, Config, JoinError, Outcome, Refusal, Trouble};
+use harness_drive::threads;
 use sorted_runs::SortedMap;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
 use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
@@ -38,7 +38,7 @@ pub(super) fn open(config: &Config) -> Result<Line, JoinError> {
     let post = Post::new(tell, shared);
     core.upstream = Some(upstream);
     let errands = Errands::start(vec![Box::pin(watch(post.clone(), askers))])?;
-    let thread = thread::Builder::new().name("fleet-state".to_owned()).spawn(move || {
+    let thread = threads::spawn("fleet-state", move || {
         serve(&mut core, &inputs);
         drop(errands);
         core.end();

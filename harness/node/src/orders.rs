@@ -40,7 +40,8 @@ impl Services {
 
     /// The members have changed, or what is known of their releases.
     pub(super) fn heed_bulk(&mut self) {
-        self.controller.send_probes_ahead(self.sends_bulk());
+        let ahead = self.sends_bulk();
+        self.controller.send_probes_ahead(ahead);
     }
 
     /// Sends the orders that wait: before any other message, and when the controller has nothing more to say.

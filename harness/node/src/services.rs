@@ -21,7 +21,7 @@ use cib_core::replica::{self, MemberId, Replica};
 use cib_core::xml::Document;
 use policy_core::coordinator::attributes::{Attribute, Attributes};
 use policy_core::coordinator::controller::{self, AgentKey, Controller, State};
-use sorted_runs::{SortedMap, SortedSet};
+use sorted_runs::{Outlined, SortedMap, SortedSet};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use totem_core::wire::RingId;
@@ -51,13 +51,13 @@ pub(super) enum Writer {
 /// outputs to [`handle_ring`](Services::handle_ring), and the services' [wishes](Services::poll_wish) to the member.
 pub struct Services {
     pub(super) config: NodeConfig,
-    pub(super) replica: Replica,
+    pub(super) replica: Outlined<Replica>,
     /// Set in a simulation.
     pub(super) readings: Option<super::Readings>,
-    pub(super) controller: Controller,
-    pub(super) attributes: Attributes,
-    pub(super) executor: Executor,
-    pub(super) fencer: Fencer,
+    pub(super) controller: Outlined<Controller>,
+    pub(super) attributes: Outlined<Attributes>,
+    pub(super) executor: Outlined<Executor>,
+    pub(super) fencer: Outlined<Fencer>,
     pub(super) devices: fence::Devices,
     pub(super) names: BTreeMap<u32, String>,
     pub(super) ring: Option<RingId>,
@@ -144,12 +144,12 @@ impl Services {
         let fencing =
             fencer::Options { epoch_at_origin: epoch.as_secs(), ..fencer::Options::new(&config.name, config.seed) };
         let mut services = Services {
-            controller: Controller::new(config.identity(), now),
-            attributes: Attributes::new(config.id, &config.name, Duration::ZERO, now),
-            executor: Executor::new(options),
-            fencer: Fencer::new(fencing),
+            controller: Outlined::new(Controller::new(config.identity(), now)),
+            attributes: Outlined::new(Attributes::new(config.id, &config.name, Duration::ZERO, now)),
+            executor: Outlined::new(Executor::new(options)),
+            fencer: Outlined::new(Fencer::new(fencing)),
             devices: fence::Devices::default(),
-            replica,
+            replica: Outlined::new(replica),
             readings: None,
             names,
             ring: None,

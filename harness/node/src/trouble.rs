@@ -47,7 +47,8 @@ impl Services {
         }
         // The others must hear of it before they get confirmations that rely on no disk.
         self.tell_of_disk(now);
-        self.controller.handle_disk(now, true, self.others_store());
+        let others = self.others_store();
+        self.controller.handle_disk(now, true, others);
         self.answer_unstored(now);
     }
 

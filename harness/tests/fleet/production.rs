@@ -24,8 +24,8 @@ impl Log {
     }
 }
 
-#[tokio::test]
-async fn who_cannot_act_says_who_is_missing_and_whose_secret_differs() {
+#[tokio::main(flavor = "current_thread")]
+pub(super) async fn who_cannot_act_says_who_is_missing_and_whose_secret_differs() {
     let (members, log) = (members(port()), Log::default());
     let config = |name: &str| Config::new(name).members(members.clone()).patience(Duration::from_secs(1));
     let one = Fleet::join(log.of(config("n1").secret(SECRET))).await.unwrap();
@@ -51,8 +51,7 @@ async fn who_cannot_act_says_who_is_missing_and_whose_secret_differs() {
     assert!(!one.health().await.live);
 }
 
-#[test]
-fn who_waits_says_who_holds_it() {
+pub(super) fn who_waits_says_who_holds_it() {
     unless_starved(async || {
         let log = Log::default();
         let [one, two, three] = joined(&members(port()), |config| log.of(config)).await;
@@ -76,8 +75,8 @@ fn who_waits_says_who_holds_it() {
     });
 }
 
-#[tokio::test]
-async fn refusals_name_their_limits() {
+#[tokio::main(flavor = "current_thread")]
+pub(super) async fn refusals_name_their_limits() {
     let fleet = Fleet::join(Config::new("n1").members(members(port()).into_iter().take(1))).await.unwrap();
     together(&[&fleet]).await;
     let (map, queue, told) =
@@ -139,8 +138,7 @@ impl AsyncState for Count {
     }
 }
 
-#[test]
-fn a_state_that_takes_its_time_holds_up_nothing_else() {
+pub(super) fn a_state_that_takes_its_time_holds_up_nothing_else() {
     unless_starved(async || {
         let (members, count) = (members(port()), Count::default());
         let join = |name: &str| Fleet::join(Config::new(name).members(members.clone()).suspect_after(LONG));
@@ -192,8 +190,7 @@ impl Names {
     }
 }
 
-#[test]
-fn names_are_waited_for_and_followed() {
+pub(super) fn names_are_waited_for_and_followed() {
     unless_starved(async || {
         let (names, port, log) = (Names::default(), port() + 1, Log::default());
         let join = |name: &str| Fleet::join(log.of(names.config(name, port).stateful_set("set", 3)));
@@ -223,8 +220,8 @@ fn names_are_waited_for_and_followed() {
     });
 }
 
-#[tokio::test]
-async fn members_find_each_other_behind_one_name() {
+#[tokio::main(flavor = "current_thread")]
+pub(super) async fn members_find_each_other_behind_one_name() {
     let (names, port) = (Names::default(), port() + 1);
     let config = |name: &str| names.config(name, port).members_at("all", ["a", "b", "c"]);
     let join = async |name| Fleet::join(config(name)).await.unwrap();
@@ -239,8 +236,7 @@ async fn members_find_each_other_behind_one_name() {
     until("it follows", async || watcher.view().members == ["a", "b", "c"]).await;
 }
 
-#[test]
-fn a_hundred_watch_and_three_decide() {
+pub(super) fn a_hundred_watch_and_three_decide() {
     unless_starved(async || {
         let members = members(port());
         let [one, two, three] = joined(&members, |config| config.watchers(60)).await;

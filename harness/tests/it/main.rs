@@ -15,6 +15,7 @@ mod crm_tutorials;
 mod date_tools;
 #[cfg(feature = "shell")]
 mod elements;
+mod generated_clusters;
 #[cfg(feature = "shell")]
 mod local_time;
 #[cfg(feature = "shell")]

@@ -19,7 +19,7 @@ const TEMPORARY: &str = ".metronome-";
 /// # Errors
 /// The system refused.
 pub fn write(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
-    replace(path.as_ref(), Mode::Kept { new: 0o666 }, |file| file.write_all(content.as_ref()))
+    replace_with(path.as_ref(), Mode::Kept { new: 0o666 }, content.as_ref())
 }
 
 /// The same for a configuration, which may have passwords: only the owner can read a new file. An existing file is written in place, so a program that
@@ -28,7 +28,7 @@ pub fn write(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()
 /// # Errors
 /// The system refused.
 pub fn write_configuration(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
-    replace(path.as_ref(), Mode::InPlace { new: 0o600 }, |file| file.write_all(content.as_ref()))
+    replace_with(path.as_ref(), Mode::InPlace { new: 0o600 }, content.as_ref())
 }
 
 /// The same for a text without secrets: the user's umask decides who can read a new file.
@@ -36,7 +36,7 @@ pub fn write_configuration(path: impl AsRef<Path>, content: impl AsRef<[u8]>) ->
 /// # Errors
 /// The system refused.
 pub fn write_in_place(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
-    replace(path.as_ref(), Mode::InPlace { new: 0o666 }, |file| file.write_all(content.as_ref()))
+    replace_with(path.as_ref(), Mode::InPlace { new: 0o666 }, content.as_ref())
 }
 
 /// Like [`write()`], for a web page: everybody can read a new file, whatever the umask is.
@@ -80,6 +80,10 @@ impl Mode {
             (Mode::Kept { new } | Mode::InPlace { new }, None) => new,
         }
     }
+}
+
+fn replace_with(path: &Path, mode: Mode, content: &[u8]) -> io::Result<()> {
+    replace(path, mode, |file| file.write_all(content))
 }
 
 fn replace<T, E: From<io::Error>>(

@@ -10,6 +10,7 @@
 //!
 //! The engine has some hundred pairs of key and value types. The standard library's tree is compiled anew for each, and again in
 //! every crate that drops a value with such a tree inside. These types are a fraction of that code, and [`Arrange`] is the same for sorting.
+//! [`Outlined`] has the destructor of any large value compiled once.
 //!
 //! Entries lie in sorted vectors, the runs, which follow each other in a vector of their own. A look-up is two binary searches. A change
 //! moves the entries of one run, of which there are at most 64; a run that is split, joined or emptied also moves the list of runs,
@@ -20,10 +21,12 @@
 mod arrange;
 mod iter;
 pub mod map;
+mod outlined;
 pub mod set;
 #[cfg(test)]
 mod tests;
 
 pub use arrange::Arrange;
 pub use map::SortedMap;
+pub use outlined::Outlined;
 pub use set::SortedSet;

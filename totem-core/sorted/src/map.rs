@@ -3,7 +3,7 @@
 use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt::{self, Debug};
-use std::mem;
+use std::mem::{self, ManuallyDrop};
 use std::ops::{Bound, Index, RangeBounds};
 
 use crate::iter::{Exclusive, Owned, Shared, Walk, cloned, iterator, walk};
@@ -15,8 +15,16 @@ const RUN: usize = if cfg!(test) { 4 } else { 64 };
 #[derive(Clone)]
 pub struct SortedMap<K, V> {
     /// No run is empty, unless it is the only one: a map that is often emptied keeps its memory.
-    runs: Vec<Vec<(K, V)>>,
+    runs: ManuallyDrop<Vec<Vec<(K, V)>>>,
     len: usize,
+}
+
+/// The destructor that the compiler writes would be copied into every unit of every crate that drops the map. This one is compiled once.
+impl<K, V> Drop for SortedMap<K, V> {
+    #[inline(never)]
+    fn drop(&mut self) {
+        *self.runs = Vec::new();
+    }
 }
 
 /// Where an entry is, or belongs.
@@ -30,7 +38,7 @@ impl<K, V> SortedMap<K, V> {
     /// An empty map, which has allocated nothing.
     #[must_use]
     pub const fn new() -> Self {
-        Self { runs: Vec::new(), len: 0 }
+        Self { runs: ManuallyDrop::new(Vec::new()), len: 0 }
     }
 
     /// The number of entries.
@@ -45,8 +53,7 @@ impl<K, V> SortedMap<K, V> {
 
     /// Removes all entries.
     pub fn clear(&mut self) {
-        self.runs.clear();
-        self.len = 0;
+        *self = Self::new();
     }
 
     /// The entry with the least key.
@@ -97,13 +104,13 @@ impl<K, V> SortedMap<K, V> {
     }
 
     /// Gives up the map for its keys.
-    pub fn into_keys(self) -> IntoKeys<K, V> {
-        IntoKeys { walk: walk(self.runs.into_iter()), left: self.len }
+    pub fn into_keys(mut self) -> IntoKeys<K, V> {
+        IntoKeys { walk: walk(mem::take(&mut *self.runs).into_iter()), left: self.len }
     }
 
     /// Gives up the map for its values.
-    pub fn into_values(self) -> IntoValues<K, V> {
-        IntoValues { walk: walk(self.runs.into_iter()), left: self.len }
+    pub fn into_values(mut self) -> IntoValues<K, V> {
+        IntoValues { walk: walk(mem::take(&mut *self.runs).into_iter()), left: self.len }
     }
 
     #[cfg(test)]
@@ -126,7 +133,7 @@ impl<K, V> SortedMap<K, V> {
     /// Makes the first run, or splits the full one of `place`. Gives where that place is afterwards.
     fn make_room(&mut self, Place { run, at }: Place) -> Place {
         if self.runs.is_empty() {
-            self.runs = vec![Vec::new()];
+            *self.runs = vec![Vec::new()];
             return Place::default();
         }
         // Keys that come in rising order leave full runs behind.
@@ -162,13 +169,13 @@ impl<K, V> SortedMap<K, V> {
     /// [`Self::retain`], compiled once for all closures.
     fn sift(&mut self, keep: &mut dyn FnMut(&K, &mut V) -> bool) {
         let before = self.len;
-        for run in &mut self.runs {
+        for run in self.runs.iter_mut() {
             self.len -= run.len();
             run.retain_mut(|(key, value)| keep(key, value));
             self.len += run.len();
         }
         if self.len < before && self.runs.len() > 1 {
-            for run in mem::take(&mut self.runs) {
+            for run in mem::take(&mut *self.runs) {
                 self.runs.push(run);
                 self.mend(self.runs.len() - 1);
             }
@@ -474,8 +481,8 @@ impl<K, V> IntoIterator for SortedMap<K, V> {
     type Item = (K, V);
     type IntoIter = IntoIter<K, V>;
 
-    fn into_iter(self) -> IntoIter<K, V> {
-        IntoIter { walk: walk(self.runs.into_iter()), left: self.len }
+    fn into_iter(mut self) -> IntoIter<K, V> {
+        IntoIter { walk: walk(mem::take(&mut *self.runs).into_iter()), left: self.len }
     }
 }
 

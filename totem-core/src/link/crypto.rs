@@ -7,13 +7,12 @@ use aes::cipher::{
     BlockCipherDecrypt, BlockModeDecBackend, BlockModeDecClosure, BlockModeDecrypt, BlockModeEncrypt, BlockSizeUser,
     KeyIvInit,
 };
-use aes_gcm_siv::Aes256GcmSiv;
-use aes_gcm_siv::aead::{Aead, Payload};
 use bytes::{Bytes, BytesMut};
 use hmac::{Hmac, KeyInit, Mac};
 use smallvec::SmallVec;
 use subtle::ConstantTimeEq;
 
+use super::Siv;
 use super::mtu::Overhead;
 use super::sealed::{self, Envelope, Keys, Secret};
 use crate::config::{Cipher, Crypto, Hash};
@@ -47,7 +46,7 @@ pub struct Protection {
     key: Bytes,
     signer: Box<Signer>,
     /// Makes salts. Its key follows from the other one.
-    salts: Box<Aes256GcmSiv>,
+    salts: Box<Siv>,
 }
 
 impl PartialEq for Protection {
@@ -119,7 +118,7 @@ impl Protection {
         let mut salts = [0; 32];
         salts.copy_from_slice(&Signer::new(Hash::Sha256, &key).sign(b"metronome salts"));
         let signer = Box::new(Signer::new(crypto.hash, &key));
-        Ok(Protection { crypto, key, signer, salts: Box::new(Aes256GcmSiv::new(&salts.into())) })
+        Ok(Protection { crypto, key, signer, salts: Box::new(Siv::new(&salts)) })
     }
 
     /// The algorithms.
@@ -151,8 +150,7 @@ impl Protection {
         if self.crypto.cipher != Cipher::None
             && let Some(nonce) = random.first_chunk::<12>()
             // The tag is a pseudo-random function of both (RFC 8452, section 4). This only fails for packets of 64 GiB.
-            && let Ok(tag) =
-                self.salts.encrypt(&(*nonce).into(), Payload { msg: &[], aad: clear })
+            && let Some(tag) = self.salts.seal(*nonce, clear, &[])
         {
             salt.copy_from_slice(&tag);
         }

@@ -22,6 +22,8 @@ mod sealed;
 #[cfg(feature = "links")]
 mod sentry;
 #[cfg(feature = "links")]
+mod siv;
+#[cfg(feature = "links")]
 mod standstill;
 mod strange;
 #[cfg(feature = "links")]
@@ -40,6 +42,9 @@ pub use output::{Lapse, Output};
 pub use packet::{Body, Data, Heartbeat, Packet, PacketError};
 #[cfg(feature = "links")]
 pub use sealed::Secret;
+#[cfg(feature = "links")]
+#[doc(hidden)]
+pub use siv::Siv;
 pub(crate) use strange::Strange;
 #[cfg(feature = "links")]
 pub use window::{MAX_FRAGMENTS, MAX_MESSAGE};

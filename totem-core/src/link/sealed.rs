@@ -18,7 +18,6 @@
 //! nonce must never seal two contents (RFC 8439, section 4). Under version 2 somebody who listens learns only whether two packets are equal (RFC 8452,
 //! section 9). So a member uses version 1 only for members that read no other. Whoever has not been heard yet may be one: it is [greeted](Secret::greet).
 
-use aes_gcm_siv::Aes256GcmSiv;
 use bytes::{BufMut, Bytes, BytesMut};
 use chacha20poly1305::aead::{Aead, Payload};
 use chacha20poly1305::{ChaCha20Poly1305, KeyInit, Nonce};
@@ -26,6 +25,7 @@ use hkdf::Hkdf;
 use sha2::Sha256;
 use sorted_runs::SortedMap;
 
+use super::Siv;
 use super::crypto::{KEY_LENGTH, KeyTooShort, Refused};
 use crate::wire::NodeId;
 
@@ -208,8 +208,8 @@ impl Secret {
         out.put_slice(&prefix);
         let payload = Payload { msg: clear, aad: &prefix };
         let sealed = match envelope.version {
-            OLDEST => ChaCha20Poly1305::new(&key.into()).encrypt(&envelope.nonce(), payload),
-            _ => Aes256GcmSiv::new(&key.into()).encrypt(&envelope.nonce(), payload),
+            OLDEST => ChaCha20Poly1305::new(&key.into()).encrypt(&envelope.nonce(), payload).ok(),
+            _ => Siv::new(&key).seal(envelope.nonce().into(), &prefix, clear),
         };
         // This only fails for packets of 64 GiB.
         out.put_slice(&sealed.unwrap_or_default());
@@ -226,10 +226,10 @@ impl Secret {
         let payload = Payload { msg: sealed, aad: prefix };
         let key = keys.of(self, &envelope);
         let clear = match envelope.version {
-            OLDEST => ChaCha20Poly1305::new(&key.into()).decrypt(&envelope.nonce(), payload),
-            _ => Aes256GcmSiv::new(&key.into()).decrypt(&envelope.nonce(), payload),
+            OLDEST => ChaCha20Poly1305::new(&key.into()).decrypt(&envelope.nonce(), payload).ok(),
+            _ => Siv::new(&key).open(envelope.nonce().into(), prefix, sealed),
         };
-        let clear = clear.map_err(|_| Refused::Altered)?;
+        let clear = clear.ok_or(Refused::Altered)?;
         keys.keep(self, &envelope, key);
         Ok((envelope, clear.into()))
     }

@@ -20,7 +20,7 @@ use crate::member::{self, Member, Signal};
 use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee, Visit};
 use crate::wire::{NodeId, RingId};
 use bytes::{Buf, Bytes};
-use sorted_runs::{SortedMap, SortedSet};
+use sorted_runs::{Outlined, SortedMap, SortedSet};
 use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
@@ -42,7 +42,7 @@ pub struct Services {
     pub(super) run: u64,
     pub(super) now: Duration,
     connection: Option<ConnectionId>,
-    pub(super) outputs: VecDeque<Output>,
+    pub(super) outputs: Outlined<VecDeque<Output>>,
     pub(super) sends: VecDeque<Parcel>,
     /// The ring did not take it yet.
     refused: Option<(Bytes, Guarantee)>,
@@ -65,7 +65,7 @@ pub struct Services {
     found: bool,
 
     // the state
-    pub(super) replica: Replica,
+    pub(super) replica: Outlined<Replica>,
     /// The copy is one: it was founded, received or read.
     remembers: bool,
     /// The copy is at the present place of the order.
@@ -83,9 +83,9 @@ pub struct Services {
     pub(super) disk: Disk,
     pub(super) session: Option<Session>,
     pub(super) requests: Requests,
-    pub(super) lease: Lease,
-    pub(super) agenda: Agenda,
-    pub(super) watches: Watches,
+    pub(super) lease: Outlined<Lease>,
+    pub(super) agenda: Outlined<Agenda>,
+    pub(super) watches: Outlined<Watches>,
     pub(super) mirror: Mirror,
 }
 
@@ -113,7 +113,7 @@ impl Services {
             run: identity.run,
             now,
             connection: None,
-            outputs: VecDeque::new(),
+            outputs: Outlined::default(),
             sends: VecDeque::new(),
             refused: None,
             ring: RingId::default(),
@@ -127,7 +127,7 @@ impl Services {
             agreement: None,
             last_members: Vec::new(),
             found: false,
-            replica: Replica::default(),
+            replica: Outlined::default(),
             remembers: false,
             in_step: false,
             provisional: false,
@@ -139,9 +139,9 @@ impl Services {
             disk: Disk::default(),
             session: None,
             requests: Requests::default(),
-            lease: Lease::default(),
-            agenda: Agenda::default(),
-            watches: Watches::default(),
+            lease: Outlined::default(),
+            agenda: Outlined::default(),
+            watches: Outlined::default(),
             mirror: Mirror::default(),
         };
         services.read(identity.stored)?;

@@ -14,6 +14,7 @@ mod tests;
 
 use crate::priority;
 use crate::queues::{self, ENVELOPE, Ordered, Orders};
+use crate::threads;
 use door::{Door, Place};
 use floor::{Floor, Traffic};
 use hub::{Hub, News, Order};
@@ -22,7 +23,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::Duration;
 use totem_core::config::Config;
 use totem_core::ipc::{KeyStore, Output, Server, Service};
@@ -72,7 +73,7 @@ impl Sockets {
         let ((orders, ordered), (tell, news)) = (queues::orders()?, queues::orders()?);
         let untaken = Arc::new(AtomicUsize::new(0));
         let hub = Hub::new(Door::open(services, place)?, ordered, tell, untaken.clone())?;
-        let thread = thread::Builder::new().name("local-sockets".to_owned()).spawn(move || {
+        let thread = threads::spawn("local-sockets", move || {
             priority::below_ring();
             hub.run();
         })?;

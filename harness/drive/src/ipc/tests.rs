@@ -8,6 +8,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::os::unix::net::UnixStream;
+use std::thread;
 use std::time::Instant;
 use tempfile::TempDir;
 use totem_core::config::{Host, Mode};

@@ -5,6 +5,7 @@ use crate::desk::Desk;
 use crate::guard::Guard;
 use crate::priority;
 use crate::ring::RingError;
+use crate::threads;
 use crate::transport::{Transport, random};
 use agents::native::Registry;
 use agents::process::Places;
@@ -14,7 +15,6 @@ use std::future::Future;
 use std::io;
 use std::path::PathBuf;
 use std::pin::Pin;
-use std::thread;
 use std::time::Duration;
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
@@ -188,7 +188,7 @@ impl Embedded {
             let work = move || {
                 let _ = end.send(self.work(Box::pin(stop), gone));
             };
-            thread::Builder::new().name("node".to_owned()).spawn(work).map_err(DriveError::Sockets)?;
+            threads::spawn("node", work).map_err(DriveError::Sockets)?;
             ended.await.unwrap_or_else(|_| Err(DriveError::Sockets(io::Error::other("the node's thread has panicked"))))
         }
     }

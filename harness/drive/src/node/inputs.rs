@@ -5,6 +5,7 @@
 
 use super::disk::{is_of_disk, words};
 use crate::priority;
+use crate::threads;
 use bzip2::Compression;
 use bzip2::write::BzEncoder;
 use harness_node::{SavedInput, Series};
@@ -13,7 +14,6 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
-use std::thread;
 
 /// The most inputs that wait for the disk.
 const WAITING: usize = 16;
@@ -51,7 +51,7 @@ impl Inputs {
                 failing = saved.is_err();
             }
         };
-        thread::Builder::new().name("inputs".to_owned()).spawn(write)?;
+        threads::spawn("inputs", write)?;
         Ok(Inputs { folder: folder.to_owned(), next, waiting })
     }
 

@@ -16,6 +16,7 @@ use crate::desk::Desk;
 use crate::ipc::{self, Sockets};
 use crate::queues::{self, Backlog, Ordered, Orders};
 use crate::ring::RingError;
+use crate::threads;
 use crate::transport::Transport;
 use crate::turn::{self, Attention, Driver};
 use crate::{keys, priority};
@@ -178,7 +179,7 @@ impl Ring {
                 Err(error) => ring.tell(Said::Failed(io::Error::other(error))),
             }
         };
-        let thread = thread::Builder::new().name("ring".to_owned()).spawn(run)?;
+        let thread = threads::spawn("ring", run)?;
         ready.await.unwrap_or_else(|_| Err(io::Error::other("the ring's loop has not started")))?;
         Ok(Ring { orders, said, shared, thread: Some(thread) })
     }

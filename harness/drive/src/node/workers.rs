@@ -2,6 +2,7 @@
 
 use super::Disk;
 use crate::priority;
+use crate::threads;
 use harness_node::{Done, Persist, Work};
 use std::collections::VecDeque;
 use std::io;
@@ -42,7 +43,7 @@ impl Writer {
                 let _ = tell.send(written);
             }
         };
-        thread::Builder::new().name("disk".to_owned()).spawn(work)?;
+        threads::spawn("disk", work)?;
         Ok(Writer { writes: Some(writes), results })
     }
 

@@ -11,8 +11,6 @@
 //! program that speaks only format 1 leaves both parts empty, and passes over what is in them.
 
 use crate::transport::random;
-use aes_gcm_siv::aead::Aead;
-use aes_gcm_siv::{Aes256GcmSiv, KeyInit};
 use sha2::{Digest, Sha256};
 use snow::{Builder, StatelessTransportState};
 use std::io;
@@ -22,6 +20,7 @@ use thiserror::Error;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use totem_core::link::Siv;
 
 /// A shorter file is hardly meant to be a key.
 const SHORTEST_KEY: usize = 16;
@@ -147,14 +146,14 @@ pub(crate) enum HandshakeError {
 /// Seals the content of packets, in format 2.
 #[derive(Clone)]
 struct Inside {
-    cipher: Aes256GcmSiv,
+    cipher: Siv,
     /// Whether this side has connected.
     connected: bool,
 }
 
 impl Inside {
     fn new(key: &[u8; 32], connected: bool) -> Inside {
-        Inside { cipher: Aes256GcmSiv::new(key.into()), connected }
+        Inside { cipher: Siv::new(key), connected }
     }
 
     fn nonce(by_connected: bool, number: u64) -> [u8; 12] {
@@ -166,12 +165,12 @@ impl Inside {
 
     fn seal(&self, number: u64, clear: &[u8]) -> io::Result<Vec<u8>> {
         let nonce = Self::nonce(self.connected, number);
-        self.cipher.encrypt(&nonce.into(), clear).map_err(|_| invalid("cannot be encrypted"))
+        self.cipher.seal(nonce, &[], clear).ok_or_else(|| invalid("cannot be encrypted"))
     }
 
     fn open(&self, number: u64, sealed: &[u8]) -> io::Result<Vec<u8>> {
         let nonce = Self::nonce(!self.connected, number);
-        self.cipher.decrypt(&nonce.into(), sealed).map_err(|_| invalid("an altered packet"))
+        self.cipher.open(nonce, &[], sealed).ok_or_else(|| invalid("an altered packet"))
     }
 }
 

@@ -79,8 +79,8 @@ impl Services {
         self.writing.retain(|_, writer| matches!(writer, Writer::Client(_) | Writer::Tool { .. }));
         let leaving = self.controller.status().shutting_down;
         self.syncing = None;
-        self.controller = Controller::new(self.config.identity(), now);
-        self.attributes = Attributes::new(self.config.id, &self.config.name, Duration::ZERO, now);
+        *self.controller = Controller::new(self.config.identity(), now);
+        *self.attributes = Attributes::new(self.config.id, &self.config.name, Duration::ZERO, now);
         self.controller.set_nodes(self.config.whole_cluster());
         self.controller.set_calendar(now, self.config.epoch + now, self.planning.utc_offset);
         self.speak_pacemaker();

@@ -112,7 +112,7 @@ impl Member {
         // First, so that whoever sees this member in the services' group knows what it can do. [SV-18.1] rule 1
         let signals = self.join(GroupName::new([group.as_bytes(), b".lead"].concat())?)?;
         let connection = self.join(group.clone())?;
-        self.lead = Some(Box::new(Lead {
+        *self.lead = Some(Box::new(Lead {
             group: (connection, group),
             members: SortedMap::new(),
             signals,
@@ -181,7 +181,7 @@ impl Member {
 
     /// Looks at an output of the groups before the services do. Returns it, unless it is only for the short way.
     pub(super) fn screen(&mut self, output: Output) -> Option<Output> {
-        let Some(lead) = &mut self.lead else { return Some(output) };
+        let Some(lead) = &mut *self.lead else { return Some(output) };
         match &output {
             Output::Group(GroupChange { to, members, .. }) if *to == lead.signals => {
                 lead.knowing = members.iter().map(|member| member.node).collect();
@@ -232,12 +232,12 @@ impl Member {
 
     /// The services' view ends here. They get all that this member has confirmed, and it confirms nothing more. [SV-18.3]
     pub(super) fn end_term(&mut self) {
-        let Some(lead) = &mut self.lead else { return };
+        let Some(lead) = &mut *self.lead else { return };
         let open = lead.open().is_some();
         let Some((term, _)) = lead.term.take().filter(|_| open) else { return };
         self.tell_services(self.node(), Signal::Cut(term.name).encoded());
         for step in term.end() {
-            if let (Step::Deliver(from, message), Some(lead)) = (step, &mut self.lead) {
+            if let (Step::Deliver(from, message), Some(lead)) = (step, &mut *self.lead) {
                 lead.counts.unsettled += 1;
                 self.tell_services(from, message);
             }
@@ -245,7 +245,7 @@ impl Member {
     }
 
     fn tell_services(&mut self, from: NodeId, payload: Bytes) {
-        let Some(lead) = &self.lead else { return };
+        let Some(lead) = &*self.lead else { return };
         let ((to, group), (ring, seq)) = (lead.group.clone(), self.place);
         let pid = lead.members.get(&from).copied().unwrap_or_default();
         self.outputs.push_back(Output::Message { to, group, from, pid, ring, seq, payload });

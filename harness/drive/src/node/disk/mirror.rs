@@ -4,6 +4,7 @@
 //! configuration at its next start. A thread of its own writes the copy, so no change waits for it.
 
 use super::format::remove;
+use crate::threads;
 use cib_core::replica::store::{FILE, SIGNATURE, first_files};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File};
@@ -48,7 +49,7 @@ impl Mirror {
         }
         let (wake, woken) = mpsc::sync_channel(1);
         let (running, ended) = mpsc::channel();
-        thread::Builder::new().name("mirror".to_owned()).spawn(move || {
+        threads::spawn("mirror", move || {
             crate::priority::ordinary();
             places.follow(&woken, &tell);
             drop(running);

@@ -14,14 +14,15 @@ use super::{Ask, Driver};
 use crate::control::errand::{Errand, Finding, Round};
 use crate::control::{Question, Reply};
 use crate::priority;
+use crate::threads;
 use bytes::Bytes;
 use runner::Runner;
 use serde::{Deserialize, Serialize};
 use sorted_runs::{SortedMap, SortedSet};
+use std::io;
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
-use std::{io, thread};
 use tokio::sync::oneshot;
 use totem_core::groups::GroupName;
 
@@ -76,7 +77,7 @@ impl Driver<'_> {
         let last = crate::transport::random()?.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
         ring.join();
         let office = Office { me, runner: Runner::new(conf, ring, node), open: SortedMap::new(), last };
-        thread::Builder::new().name("errands".to_owned()).spawn(move || office.run(&inputs))?;
+        threads::spawn("errands", move || office.run(&inputs))?;
         self.errands = Some(Errands(give));
         Ok(())
     }

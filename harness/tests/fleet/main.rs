@@ -1,20 +1,19 @@
 //! Members of a fleet on loopback, in one process and as processes of their own.
+//!
+//! These tests wait for real timers nine tenths of the time. So they are a program of their own, which runs more of them at once than a small machine has cores.
 
-#![cfg(feature = "drive")]
-
-#[path = "fleet/production.rs"]
 mod production;
-#[path = "fleet/starved.rs"]
 mod starved;
 
 use agents::native::{Agent, Context, Progress};
 use agents::standard::ExitStatus;
 use harness::fleet::{self, Bytes, Config, Fleet, Outcome, Placement, Refusal, Snapshot, State, Token};
+use libtest_mimic::{Arguments, Trial};
 use starved::unless_starved;
 use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, UdpSocket};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, channel};
@@ -28,6 +27,51 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const LONG: Duration = Duration::from_secs(3);
 
 const SECRET: [u8; 32] = [7; 32];
+
+/// Tests that run side by side, unless `--test-threads` says otherwise.
+const AT_ONCE: usize = 8;
+
+macro_rules! trials {
+    ($($test:path,)*) => {
+        vec![$(Trial::test(stringify!($test), || {
+            $test();
+            Ok(())
+        })),*]
+    };
+}
+
+fn main() -> ExitCode {
+    // The longest come first. One that is missing here is reported as dead code.
+    let trials = trials![
+        two_of_three_begin_although_the_third_is_not_there_yet,
+        without_the_others_nothing_changes,
+        a_list_changes_from_process_to_process,
+        members_come_and_go_while_it_runs,
+        production::names_are_waited_for_and_followed,
+        a_process_with_a_wrong_list_fits_in_and_costs_no_turn,
+        the_others_confirm_a_turn_while_they_are_there,
+        production::a_hundred_watch_and_three_decide,
+        production::who_waits_says_who_holds_it,
+        who_is_not_listed_stays_out_and_both_sides_say_so,
+        one_at_a_time_is_the_one_and_hands_over_when_it_resigns,
+        production::who_cannot_act_says_who_is_missing_and_whose_secret_differs,
+        a_slow_state_costs_no_membership,
+        a_member_that_is_dropped_hands_over_at_once,
+        production::a_state_that_takes_its_time_holds_up_nothing_else,
+        a_map_is_the_same_everywhere,
+        what_was_done_survives_the_end_of_all_members,
+        the_secret_changes_without_an_interruption,
+        after_the_loss_of_a_majority_the_rest_goes_on_when_told,
+        a_placed_service_runs_where_the_rules_want_it,
+        the_example_goes_on_in_another_process_when_one_is_killed,
+        the_example_of_the_map_runs_to_its_end,
+        production::refusals_name_their_limits,
+        production::members_find_each_other_behind_one_name,
+    ];
+    let mut arguments = Arguments::from_args();
+    arguments.test_threads.get_or_insert(AT_ONCE);
+    libtest_mimic::run(&arguments, trials).exit_code()
+}
 
 /// Three ports after each other that nobody uses, without the number before them. No two tests get the same.
 fn port() -> u16 {
@@ -78,7 +122,6 @@ async fn puts(fleet: &Fleet, value: &str) -> bool {
     matches!(done, Ok(Outcome::Done { .. }))
 }
 
-#[test]
 fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
     unless_starved(async || {
         let fleets = three().await;
@@ -111,7 +154,6 @@ fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
 }
 
 /// Before something that cannot be undone, the others say whether it is still this member's turn.
-#[test]
 fn the_others_confirm_a_turn_while_they_are_there() {
     unless_starved(async || {
         let [one, two, three] = three().await;
@@ -127,7 +169,7 @@ fn the_others_confirm_a_turn_while_they_are_there() {
     });
 }
 
-#[tokio::test]
+#[tokio::main(flavor = "current_thread")]
 async fn a_map_is_the_same_everywhere() {
     let fleets = three().await;
     let [one, two, three] = fleets.each_ref().map(|fleet| fleet.map("prices"));
@@ -147,7 +189,7 @@ async fn a_map_is_the_same_everywhere() {
     assert_eq!(other, None, "maps have nothing in common");
 }
 
-#[tokio::test]
+#[tokio::main(flavor = "current_thread")]
 async fn without_the_others_nothing_changes() {
     let members = members(port());
     let fleet = Fleet::join(Config::new("n1").members(members)).await.unwrap();
@@ -157,7 +199,7 @@ async fn without_the_others_nothing_changes() {
     assert!(timeout(Duration::from_secs(2), seat.turn()).await.is_err());
 }
 
-#[tokio::test]
+#[tokio::main(flavor = "current_thread")]
 async fn what_was_done_survives_the_end_of_all_members() {
     let (members, folder) = (members(port()), tempfile::tempdir().unwrap());
     let start = |n: usize| {
@@ -183,7 +225,6 @@ async fn what_was_done_survives_the_end_of_all_members() {
     }
 }
 
-#[test]
 fn a_member_that_is_dropped_hands_over_at_once() {
     unless_starved(async || {
         let [one, two, _three] = three().await;
@@ -198,7 +239,6 @@ fn a_member_that_is_dropped_hands_over_at_once() {
     });
 }
 
-#[test]
 fn members_come_and_go_while_it_runs() {
     unless_starved(async || {
         let port = port();
@@ -240,7 +280,6 @@ fn members_come_and_go_while_it_runs() {
     });
 }
 
-#[test]
 fn the_secret_changes_without_an_interruption() {
     unless_starved(async || {
         let members = members(port());
@@ -262,7 +301,7 @@ fn the_secret_changes_without_an_interruption() {
     });
 }
 
-#[tokio::test]
+#[tokio::main(flavor = "current_thread")]
 async fn after_the_loss_of_a_majority_the_rest_goes_on_when_told() {
     let [one, two, three] = three().await;
     assert!(puts(&one, "kept").await);
@@ -286,7 +325,6 @@ async fn keeps(fleet: &Fleet) -> tokio::task::JoinHandle<()> {
     })
 }
 
-#[test]
 fn a_process_with_a_wrong_list_fits_in_and_costs_no_turn() {
     unless_starved(async || {
         let port = port();
@@ -317,7 +355,6 @@ fn a_process_with_a_wrong_list_fits_in_and_costs_no_turn() {
     });
 }
 
-#[test]
 fn who_is_not_listed_stays_out_and_both_sides_say_so() {
     unless_starved(async || {
         let port = port();
@@ -341,7 +378,6 @@ fn who_is_not_listed_stays_out_and_both_sides_say_so() {
     });
 }
 
-#[test]
 fn a_list_changes_from_process_to_process() {
     unless_starved(async || {
         let port = port();
@@ -380,7 +416,7 @@ fn a_list_changes_from_process_to_process() {
     });
 }
 
-#[tokio::test]
+#[tokio::main(flavor = "current_thread")]
 async fn two_of_three_begin_although_the_third_is_not_there_yet() {
     let (members, folder) = (members(port()), tempfile::tempdir().unwrap());
     let start = |n: usize| {
@@ -418,7 +454,6 @@ impl State for Slow {
     }
 }
 
-#[test]
 fn a_slow_state_costs_no_membership() {
     unless_starved(async || {
         let silence = Duration::from_secs(2);
@@ -455,7 +490,7 @@ impl Agent for Job {
     }
 }
 
-#[tokio::test]
+#[tokio::main(flavor = "current_thread")]
 async fn a_placed_service_runs_where_the_rules_want_it() {
     let (members, folder) = (members(port()), tempfile::tempdir().unwrap());
     let running = [0, 1, 2].map(|_| Arc::new(AtomicUsize::new(0)));
@@ -497,7 +532,6 @@ fn example(name: &str, arguments: &[&str]) -> Example {
     Example(child, told)
 }
 
-#[test]
 fn the_example_goes_on_in_another_process_when_one_is_killed() {
     let port = port().to_string();
     let mut processes = ["n1", "n2", "n3"].map(|name| Some(example("exactly_one", &[name, &port])));
@@ -519,7 +553,6 @@ fn the_example_goes_on_in_another_process_when_one_is_killed() {
     }
 }
 
-#[test]
 fn the_example_of_the_map_runs_to_its_end() {
     unless_starved(async || {
         let mut process = example("replicated_map", &[&port().to_string()]);
