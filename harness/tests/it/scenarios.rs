@@ -102,7 +102,14 @@ fn broken_rules_are_found() {
             stable_at_end: true,
             ..RunOptions::default()
         };
-        let found = (0..400).find(|&seed| {
+        // The search begins at a seed that is known to show it, and goes on if that one does not.
+        let known = match name {
+            "acknowledge-early" => 8,
+            "recover-unfenced" => 6,
+            "start-anywhere" => 36,
+            _ => 0,
+        };
+        let found = (known..400).chain(0..known).find(|&seed| {
             let outcome = scenario.run(seed, &options).expect("a valid scenario");
             outcome.broken.is_some_and(|b| b.invariant == Some(mutation.breaks()))
         });

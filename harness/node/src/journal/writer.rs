@@ -15,8 +15,10 @@ use std::time::Duration;
 const WAITING: usize = 16 * 1024;
 /// The most entries that are written at a time.
 const AT_ONCE: usize = 1024;
-/// How long to wait before a failed write is tried again.
-const AGAIN: Duration = Duration::from_secs(5);
+/// How long to wait before a failed write is tried again. Tests wait less.
+const AGAIN: Duration = Duration::from_millis(if cfg!(test) { 200 } else { 5000 });
+/// How long a flush waits.
+const FLUSH: Duration = Duration::from_secs(5);
 /// How long a node that ends waits for its last entries.
 const LAST: Duration = Duration::from_secs(1);
 /// How many bytes at the end of a file are read to find its last entry.
@@ -104,7 +106,7 @@ impl Writer {
 
     /// Waits until all entries are written, for five seconds at most.
     pub fn flush(&self) {
-        self.flush_within(AGAIN);
+        self.flush_within(FLUSH);
     }
 
     fn flush_within(&self, patience: Duration) {
