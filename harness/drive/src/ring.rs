@@ -186,7 +186,7 @@ impl RingDriver {
     /// ready.
     ///
     /// # Errors
-    /// If waiting fails or the ring sequence cannot be made durable.
+    /// If waiting fails or the ring sequence cannot be written.
     pub fn turn(
         &mut self,
         wait: Option<Duration>,
@@ -239,7 +239,7 @@ impl RingDriver {
     /// Carries out what calls to the member have caused, without waiting for anything.
     ///
     /// # Errors
-    /// If the ring sequence cannot be made durable.
+    /// If the ring sequence cannot be written.
     pub fn carry_out(&mut self, tell: &mut impl FnMut(Output)) -> Result<(), RingError> {
         let (mut caller, transport) = self.caller(None, &[], tell);
         turn::carry_out(&mut caller, transport)
