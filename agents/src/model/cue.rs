@@ -45,7 +45,7 @@ pub struct Cue {
     pub node: Option<String>,
     /// Of this resource (or fence device).
     pub resource: Option<String>,
-    /// In this action.
+    /// In this action. `recurring` matches every action that has an interval.
     pub action: Option<String>,
     /// Not before this instant.
     pub from: Duration,
@@ -103,7 +103,7 @@ impl Cue {
         let is = |wanted: &Option<String>, value: &str| wanted.as_deref().is_none_or(|w| w == value);
         is(&self.node, node)
             && is(&self.resource, &call.resource)
-            && is(&self.action, &call.action)
+            && (is(&self.action, &call.action) || (call.interval_ms > 0 && is(&self.action, "recurring")))
             && now >= self.from
             && self.until.is_none_or(|until| now < until)
             && self.times != Some(0)

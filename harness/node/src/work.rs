@@ -34,6 +34,17 @@ enum Outcome {
     Query { number: u64, reply: Reply },
 }
 
+impl Done {
+    /// The plan that a scheduler run has made.
+    #[doc(hidden)]
+    pub fn plan(&mut self) -> Option<&mut Plan> {
+        match &mut self.0 {
+            Outcome::Schedule { plan, .. } => plan.as_mut().as_mut().ok(),
+            Outcome::Query { .. } => None,
+        }
+    }
+}
+
 impl Work {
     /// The result to pass on if the computation panicked, so that the cluster, or the client that asked, is told instead of waiting for ever.
     pub fn given_up(&self) -> Done {

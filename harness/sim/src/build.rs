@@ -105,6 +105,7 @@ pub struct Builder {
     drift_ppm: i64,
     details: bool,
     mutation: Option<check::Mutation>,
+    pub(super) bug: Option<super::Bug>,
     marks_until: Option<Duration>,
     stored: Vec<(String, String)>,
     feature_sets: Vec<(String, String)>,
@@ -146,6 +147,7 @@ impl Builder {
             drift_ppm: 100,
             details: false,
             mutation: None,
+            bug: None,
             marks_until: None,
             stored: Vec::new(),
             feature_sets: Vec::new(),
@@ -632,6 +634,7 @@ impl Builder {
             observer: observe::Observer::default(),
             world_changes: 0,
             check,
+            bug: self.bug,
             steps: 0,
         };
         for node in 0..simulation.hosts.len() {

@@ -4,17 +4,18 @@ use super::NodeIx;
 use super::equal_copies::EqualCopies;
 use super::flight::Flights;
 use super::host::Host;
+use super::instances::{Active, Instances, activates};
 use super::joins::Joins;
+use super::marks::{self, Epoch, Marks};
 use super::pacemaker::Strictness;
 use super::plans::Plans;
 use super::starts::Starts;
 use super::steady::Steady;
 use super::total_order::TotalOrder;
-use agents::model::Role;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::{Node, Order};
 use policy_core::coordinator::controller::{Event, State};
-use sorted_runs::{SortedMap, SortedSet};
+use sorted_runs::SortedSet;
 use std::time::Duration;
 use totem_core::member;
 
@@ -88,13 +89,13 @@ const SETTLING: Duration = Duration::from_secs(3);
 #[derive(Debug)]
 pub(super) struct Checker {
     pub(super) violations: Vec<Violation>,
-    /// Primitives that may run only once.
-    single: SortedSet<String>,
-    fencing: bool,
+    instances: Instances,
+    /// The coordinator and the version of the configuration that the limits of instances were read from.
+    limits_from: Option<(NodeIx, Epoch)>,
     ring_since: Vec<Duration>,
     fenced: Vec<bool>,
     fenced_remotes: SortedSet<String>,
-    marks: SortedSet<u64>,
+    pub(super) marks: Marks,
     copies: EqualCopies,
     pub(super) order: TotalOrder,
     pub(super) flights: Flights,
@@ -111,14 +112,16 @@ pub(super) struct Checker {
 
 impl Checker {
     pub(super) fn new(cib: &Document, nodes: &[String]) -> Self {
+        let mut instances = Instances::default();
+        instances.configure(cib, calendar(Duration::ZERO));
         Checker {
             violations: Vec::new(),
-            single: single_primitives(cib),
-            fencing: has_fencing(cib),
+            instances,
+            limits_from: None,
             ring_since: vec![Duration::ZERO; nodes.len()],
             fenced: vec![false; nodes.len()],
             fenced_remotes: SortedSet::new(),
-            marks: SortedSet::new(),
+            marks: Marks::default(),
             copies: EqualCopies::new(nodes.len(), history_size(cib, nodes.len())),
             order: TotalOrder::default(),
             flights: Flights::default(),
@@ -165,15 +168,6 @@ impl Checker {
         self.starts.down(node, name);
     }
 
-    /// A write of an operator was acknowledged, so from now on it must be kept.
-    pub(super) fn acknowledged(&mut self, number: u64) {
-        self.marks.insert(number);
-    }
-
-    pub(super) fn marks(&self) -> impl Iterator<Item = u64> + '_ {
-        self.marks.iter().copied()
-    }
-
     pub(super) fn down(&mut self, now: Duration, node: NodeIx, name: &str) {
         self.copies.down(node);
         self.strictness.down(node);
@@ -182,7 +176,14 @@ impl Checker {
     }
 
     /// Checks the step invariants on an event of a controller.
-    pub(super) fn hear(&mut self, now: Duration, at: NodeIx, name: &str, event: &Event) {
+    pub(super) fn hear(&mut self, now: Duration, at: NodeIx, host: &Host, event: &Event) {
+        if let (Event::Initiating { task, .. }, Some(node)) = (event, host.node())
+            && activates(task)
+            && self.limits_from.replace((at, marks::epoch(node))) != self.limits_from
+        {
+            self.instances.configure(node.cib(), calendar(now));
+        }
+        let name = &host.name;
         if let Some(text) = self.starts.hear(at, name, event) {
             self.broken(now, 6, text);
         }
@@ -221,21 +222,12 @@ impl Checker {
         }
     }
 
-    /// Invariant 10: a healthy node keeps its services. Invariant 3: a resource that may run only once runs only once.
-    pub(super) fn instances(&mut self, now: Duration, seen: &SortedMap<(String, String), Role>) {
+    /// Invariant 10: a healthy node keeps its services. Invariant 3: no resource exceeds its limits.
+    pub(super) fn instances(&mut self, now: Duration, before: &Active, seen: &Active) {
         if let Some(text) = self.steady.instances(now, seen) {
             self.broken(now, 10, text);
         }
-        if !self.fencing {
-            return;
-        }
-        let mut nodes: SortedMap<&str, Vec<&str>> = SortedMap::new();
-        for (resource, node) in seen.keys() {
-            nodes.entry(resource).or_default().push(node);
-        }
-        let twice = nodes.into_iter().find(|(r, n)| n.len() > 1 && self.single.contains(*r));
-        if let Some((resource, nodes)) = twice {
-            let text = format!("{resource} runs on {} at once", nodes.join(" and "));
+        if let Some(text) = self.instances.check(before, seen) {
             self.broken(now, 3, text);
         }
     }
@@ -303,12 +295,19 @@ impl Checker {
 
     /// Invariant 2: on a node that stays up, the version never goes back, and two copies of the same version are equal.
     pub(super) fn copies(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
-        if hosts[at].node().is_some_and(|node| check.keeps_copies(node))
+        let Some(node) = hosts[at].node() else { return };
+        check.marks.look(node);
+        if check.keeps_copies(node)
             && let Some(text) = check.copies.look(hosts, at)
         {
             check.broken(now, 2, text);
         }
     }
+}
+
+/// A virtual time in seconds since 1970.
+pub(super) fn calendar(now: Duration) -> i64 {
+    (super::build::EPOCH + now.as_secs()).cast_signed()
 }
 
 /// How many histories the status will have: one for each resource on each node.
@@ -335,33 +334,4 @@ pub(super) fn switches(cib: &Document) -> Vec<String> {
 fn resources(cib: &Document) -> impl Iterator<Item = XmlNode> + '_ {
     let top = cib.path(cib.root(), &["configuration", "resources"]);
     top.into_iter().flat_map(|t| cib.descendants(t)).filter(|&n| cib.name(n) == "primitive")
-}
-
-fn single_primitives(cib: &Document) -> SortedSet<String> {
-    let in_clone = |n: XmlNode| {
-        let mut up = cib.parent(n);
-        while let Some(p) = up {
-            if matches!(cib.name(p), "clone" | "master" | "bundle") {
-                return true;
-            }
-            up = cib.parent(p);
-        }
-        false
-    };
-    resources(cib)
-        .filter(|&n| !in_clone(n) && cib.attr(n, "class") != Some("stonith"))
-        .filter_map(|n| cib.id(n))
-        .map(str::to_owned)
-        .collect()
-}
-
-/// Fence devices are configured and fencing is not switched off.
-fn has_fencing(cib: &Document) -> bool {
-    let device = resources(cib).any(|n| cib.attr(n, "class") == Some("stonith"));
-    let off =
-        cib.path(cib.root(), &["configuration", "crm_config"]).into_iter().flat_map(|t| cib.descendants(t)).any(|n| {
-            matches!(cib.attr(n, "name"), Some("stonith-enabled" | "fencing-enabled"))
-                && matches!(cib.attr(n, "value"), Some("false" | "no" | "off" | "0"))
-        });
-    device && !off
 }

@@ -158,7 +158,7 @@ impl Simulation {
         let Some(ended) = self.world.finish(self.now, &name, run) else { return };
         let exit = match &mut self.hosts[at].tampering {
             Some(tampering) => tampering.run_ends(run, ended.exit),
-            None => Some(ended.exit),
+            None => Some(super::Bug::report(self.bug, ended.exit)),
         };
         self.check.flights.run_ends(self.now, &name, run);
         self.watch_resources();
@@ -360,6 +360,7 @@ impl Simulation {
             Event::Mend(stretch) => self.stretch(&stretch, &text, Network::mend_pair),
             Event::Die(name) => self.on_node(&name, &text, |s, at| s.end_software(at)),
             Event::Erase(name) => self.on_node(&name, &text, |s, at| {
+                s.check.marks.erased(s.hosts[at].config.id);
                 s.hosts[at].disk.erase();
                 s.hosts[at].other_files.erase();
                 #[cfg(feature = "programs")]

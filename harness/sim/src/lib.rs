@@ -120,7 +120,8 @@
 //!
 //! [`Builder::faults`] draws random faults from the seed, and [`Builder::ordinary`] the small things that happen around a healthy cluster. [`scenario`] reads
 //! descriptions from text, [`run`] runs and judges them, [`shrink`] shortens the events of a failure, and [`story`] turns them into text again. This feature
-//! needs no tokio.
+//! needs no tokio. [`Script::swarm`](scenario::Script::swarm) draws the whole cluster from the seed, and
+//! [`Script::minimize`](scenario::Script::minimize) shrinks it.
 //!
 //! Every run checks the safety invariants, from the public status of nodes only: the order of all messages ([`evs`]), equal copies of the CIB that keep
 //! acknowledged writes, no resource running twice, one coordinator, a stable cluster after repair ([`Simulation::unsettled`]), nothing started on nodes
@@ -135,6 +136,7 @@ pub mod behaviour;
 
 mod alarms;
 mod availability;
+mod bugs;
 mod build;
 mod check;
 mod clock;
@@ -146,9 +148,12 @@ mod faults;
 mod flight;
 mod happen;
 mod host;
+mod instances;
 mod joins;
 mod known;
 mod losses;
+mod marks;
+mod minimize;
 mod network;
 mod observe;
 mod ordinary;
@@ -170,10 +175,12 @@ mod snapshots;
 mod starts;
 mod steady;
 mod story;
+mod swarm;
 mod tampering;
 mod total_order;
 mod trial;
 
+pub use bugs::Bug;
 pub use build::{BuildError, Builder};
 pub use check::{Mutation, Violation};
 pub use clock::Clock;
@@ -310,6 +317,7 @@ pub struct Simulation {
     lines: Vec<Line>,
     details: bool,
     check: check::Checker,
+    bug: Option<Bug>,
     observer: observe::Observer,
     /// The test's own agents, and the things outside the cluster that they use.
     own: Vec<own::Maker>,
@@ -433,7 +441,10 @@ impl Simulation {
                 self.happen(*scheduled.what);
             }
             Next::Node(node) => self.wakes(node),
-            Next::Remote(remote) => self.with_remote(remote, |r, now| r.handle_timeout(now)),
+            Next::Remote(remote) => {
+                self.check.wakes(self.now, &self.remotes[remote].name);
+                self.with_remote(remote, |r, now| r.handle_timeout(now));
+            }
             #[cfg(feature = "programs")]
             Next::Program(node) => self.programs_wake(node, end),
         }

@@ -1,7 +1,9 @@
 //! Observes nodes from outside: writes the timeline, and checks conditions.
 
-use super::check::Checker;
+use super::check::{Checker, calendar};
 use super::host::Power;
+use super::instances;
+use super::marks::{self, Mark};
 use super::scenario::Condition;
 use super::{Kind, NodeIx, Simulation};
 use agents::model::Role;
@@ -51,14 +53,13 @@ impl Simulation {
             self.check.ring_changed(at, self.now);
         }
         if let Event::Controller(event) = event {
-            self.check.hear(self.now, at, &self.hosts[at].name, event);
+            self.check.hear(self.now, at, &self.hosts[at], event);
         }
         match event {
             // The order is checked in Metronome's own group, of which Pacemakers are no members.
             Event::Order(order) if self.hosts[at].is_pacemaker => return self.check.order.observe_outsider(at, order),
             Event::Order(order) => return self.check.ordered(self.now, at, order),
-            // Changes that no majority of disks holds can be lost: where a minority may continue, or the disk of a member is full.
-            Event::Acknowledged { number, ok: true } if self.majority_stores(at) => self.check.acknowledged(*number),
+            Event::Acknowledged { number, ok: true } => self.acknowledged(at, *number),
             Event::Group { joined, .. } if joined.contains(&self.hosts[at].config.id) => self.check.order.joined(at),
             _ => {}
         }
@@ -77,17 +78,30 @@ impl Simulation {
         self.note(Some(at), kind, text);
     }
 
-    /// Whether most nodes are in the group of this one, and have not told it that they cannot store.
-    fn majority_stores(&self, at: NodeIx) -> bool {
-        let Some(node) = self.hosts[at].node() else { return false };
-        if !self.check.keeps_copies(node) {
-            return false;
-        }
+    /// A node has acknowledged a mark. Those in its group have stored it, unless they have told it that they cannot.
+    fn acknowledged(&mut self, at: NodeIx, number: u64) {
+        let Some(node) = self.hosts[at].node().filter(|node| self.check.keeps_copies(node)) else { return };
         let failures = node.attributes().get(DISK_FAILURE).map(|attribute| &attribute.values);
         let fails =
             |name: &str| failures.and_then(|of| of.get(&name.to_lowercase())).is_some_and(|v| v.value.is_some());
         let storing = self.hosts.iter().filter(|host| node.group().contains(&host.config.id) && !fails(&host.name));
-        storing.count() * 2 > self.hosts.len()
+        let stored_by: Vec<u32> = storing.map(|host| host.config.id).collect();
+        let in_every_quorum = stored_by.len() * 2 > self.hosts.len() && !self.minority_may_write(node.cib());
+        self.check.marks.acknowledged(number, Mark { epoch: marks::epoch(node), stored_by, in_every_quorum });
+    }
+
+    /// Whether the cluster is configured to go on with fewer than half of its nodes.
+    fn minority_may_write(&self, cib: &Document) -> bool {
+        let by_quorum = self.corosync.quorum.iter().any(|(key, value)| {
+            matches!(
+                (&**key, &**value),
+                ("last_man_standing" | "allow_downscale", "1") | ("device.net.algorithm", "lms")
+            )
+        });
+        let mut options =
+            cib.path(cib.root(), &["configuration", "crm_config"]).into_iter().flat_map(|top| cib.descendants(top));
+        by_quorum
+            || options.any(|n| cib.attr(n, "name").zip(cib.attr(n, "value")) == Some(("no-quorum-policy", "ignore")))
     }
 
     fn is_dc(&self, at: NodeIx) -> bool {
@@ -167,7 +181,7 @@ impl Simulation {
             }
         }
         let now = self.now;
-        self.check.instances(now, &seen);
+        self.check.instances(now, &before, &seen);
         self.observer.instances = seen;
         self.watch_guests();
     }
@@ -251,10 +265,7 @@ impl Simulation {
     /// Marks that were acknowledged but are not in the coordinator's CIB. Meaningful only when the cluster is stable.
     fn lost_marks(&self) -> Vec<u64> {
         let Some(dc) = self.hosts.iter().filter_map(|h| h.node()).find(|n| n.is_dc()) else { return Vec::new() };
-        let cib = dc.cib();
-        let marks = cib.path(cib.root(), &["configuration", "crm_config"]).and_then(|c| cib.find_id(c, "marks"));
-        let held = |number: &u64| marks.is_some_and(|m| cib.find_id(m, &format!("mark-{number}")).is_some());
-        self.check.marks().filter(|n| !held(n)).collect()
+        self.check.marks.lost(dc.cib(), dc.group())
     }
 
     /// Whether all nodes that are up have one coordinator, which is idle and has nothing left to do.
@@ -301,7 +312,7 @@ impl Simulation {
         if copies.collect::<SortedSet<u64>>().len() > 1 {
             return Some((2, "copies of the CIB differ at the end".to_owned()));
         }
-        if let Some(text) = self.untrue_status() {
+        if let Some(text) = self.untrue_status().or_else(|| self.unnoticed_instance()) {
             return Some((5, text));
         }
         let alive = (0..self.hosts.len()).filter(|&i| self.hosts[i].node.is_some() && self.hosts[i].paused.is_none());
@@ -326,6 +337,19 @@ impl Simulation {
             }
         }
         None
+    }
+
+    /// A configured resource that runs on a node that is online, while the coordinator's CIB has no history of it there, or
+    /// says that it is stopped. Nothing would keep the cluster from starting it a second time.
+    fn unnoticed_instance(&self) -> Option<String> {
+        let cib = self.hosts.iter().filter_map(|h| h.node()).find(|n| n.is_dc())?.cib();
+        let (histories, configured) = (histories(cib), instances::configured(cib, calendar(self.now)));
+        let unnoticed = self.world.instances().find(|i| {
+            histories.get(&(i.resource, i.node)).is_none_or(|entries| last_state(entries) == Some(false))
+                && configured.contains(base_name(i.resource))
+                && self.joined(i.node)
+        })?;
+        Some(format!("{} is running on {}, and the CIB does not know", unnoticed.resource, unnoticed.node))
     }
 
     /// The status display of the coordinator, or of any node that is up.
@@ -356,6 +380,20 @@ impl Simulation {
 /// Whether each resource is active on a node, from its history in the CIB. Only for resources with a recurring monitor on that node. If the last
 /// operation has failed, the state is not known.
 fn active_by_history(cib: &Document) -> SortedMap<(String, String), bool> {
+    let monitored = histories(cib).into_iter().filter(|(_, entries)| entries.iter().any(|e| e.interval > 0));
+    monitored
+        .filter_map(|((id, node), entries)| Some(((id.to_owned(), node.to_owned()), last_state(&entries)?)))
+        .collect()
+}
+
+/// Whether a resource is active after the last operation of a history; `None` if that failed.
+fn last_state(entries: &[Entry<'_>]) -> Option<bool> {
+    let done = entries.iter().filter(|e| e.call_id > 0 && ACTS.contains(&e.operation));
+    done.reduce(|kept, next| if next.is_after(kept) { next } else { kept })?.leaves_active()
+}
+
+/// The histories of all resources but fence devices, by resource and node.
+fn histories(cib: &Document) -> SortedMap<(&str, &str), Vec<Entry<'_>>> {
     let mut found = SortedMap::new();
     let states = cib.path(cib.root(), &["status"]).into_iter().flat_map(|s| cib.children_named(s, "node_state"));
     for state in states {
@@ -366,12 +404,7 @@ fn active_by_history(cib: &Document) -> SortedMap<(String, String), bool> {
             };
             let entries: Vec<Entry<'_>> =
                 cib.children_named(history, "lrm_rsc_op").map(|n| Entry::of(cib, n)).collect();
-            let done = entries.iter().filter(|e| e.call_id > 0 && ACTS.contains(&e.operation));
-            let last = done.reduce(|kept, next| if next.is_after(kept) { next } else { kept });
-            if let Some(active) = last.filter(|_| entries.iter().any(|e| e.interval > 0)).and_then(Entry::leaves_active)
-            {
-                found.insert((resource.to_owned(), node.to_owned()), active);
-            }
+            found.insert((resource, node), entries);
         }
     }
     found

@@ -3,7 +3,7 @@
 //! What one part tells the other, what the disk has stored and what the scheduler has found takes a moment, mostly none and at times milliseconds. So what can
 //! overtake something else on a machine can do so here.
 
-use super::{Kind, NodeIx, Simulation};
+use super::{Bug, Kind, NodeIx, Simulation};
 use agents::standard::{Exit, RunId};
 use harness_node::{
     Asker, Output, Persist, RemoteEvent, Request, RequestError, RingMember, RingOutput, Services, Wish, Work,
@@ -152,7 +152,9 @@ impl Simulation {
         if ring.member().poll_timeout().is_some_and(|due| due <= local) {
             ring.member().handle_timeout(local);
         }
-        services.handle_timeout(local);
+        if self.bug != Some(Bug::IgnoreTimers) {
+            services.handle_timeout(local);
+        }
         self.go_on(at);
     }
 
@@ -181,6 +183,8 @@ impl Simulation {
                 RingOutput::Tell(output) => {
                     if self.hosts[at].is_pacemaker {
                         self.check.pacemaker_hears(self.now, &self.hosts, at, &output);
+                    } else if self.bug.is_some_and(|bug| bug.hides(&output)) {
+                        continue;
                     }
                     self.say(at, Said::Output(output));
                 }
@@ -240,7 +244,7 @@ impl Simulation {
             }
         } else if let Some(ended) = waiting.works.iter().position(|(ends, _)| *ends <= now) {
             let (_, work) = waiting.works.remove(ended);
-            services.handle_done(local, work.perform());
+            services.handle_done(local, Bug::perform(self.bug, work));
         } else if waiting.writing.as_ref().is_some_and(|writing| writing.due <= now) {
             self.go_on_writing(at);
         } else {

@@ -1,8 +1,9 @@
-//! Checks that a coordinator starts nothing on a node whose request to shut down it has seen, nor on one that it has seen in standby
+//! Checks that a coordinator starts, promotes and migrates nothing on a node whose request to shut down it has seen, nor on one that it has seen in standby
 //! ([CT-12.1] I3).
 
 use super::NodeIx;
 use super::host::Host;
+use super::instances::activates;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::Event;
 use sorted_runs::SortedSet;
@@ -45,7 +46,7 @@ impl Starts {
                 self.seen[at].leaving.insert(node.clone());
                 None
             }
-            Event::Initiating { task, operation_key, node, .. } if task == "start" => {
+            Event::Initiating { task, operation_key, node, .. } if activates(task) => {
                 let seen = &mut self.seen[at];
                 if seen.standby.contains(node) {
                     seen.asked.push((node.clone(), operation_key.clone()));

@@ -3,6 +3,7 @@
 //! ```sh
 //! cargo run -p simulate -- harness/scenarios/web.scenario
 //! cargo run --release -p simulate -- sweep --scenario harness/scenarios/web-faults.scenario --faults standard --seeds 0..200
+//! cargo run --release -p simulate -- sweep --swarm --seeds 0..200
 //! ```
 //!
 //! They are commands of `metronome`, too; this program has them without compiling the tools. For simulations in a test, begin at `harness::sim`.
@@ -11,6 +12,7 @@
 #![allow(rustdoc::private_intra_doc_links)]
 
 mod check;
+mod runs;
 mod simulate;
 mod sweep;
 
@@ -23,8 +25,7 @@ pub use sweep::sweep;
 
 use clap::ValueEnum;
 use harness_sim::scenario::Script;
-use harness_sim::{Broken, BuildError, Faults, Mutation, Ordinary, Outcome, RunOptions};
-use std::borrow::Cow;
+use harness_sim::{Broken, BuildError, Faults, Ordinary, Outcome};
 use std::process::ExitCode;
 
 /// Exit code for a wrong command line, scenario or configuration.
@@ -70,31 +71,14 @@ impl FaultMix {
     }
 
     /// The script with what a seed adds to it, apart from [faults](Self::faults).
-    fn script(self, script: &Script, seed: u64) -> Result<Cow<'_, Script>, BuildError> {
+    fn script(self, script: Script, seed: u64) -> Result<Script, BuildError> {
         match self {
-            FaultMix::Ordinary => script.with_day(seed, &Ordinary::for_one()).map(Cow::Owned),
-            FaultMix::Brief => script.with_day(seed, &Ordinary::brief()).map(Cow::Owned),
-            FaultMix::All => script.with_day(seed, &Ordinary::for_all()).map(Cow::Owned),
-            _ => Ok(Cow::Borrowed(script)),
+            FaultMix::Ordinary => script.with_day(seed, &Ordinary::for_one()),
+            FaultMix::Brief => script.with_day(seed, &Ordinary::brief()),
+            FaultMix::All => script.with_day(seed, &Ordinary::for_all()),
+            _ => Ok(script),
         }
     }
-}
-
-/// Reads the name of a rule to break.
-fn rule(text: &str) -> Result<Mutation, String> {
-    let names: Vec<&str> = Mutation::ALL.iter().map(|(name, _)| *name).collect();
-    Mutation::of_name(text).ok_or_else(|| format!("expected one of {}", names.join(", ")))
-}
-
-fn run_options(mix: FaultMix, mutation: Option<Mutation>) -> RunOptions {
-    let faults = mix.faults();
-    let until = matches!(mix, FaultMix::Brief).then_some(std::time::Duration::from_secs(150));
-    RunOptions { stable_at_end: faults.is_some(), faults, until, mutation, ..RunOptions::default() }
-}
-
-fn flags(mix: FaultMix, mutation: Option<Mutation>) -> String {
-    let mutation = mutation.map_or_else(String::new, |m| format!(" --mutation {}", m.name()));
-    format!("{}{mutation}", mix.flag())
 }
 
 /// Describes a broken rule, with its line in the file.

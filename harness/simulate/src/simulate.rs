@@ -1,9 +1,10 @@
 //! `metronome simulate SCENARIO`: runs a scenario once and prints a timeline.
 
-use super::{FaultMix, WRONG, flags, moments_before, place, read_scenario, record, rule, run_options};
+use super::runs::{Runs, mutations};
+use super::{FaultMix, WRONG, moments_before, place, record};
 use clap::Parser;
 use harness_sim::scenario::{Scenario, Script};
-use harness_sim::{Mutation, Outcome, RunOptions};
+use harness_sim::{Outcome, RunOptions};
 use std::process::ExitCode;
 
 /// Runs a scenario in the deterministic simulator: prints what happens, the final status, and whether the expectations held.
@@ -14,7 +15,11 @@ use std::process::ExitCode;
 #[doc(hidden)]
 pub struct Args {
     /// The scenario file
-    scenario: String,
+    #[arg(required_unless_present = "swarm")]
+    scenario: Option<String>,
+    /// Draw the cluster, its operators and its faults from the seed, instead of reading a scenario
+    #[arg(long, conflicts_with_all = ["scenario", "faults"])]
+    swarm: bool,
     /// Seed of all random numbers; the same seed gives the same output [default: the scenario's, or 1]
     #[arg(long)]
     seed: Option<u64>,
@@ -22,8 +27,8 @@ pub struct Args {
     #[arg(long, value_enum, default_value = "none")]
     faults: FaultMix,
     /// Break a rule on purpose, to see that a checker finds it
-    #[arg(long, value_parser = rule, value_name = "RULE")]
-    mutation: Option<Mutation>,
+    #[arg(long, value_parser = mutations(), value_name = "RULE")]
+    mutation: Option<String>,
     /// Write the run with all its events as a new scenario, which can be edited and replayed
     #[arg(long, value_name = "FILE.scenario")]
     record: Option<String>,
@@ -49,25 +54,24 @@ pub fn simulate(args: &[String]) -> ExitCode {
         Ok(args) => args,
         Err(code) => return code,
     };
-    let script = match read_scenario("simulate", &args.scenario) {
-        Ok(script) => script,
+    let mut runs = match Runs::new("simulate", args.scenario.as_deref(), args.faults, args.mutation.as_deref()) {
+        Ok(runs) => runs,
         Err(code) => return code,
     };
-    let seed = args.seed.or(script.scenario.seed).unwrap_or(1);
-    let options = RunOptions { details: args.verbose, ..run_options(args.faults, args.mutation) };
-    let run = args.faults.script(&script, seed).and_then(|script| Ok((script.run(seed, &options)?, script)));
-    let (outcome, script) = match run {
+    runs.options.details = args.verbose;
+    let seed = args.seed.or_else(|| runs.script.as_ref()?.scenario.seed).unwrap_or(1);
+    let (script, outcome) = match runs.run(seed) {
         Ok(run) => run,
         Err(error) => {
-            eprintln!("{}: {error}", args.scenario);
+            eprintln!("{}: {error}", runs.source);
             return ExitCode::from(WRONG);
         }
     };
     if !args.quiet {
         tell(&script.scenario, &outcome);
     }
-    match write_files(&args, &script, &options, &outcome) {
-        Ok(()) => verdict(&args, &script, &outcome),
+    match write_files(&args, &script, &runs.options, &outcome) {
+        Ok(()) => verdict(&args, &runs, &script, &outcome),
         Err(code) => code,
     }
 }
@@ -96,20 +100,18 @@ fn tell(scenario: &Scenario, outcome: &Outcome) {
     print!("{}", outcome.simulation.status_text());
 }
 
-fn verdict(args: &Args, script: &Script, outcome: &Outcome) -> ExitCode {
+fn verdict(args: &Args, runs: &Runs<'_>, script: &Script, outcome: &Outcome) -> ExitCode {
     let scenario = &script.scenario;
     let count =
         scenario.expectations.len() + scenario.invariants.len() + scenario.recoveries.len() + script.confirmed.len();
-    let path = &args.scenario;
     let Some(broken) = &outcome.broken else {
         let settled =
             if scenario.settles || args.faults != FaultMix::None { ", and the cluster is stable" } else { "" };
         println!("\nAll {count} expectations held{settled}.");
         return ExitCode::SUCCESS;
     };
-    println!("\n{}", place(path, broken));
+    println!("\n{}", place(runs.source, broken));
     moments_before(outcome, 12);
-    let flags = flags(args.faults, args.mutation);
-    println!("\nReplay: metronome simulate {path} --seed {}{flags} --verbose", outcome.seed);
+    runs.tell_replay(outcome.seed);
     ExitCode::FAILURE
 }

@@ -1,18 +1,21 @@
 //! `metronome sweep`: runs a scenario with many seeds.
 
-use super::{FaultMix, flags, moments_before, place, read_scenario, record, rule, run_options};
+use super::runs::{Runs, mutations};
+use super::{FaultMix, WRONG, moments_before, place, record};
 use clap::Parser;
-use harness_sim::scenario::{Script, at};
-use harness_sim::{Mutation, Outcome, RunOptions};
+use harness_sim::scenario::Script;
+use harness_sim::{Broken, RunOptions};
 use indicatif::{ProgressBar, ProgressStyle};
+use std::collections::BTreeMap;
 use std::num::NonZero;
+use std::panic::catch_unwind;
 use std::process::ExitCode;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Runs a scenario with a range of seeds and random faults, and shows the events that lead to the first failure.
+/// Runs a scenario with a range of seeds and random faults, and shrinks the first failure to a small scenario.
 ///
 /// Exit code 0: no run broke anything; 1: one did; 2: the command line or the scenario is wrong.
 #[derive(Parser)]
@@ -23,8 +26,11 @@ pub struct Args {
     #[arg(long, value_parser = range)]
     seeds: (u64, u64),
     /// The scenario file
-    #[arg(long)]
-    scenario: String,
+    #[arg(long, required_unless_present = "swarm")]
+    scenario: Option<String>,
+    /// Draw the cluster, its operators and its faults from the seed, instead of reading a scenario
+    #[arg(long, conflicts_with_all = ["scenario", "faults"])]
+    swarm: bool,
     /// Random faults in addition to the scenario's events
     #[arg(long, value_enum, default_value = "none")]
     faults: FaultMix,
@@ -35,12 +41,15 @@ pub struct Args {
     #[arg(long, value_name = "I/N", value_parser = shard)]
     shard: Option<(u64, u64)>,
     /// Break a rule on purpose, to see that the sweep finds it
-    #[arg(long, value_parser = rule, value_name = "RULE")]
-    mutation: Option<Mutation>,
+    #[arg(long, value_parser = mutations(), value_name = "RULE")]
+    mutation: Option<String>,
     /// Stop at the first failure
     #[arg(long)]
     first: bool,
-    /// Write the events of the first failure as a scenario, which can be edited and replayed
+    /// The most runs that are spent on shrinking the first failure
+    #[arg(long, value_name = "RUNS", default_value_t = 200)]
+    shrink: usize,
+    /// Write the shrunk failure as a scenario, which can be edited and replayed
     #[arg(long, value_name = "FILE.scenario")]
     record: Option<String>,
     /// No progress bar
@@ -68,77 +77,72 @@ pub fn sweep(args: &[String]) -> ExitCode {
         Ok(args) => args,
         Err(code) => return code,
     };
-    let script = match read_scenario("sweep", &args.scenario) {
-        Ok(script) => script,
+    let runs = match Runs::new("sweep", args.scenario.as_deref(), args.faults, args.mutation.as_deref()) {
+        Ok(runs) => runs,
         Err(code) => return code,
     };
-    let options = run_options(args.faults, args.mutation);
-    if let Err(error) = script.run(args.seeds.0, &RunOptions { until: Some(Duration::ZERO), ..RunOptions::default() }) {
-        eprintln!("sweep: {}: {error}", args.scenario);
-        return ExitCode::from(2);
+    let build_only = RunOptions { until: Some(Duration::ZERO), ..RunOptions::default() };
+    if let Some(Err(error)) = runs.script.as_ref().map(|script| script.run(args.seeds.0, &build_only)) {
+        eprintln!("sweep: {}: {error}", runs.source);
+        return ExitCode::from(WRONG);
     }
     let (i, n) = args.shard.unwrap_or((1, 1));
     let seeds: Vec<u64> = (args.seeds.0..args.seeds.1).filter(|s| s % n == i - 1).collect();
-    let tally = all(&args, &script, &options, &seeds);
-    summary(&args, &script, &options, tally)
+    let begin = Instant::now();
+    let tally = all(&args, &runs, &seeds);
+    summary(&tally, begin.elapsed());
+    let Some((&seed, broken)) = tally.failures.first_key_value() else { return ExitCode::SUCCESS };
+    println!("\nThe lowest failing seed is {seed}: {}", place(runs.source, broken));
+    // The seed may panic again, or a smaller scenario may.
+    let small = catch_unwind(|| shrink(&runs, seed, args.shrink)).ok().flatten();
+    runs.tell_replay(seed);
+    if let (Some(file), Some(small)) = (&args.record, small)
+        && record("sweep", file, &small).is_ok()
+    {
+        println!("The shrunk scenario: metronome replay {file}");
+    }
+    ExitCode::FAILURE
 }
 
-/// How much longer a run with fewer events may take until it breaks.
-const SLACK: Duration = Duration::from_secs(60);
-
+#[derive(Default)]
 struct Tally {
     runs: u64,
-    failed: u64,
     deliveries: u64,
     steps: u64,
-    virtual_seconds: f64,
-    real_seconds: f64,
-    first: Option<Outcome>,
-    /// Failing seeds, each with the broken invariant if it is one.
-    failing: Vec<(u64, Option<u8>)>,
+    virtual_time: Duration,
+    /// By seed.
+    failures: BTreeMap<u64, Broken>,
 }
 
-fn all(args: &Args, script: &Script, options: &RunOptions, seeds: &[u64]) -> Tally {
+fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
     let bar = if args.quiet { ProgressBar::hidden() } else { ProgressBar::new(seeds.len() as u64) };
     bar.set_style(
         ProgressStyle::with_template("{bar:40} {pos}/{len} seeds, {per_sec}, {eta} left").expect("a valid template"),
     );
-    let [runs, failed, steps, virtual_ms, deliveries] = [const { AtomicU64::new(0) }; 5];
-    let first: Mutex<Option<Outcome>> = Mutex::new(None);
-    let failing = Mutex::new(Vec::new());
-    let begin = Instant::now();
+    let tally = Mutex::new(Tally::default());
+    let lock = || tally.lock().expect("no thread panics while it holds the lock");
     let jobs = args.jobs.and_then(NonZero::new).or_else(|| thread::available_parallelism().ok());
-    let goes_on = || !args.first || failed.load(Ordering::Relaxed) == 0;
+    let goes_on = || !args.first || lock().failures.is_empty();
     in_order(seeds, jobs.map_or(1, NonZero::get), goes_on, |seed| {
-        runs.fetch_add(1, Ordering::Relaxed);
-        let run = args.faults.script(script, seed).and_then(|script| script.run(seed, options));
-        if let Ok(outcome) = run {
-            steps.fetch_add(outcome.simulation.steps, Ordering::Relaxed);
-            virtual_ms.fetch_add(outcome.simulation.now().as_millis() as u64, Ordering::Relaxed);
-            deliveries.fetch_add(outcome.simulation.deliveries(), Ordering::Relaxed);
-            if !outcome.is_ok() {
-                failed.fetch_add(1, Ordering::Relaxed);
-                let invariant = outcome.broken.as_ref().and_then(|b| b.invariant);
-                failing.lock().expect("no thread panics while it holds the lock").push((seed, invariant));
-                let mut first = first.lock().expect("no thread panics while it holds the lock");
-                if first.as_ref().is_none_or(|f| f.seed > seed) {
-                    *first = Some(outcome);
-                }
+        let run = catch_unwind(|| runs.run(seed));
+        let unfinished = |what| Some(Broken { time: Duration::ZERO, line: 0, invariant: None, what });
+        let mut tally = lock();
+        let broken = match &run {
+            Ok(Ok((_, outcome))) => {
+                tally.steps += outcome.simulation.steps;
+                tally.virtual_time += outcome.simulation.now();
+                tally.deliveries += outcome.simulation.deliveries();
+                outcome.broken.clone()
             }
-        }
+            Ok(Err(error)) => unfinished(error.to_string()),
+            Err(_) => unfinished("the run panics".to_owned()),
+        };
+        tally.runs += 1;
+        tally.failures.extend(broken.map(|broken| (seed, broken)));
         bar.inc(1);
     });
     bar.finish_and_clear();
-    Tally {
-        runs: runs.into_inner(),
-        deliveries: deliveries.into_inner(),
-        failed: failed.into_inner(),
-        steps: steps.into_inner(),
-        virtual_seconds: virtual_ms.into_inner() as f64 / 1000.0,
-        real_seconds: begin.elapsed().as_secs_f64(),
-        first: first.into_inner().expect("no thread panicked"),
-        failing: failing.into_inner().expect("no thread panicked"),
-    }
+    tally.into_inner().expect("no thread panicked")
 }
 
 /// Hands the seeds to `jobs` threads in their order, while it `goes_on`. So all below one that ends the sweep are run, too.
@@ -154,67 +158,53 @@ fn in_order(seeds: &[u64], jobs: usize, goes_on: impl Fn() -> bool + Sync, run: 
     thread::scope(|scope| (0..jobs.min(seeds.len())).for_each(|_| drop(scope.spawn(work))));
 }
 
-fn summary(args: &Args, script: &Script, options: &RunOptions, tally: Tally) -> ExitCode {
-    let real = tally.real_seconds.max(1e-9);
+fn summary(tally: &Tally, real: Duration) {
+    let Tally { runs, steps, deliveries, failures, .. } = tally;
+    let (real, simulated) = (real.as_secs_f64().max(1e-9), tally.virtual_time.as_secs_f64());
     println!(
-        "{} seeds in {:.1}s ({:.1} a second): {} failed; {:.0} virtual seconds, {:.0} times faster than real time, {} steps, {} messages delivered in order",
-        tally.runs,
-        tally.real_seconds,
-        tally.runs as f64 / real,
-        tally.failed,
-        tally.virtual_seconds,
-        tally.virtual_seconds / real,
-        tally.steps,
-        tally.deliveries,
+        "{runs} seeds in {real:.1}s ({:.1} a second): {} failed; {simulated:.0} virtual seconds, \
+         {:.0} times faster than real time, {steps} steps, {deliveries} messages delivered in order",
+        *runs as f64 / real,
+        failures.len(),
+        simulated / real,
     );
-    tell_failing(tally.failing);
-    match tally.first {
-        Some(first) => tell_failure(args, script, options, &first),
-        None => ExitCode::SUCCESS,
+    if failures.len() > 1 {
+        tell_failing(failures);
     }
 }
 
-/// Prints the failing seeds, if there are several. Only the lowest is described in detail.
-fn tell_failing(mut failing: Vec<(u64, Option<u8>)>) {
+/// Prints the failing seeds, with one line for those that fail alike.
+fn tell_failing(failures: &BTreeMap<u64, Broken>) {
     const SHOWN: usize = 20;
-    failing.sort_unstable();
-    if failing.len() > 1 {
-        let of = |(seed, invariant): &(u64, Option<u8>)| match invariant {
-            Some(invariant) => format!("{seed} (invariant {invariant})"),
-            None => seed.to_string(),
-        };
-        let listed: Vec<String> = failing.iter().take(SHOWN).map(of).collect();
-        println!("Failing seeds: {}{}", listed.join(", "), if failing.len() > SHOWN { ", ..." } else { "" });
+    let mut alike = BTreeMap::new();
+    for (seed, broken) in failures {
+        let (_, seeds) = alike.entry((broken.invariant, broken.signature())).or_insert((&broken.what, Vec::new()));
+        seeds.push(seed.to_string());
+    }
+    for (what, seeds) in alike.values() {
+        let (shown, more) = seeds.split_at(seeds.len().min(SHOWN));
+        let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
+        println!("Failing seeds: {}{more}: {}", shown.join(", "), what.lines().next().unwrap_or_default());
     }
 }
 
-/// Prints the events that lead to a failure, as few as possible, and how to replay it.
-fn tell_failure(args: &Args, script: &Script, options: &RunOptions, first: &Outcome) -> ExitCode {
-    let Some(broken) = &first.broken else { return ExitCode::SUCCESS };
-    let (seed, path) = (first.seed, &args.scenario);
-    let Ok(script) = args.faults.script(script, seed) else { return ExitCode::FAILURE };
-    println!("\nThe lowest failing seed is {seed}: {}", place(path, broken));
-    let short = script.shrink(seed, options, &first.extra, broken, 80);
-    if !first.extra.is_empty() {
-        println!("\nIts story, shortened from {} to {} events:", first.extra.len(), short.len());
-        for event in &short {
-            println!("{}", at(event));
-        }
-    }
-    let until = Some(first.simulation.now() + SLACK);
-    let again = RunOptions { extra: Some(short.clone()), until, ..options.clone() };
-    if let Ok(outcome) = script.run(seed, &again) {
-        moments_before(&outcome, 15);
-    }
-    let flags = flags(args.faults, args.mutation);
-    println!("\nReplay: metronome simulate {path} --seed {seed}{flags} --verbose");
-    if let Some(file) = &args.record {
-        if let Err(code) = record("sweep", file, &script.story(first, &again, &short)) {
-            return code;
-        }
-        println!("The short story: metronome replay {file}");
-    }
-    ExitCode::FAILURE
+/// Shrinks a failing run, and prints the result.
+fn shrink(runs: &Runs<'_>, seed: u64, tries: usize) -> Option<Script> {
+    let (script, outcome) = runs.run(seed).ok()?;
+    let whole = script.story(&outcome, &runs.options, &outcome.extra);
+    let small = whole.minimize(seed, tries);
+    let sizes = |script: &Script| {
+        let Script { scenario, steps, .. } = script;
+        (scenario.events.len() + steps.len(), scenario.nodes.len(), scenario.configuration.lines().count())
+    };
+    let (from, to) = (sizes(&whole), sizes(&small));
+    println!(
+        "\nShrunk from {} to {} events, from {} to {} nodes, and from {} to {} lines of configuration:\n",
+        from.0, to.0, from.1, to.1, from.2, to.2
+    );
+    print!("{}", small.write());
+    moments_before(&small.run(seed, &RunOptions::default()).ok()?, 15);
+    Some(small)
 }
 
 #[cfg(test)]

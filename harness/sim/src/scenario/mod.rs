@@ -262,7 +262,7 @@ pub enum Event {
     Agent {
         /// The resource.
         resource: String,
-        /// The action, or all.
+        /// The action, or all. `recurring` is every action with an interval, and so no probe.
         action: Option<String>,
         /// What goes wrong.
         fault: AgentFault,

@@ -3,8 +3,8 @@
 use super::event::event;
 use super::words::Words;
 use super::{At, Condition, Invariant, NetworkSetting, Recovery, Remote, Scenario, ScenarioError, Script};
-use crate::Mutation;
 use crate::network::MAX_LINKS;
+use crate::{Bug, Mutation};
 
 const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 'link', 'totem', 'quorum', 'network', 'format', 'pacemaker', 'configure', 'settles', 'mutation', 'until', 'at', 'by', 'during', 'always' or 'never'";
 
@@ -94,7 +94,8 @@ pub(super) fn statement<'l>(
         }
         "mutation" => {
             words.next("")?;
-            let names: Vec<&str> = Mutation::ALL.iter().map(|(name, _)| *name).collect();
+            let names: Vec<&str> =
+                Mutation::ALL.iter().map(|(name, _)| *name).chain(Bug::ALL.iter().map(|bug| bug.name())).collect();
             let mutation = words.peek().and_then(Mutation::of_name);
             s.mutation = Some(mutation.ok_or_else(|| words.expected(&format!("one of {}", names.join(", "))))?);
             words.next("")?;

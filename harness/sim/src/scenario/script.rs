@@ -4,7 +4,7 @@ use super::parse::{node, statement};
 use super::words::Words;
 use super::write::span;
 use super::{At, Scenario, ScenarioError};
-use crate::pacemaker;
+use crate::{Bug, pacemaker};
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
@@ -20,6 +20,8 @@ pub struct Script {
     pub scenario: Scenario,
     /// Nodes that begin with an older release, each with the newest message format of that release; 0 for Pacemaker.
     pub formats: Vec<(String, u32)>,
+    /// A deliberate bug, if `mutation` names one.
+    pub bug: Option<Bug>,
     /// Changes of releases, and the small things of an ordinary day.
     pub steps: Vec<At<Step>>,
     /// Nodes to which nothing happens from this time on: they must keep their ring and their services.
@@ -119,6 +121,10 @@ impl Script {
                 words.next("")?;
                 self.formats.extend(nodes(&self.scenario, words)?.into_iter().map(|name| (name, pacemaker::FORMAT)));
             }
+            (Some("mutation"), _) if words.peek_at(1).and_then(Bug::of_name).is_some() => {
+                words.next("")?;
+                self.bug = Bug::of_name(words.next("")?);
+            }
             (Some("by"), Some("format")) => {
                 words.next("")?;
                 let time = words.duration()?;
@@ -188,6 +194,9 @@ impl Script {
         if let Some(spared) = &self.spared {
             let _ = writeln!(out, "spared {} from {}", spared.what.join(" "), span(spared.time));
         }
+        if let Some(bug) = self.bug {
+            let _ = writeln!(out, "mutation {}", bug.name());
+        }
         for expected in &self.confirmed {
             let _ = writeln!(out, "by {} format {} confirmed", span(expected.time), expected.what);
         }
@@ -197,6 +206,7 @@ impl Script {
     /// The line of the first statement that came later.
     pub(super) fn first_later(&self) -> Option<usize> {
         let steps = self.steps.iter().map(|s| s.line).chain(self.confirmed.iter().map(|c| c.line));
+        let steps = steps.chain(self.bug.map(|_| 1));
         let steps = steps.chain(self.spared.iter().map(|s| s.line)).min();
         steps.or_else(|| (!self.formats.is_empty()).then_some(1))
     }

@@ -1,0 +1,201 @@
+//! Invariant 3: no resource has more instances, or more promoted ones, than the current configuration allows.
+//!
+//! The limits are read from a coordinator's CIB whenever it orders an action that activates a resource. Only an
+//! instance that starts or is promoted can break them: when an operator lowers a limit, the cluster needs time to
+//! stop the surplus. Members, remote hosts and guests count alike. A live migration is no exception, because the
+//! source has given the resource up before the target has it.
+
+use super::observe::base_name;
+use agents::model::Role;
+use cib_core::xml::Document;
+use policy_core::scheduler::model::{Model, Resource, ResourceFlags};
+use policy_core::{Options, prepare};
+use sorted_runs::{SortedMap, SortedSet};
+
+/// The role of everything that is active, by resource and node.
+pub(super) type Active = SortedMap<(String, String), Role>;
+
+/// Whether an action makes a resource active on its node, or promotes it.
+pub(super) fn activates(task: &str) -> bool {
+    matches!(task, "start" | "promote" | "migrate_from")
+}
+
+/// How many instances there may be.
+#[derive(Clone, Copy, Debug)]
+struct Limit {
+    in_cluster: usize,
+    on_node: usize,
+}
+
+impl Limit {
+    const ONE: Limit = Limit { in_cluster: 1, on_node: 1 };
+
+    fn new(in_cluster: i32, on_node: i32) -> Self {
+        let count = |limit| usize::try_from(limit).unwrap_or(0);
+        Limit { in_cluster: count(in_cluster), on_node: count(on_node) }
+    }
+
+    /// What is wrong with instances on `nodes`, the newest of which is on `node`.
+    fn exceeded(self, nodes: &[&str], node: &str) -> Option<String> {
+        let here = nodes.iter().filter(|other| **other == node).count();
+        if here > self.on_node {
+            return Some(format!("{here} times on {node}, and the limit for a node is {}", self.on_node));
+        }
+        (nodes.len() > self.in_cluster).then(|| match self.in_cluster {
+            1 => format!("on {} at once", nodes.join(" and ")),
+            limit => format!("on {} at once, and the limit is {limit}", nodes.join(" and ")),
+        })
+    }
+}
+
+/// The limits of one primitive.
+#[derive(Clone, Copy, Debug)]
+struct Limits {
+    active: Limit,
+    promoted: Limit,
+    /// Whether each numbered instance is a service of its own.
+    unique: bool,
+}
+
+impl Limits {
+    fn of(model: &Model, primitive: &Resource) -> Self {
+        let mut ancestors = std::iter::successors(primitive.parent, |&parent| model[parent].parent);
+        match ancestors.find_map(|parent| model[parent].clone_state()) {
+            None => Limits { active: Limit::ONE, promoted: Limit::ONE, unique: false },
+            Some(clone) => Limits {
+                active: Limit::new(clone.clone_max, clone.clone_node_max),
+                promoted: Limit::new(clone.promoted_max, clone.promoted_node_max),
+                unique: primitive.is(ResourceFlags::UNIQUE),
+            },
+        }
+    }
+}
+
+/// The limits of all primitives that fencing protects.
+#[derive(Debug, Default)]
+pub(super) struct Instances {
+    /// By id, without an instance number. A resource that was deleted keeps its last limits.
+    limits: SortedMap<String, Limits>,
+}
+
+impl Instances {
+    /// Takes the limits from a CIB. One that the scheduler refuses changes nothing, as it starts nothing.
+    pub(super) fn configure(&mut self, cib: &Document, clock: i64) {
+        let Some(model) = read_configuration(cib, clock) else { return };
+        for (id, primitive) in services(&model) {
+            let is_protected =
+                model.options.fencing_enabled && (model.has_fence_device || primitive.is(ResourceFlags::NEEDS_FENCING));
+            if is_protected {
+                self.limits.insert(id.to_owned(), Limits::of(&model, primitive));
+            } else {
+                self.limits.remove(id);
+            }
+        }
+    }
+
+    /// Checks the instances that have started or were promoted since `before`. Returns what is wrong.
+    pub(super) fn check(&self, before: &Active, now: &Active) -> Option<String> {
+        now.iter().find_map(|(place @ (instance, node), &role)| {
+            let was = before.get(place).copied();
+            if was >= Some(role) {
+                return None;
+            }
+            let resource = base_name(instance);
+            let limits = self.limits.get(resource)?;
+            let exceeded = |limit: Limit, counts: &dyn Fn(&str, Role) -> bool| {
+                let counted = now.iter().filter(|((id, _), role)| counts(id, **role));
+                limit.exceeded(&counted.map(|((_, node), _)| node.as_str()).collect::<Vec<_>>(), node)
+            };
+            if was.is_none() {
+                if limits.unique
+                    && let Some(text) = exceeded(Limit::ONE, &|id, _| id == instance)
+                {
+                    return Some(format!("{instance} runs {text}"));
+                }
+                if let Some(text) = exceeded(limits.active, &|id, _| base_name(id) == resource) {
+                    return Some(format!("{resource} runs {text}"));
+                }
+            }
+            let text = exceeded(limits.promoted, &|id, role| base_name(id) == resource && role == Role::Promoted);
+            text.filter(|_| role == Role::Promoted).map(|text| format!("{resource} is promoted {text}"))
+        })
+    }
+}
+
+/// The ids of the configured primitives and of the parts of bundles, without fence devices and instance numbers.
+pub(super) fn configured(cib: &Document, clock: i64) -> SortedSet<String> {
+    read_configuration(cib, clock).iter().flat_map(services).map(|(id, _)| id.to_owned()).collect()
+}
+
+/// The configuration with templates, defaults, rules and bundles resolved. The status is not to be trusted here.
+fn read_configuration(cib: &Document, clock: i64) -> Option<Model> {
+    let mut cib = cib.clone();
+    let states: Vec<_> = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status)).collect();
+    for state in states {
+        cib.remove(state);
+    }
+    Model::read(&prepare(cib).ok()?, &Options::at(clock)).ok()
+}
+
+fn services(model: &Model) -> impl Iterator<Item = (&str, &Resource)> {
+    let services = model.resources.iter().filter(|r| r.is_primitive() && !r.is(ResourceFlags::FENCE_DEVICE));
+    services.map(|resource| (base_name(model.text(resource.id)), resource))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Builder;
+
+    /// Instances are written `ID@NODE`, with `*` if promoted.
+    fn active(instances: &str) -> Active {
+        let read = |word: &str| {
+            let (id, node) = word.trim_end_matches('*').split_once('@').unwrap();
+            ((id.to_owned(), node.to_owned()), if word.ends_with('*') { Role::Promoted } else { Role::Started })
+        };
+        instances.split_whitespace().map(read).collect()
+    }
+
+    fn checker(configurations: &[&str]) -> Instances {
+        let mut instances = Instances::default();
+        for text in configurations {
+            instances.configure(&Builder::cib(&format!("node a\nnode b\nnode c\n{text}\n")).unwrap(), 0);
+        }
+        instances
+    }
+
+    #[test]
+    fn each_limit_is_checked() {
+        let clone = |meta| format!("primitive r Dummy\nclone set r meta {meta}");
+        let unique = "globally-unique=true clone-max=4 clone-node-max=2";
+        let bundle =
+            "primitive r Dummy\nbundle x podman image=i replicas=2 promoted-max=1 network control-port=1 primitive r";
+        for (configuration, allowed, more, finding) in [
+            ("primitive r Dummy meta allow-migrate=true".to_owned(), "r@a", "r@b", "r runs on a and b at once"),
+            (clone("clone-max=2"), "r@a r@b", "r@c", "r runs on a and b and c at once, and the limit is 2"),
+            (clone("promotable=true"), "r@a* r@b r@c", "r@b*", "r is promoted on a and b at once"),
+            (clone("promotable=true promoted-max=2"), "r@a* r@b* r@c", "r@c*", "and the limit is 2"),
+            (clone(unique), "r:0@a r:1@a", "r:0@b", "r:0 runs on a and b at once"),
+            (clone(unique), "r:0@a r:1@a", "r:2@a", "r runs 3 times on a, and the limit for a node is 2"),
+            (bundle.to_owned(), "x-podman-0@a x-podman-1@b", "x-podman-0@c", "x-podman-0 runs on a and c at once"),
+            (bundle.to_owned(), "r@x-0* r@x-1", "r@x-1*", "r is promoted on x-0 and x-1 at once"),
+        ] {
+            let instances = checker(&[&configuration]);
+            assert_eq!(instances.check(&active(""), &active(allowed)), None, "{configuration}");
+            let mut too_many = active(allowed);
+            too_many.extend(active(more));
+            let found = instances.check(&active(allowed), &too_many).unwrap_or_default();
+            assert!(found.ends_with(finding), "{configuration}: {found}");
+        }
+    }
+
+    #[test]
+    fn the_current_configuration_counts() {
+        let (single, cloned) = ("primitive r Dummy", "primitive r Dummy\nclone set r");
+        let unfenced = "primitive r Dummy\nproperty stonith-enabled=false";
+        let finds = |history: &[&str]| checker(history).check(&active("r@a"), &active("r@a r@b")).is_some();
+        assert!(finds(&["", single]) && finds(&[cloned, single]) && finds(&[unfenced, single]) && finds(&[single, ""]));
+        assert!(!finds(&[single, cloned]) && !finds(&[single, unfenced]));
+        assert_eq!(checker(&[single]).check(&active("r@a r@b r@c"), &active("r@a r@b")), None, "the surplus stops");
+    }
+}

@@ -1,0 +1,105 @@
+//! Invariant 2: an acknowledged change of the configuration is kept. The changes are numbered marks.
+//!
+//! A mark that most nodes have stored is kept whatever happens, if every quorum is a majority. With `two_node`, an
+//! arbiter or `last_man_standing`, or with full disks, two quorums need not have a disk in common. Then a mark may be
+//! lost in one way only: nodes that do not have it got as far with the configuration, apart from all that stored it.
+
+use cib_core::xml::Document;
+use harness_node::Node;
+use sorted_runs::{SortedMap, SortedSet};
+
+/// `admin_epoch` and `epoch`: the version of a configuration.
+pub(super) type Epoch = (i64, i64);
+
+pub(super) fn epoch(node: &Node) -> Epoch {
+    let (admin_epoch, epoch, _) = node.cib_version();
+    (admin_epoch, epoch)
+}
+
+/// An acknowledged mark.
+#[derive(Debug)]
+pub(super) struct Mark {
+    pub(super) epoch: Epoch,
+    /// The ids of the nodes that have stored it.
+    pub(super) stored_by: Vec<u32>,
+    /// Whether every later quorum has one of these nodes.
+    pub(super) in_every_quorum: bool,
+}
+
+/// A configuration that a group of nodes had.
+#[derive(Debug)]
+struct Seen {
+    epoch: Epoch,
+    group: Vec<u32>,
+    marks: SortedSet<u64>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Marks {
+    acknowledged: SortedMap<u64, Mark>,
+    seen: Vec<Seen>,
+    /// The version that each node had last.
+    epochs: SortedMap<u32, Epoch>,
+}
+
+impl Marks {
+    pub(super) fn acknowledged(&mut self, number: u64, mark: Mark) {
+        self.acknowledged.insert(number, mark);
+    }
+
+    /// A node has lost its disk.
+    pub(super) fn erased(&mut self, id: u32) {
+        self.acknowledged.values_mut().for_each(|mark| mark.stored_by.retain(|other| *other != id));
+    }
+
+    /// Call this after every input to a node.
+    pub(super) fn look(&mut self, node: &Node) {
+        let epoch = epoch(node);
+        if self.epochs.insert(node.id(), epoch) != Some(epoch)
+            && self.seen.last().is_none_or(|last| last.epoch != epoch || last.group != node.group())
+        {
+            let mut group = node.group().to_vec();
+            group.extend(group.is_empty().then_some(node.id()));
+            self.seen.push(Seen { epoch, group, marks: marks_in(node.cib()) });
+        }
+    }
+
+    /// The marks that a stable `group` must have, and that are not in its CIB.
+    pub(super) fn lost(&self, cib: &Document, group: &[u32]) -> Vec<u64> {
+        let kept = marks_in(cib);
+        let is_owed = |number: &u64, mark: &Mark| {
+            let is_in = |group: &[u32]| mark.stored_by.iter().any(|id| group.contains(id));
+            let outvotes =
+                |seen: &Seen| seen.epoch >= mark.epoch && !seen.marks.contains(number) && !is_in(&seen.group);
+            mark.in_every_quorum || (is_in(group) && !self.seen.iter().any(outvotes))
+        };
+        let lost = self.acknowledged.iter().filter(|(number, mark)| !kept.contains(number) && is_owed(number, mark));
+        lost.map(|(number, _)| *number).collect()
+    }
+}
+
+fn marks_in(cib: &Document) -> SortedSet<u64> {
+    let set = cib.path(cib.root(), &["configuration", "crm_config"]).and_then(|options| cib.find_id(options, "marks"));
+    let pairs = set.into_iter().flat_map(|set| cib.children(set));
+    pairs.filter_map(|pair| cib.id(pair)?.strip_prefix("mark-")?.parse().ok()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_separate_quorum_may_outvote_a_mark() {
+        let is_reported = |in_every_quorum, group: &[u32], epoch, has: &[u64]| {
+            let mut marks = Marks::default();
+            marks.acknowledged(7, Mark { epoch: (0, 5), stored_by: vec![1, 2], in_every_quorum });
+            marks.seen.push(Seen { epoch: (0, epoch), group: group.to_vec(), marks: has.iter().copied().collect() });
+            marks.lost(&harness_node::empty_cib(), &[1, 2, 3]) == [7]
+        };
+        assert!(!is_reported(false, &[3], 5, &[]));
+        assert!(is_reported(true, &[3], 5, &[]), "a minority had no right to");
+        assert!(is_reported(false, &[2, 3], 5, &[]), "one of them had stored it");
+        assert!(is_reported(false, &[3], 4, &[]), "its configuration was older");
+        assert!(is_reported(false, &[3], 6, &[7]), "it had the mark");
+    }
+}

@@ -1,0 +1,65 @@
+//! Draws how nodes are fenced, and the options of the cluster.
+
+use super::{Cluster, Draw};
+
+pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
+    let policy = draw.one_of(&["stop", "stop", "stop", "freeze", "freeze", "demote", "demote", "suicide", "ignore"]);
+    cluster.has_two_quorums |= policy == "ignore";
+    let members = cluster.members.join(" ");
+    let mut options = draw.some_of(12, OPTIONS);
+    cluster.has_guardians = draw.chance(30);
+    if cluster.has_guardians {
+        cluster.state(format!("guardian {members}"));
+    }
+    cluster.has_watchdog_fencing = !cluster.has_two_quorums && draw.chance(30);
+    if cluster.has_watchdog_fencing {
+        let timeout = draw.one_of(&[5, 10]);
+        cluster.state(format!("watchdog {timeout}s {members}"));
+        options += &format!(" stonith-watchdog-timeout={}", draw.one_of(&[2 * timeout, -1]));
+    }
+    // Remote hosts have no watchdog.
+    if !cluster.has_watchdog_fencing || !cluster.remotes.is_empty() || draw.chance(30) {
+        devices(draw, cluster);
+    }
+    if cluster.has_utilization {
+        options += &format!(" placement-strategy={}", draw.one_of(&["utilization", "balanced", "minimal"]));
+    }
+    cluster.configure(format!("property no-quorum-policy={policy}{options}"));
+}
+
+const OPTIONS: &[&str] = &[
+    "concurrent-fencing=false",
+    "start-failure-is-fatal=false",
+    "batch-limit=2",
+    "migration-limit=1",
+    "priority-fencing-delay=10s",
+    "shutdown-lock=true",
+    "stonith-action=off",
+];
+
+fn devices(draw: &mut Draw, cluster: &mut Cluster) {
+    let targets = [cluster.members.clone(), cluster.remotes.clone()].concat();
+    match draw.number(1..=10) {
+        1 => {
+            for target in &targets {
+                device(cluster, &format!("ipmi-{target}"), target);
+                cluster.configure(format!("location not-on-{target} ipmi-{target} -inf: {target}"));
+            }
+        }
+        2..=4 => {
+            device(cluster, "pdu1", &targets.join(" "));
+            device(cluster, "pdu2", &targets.join(" "));
+            // Two levels, or two devices in one.
+            let levels = draw.one_of(&["pdu1 pdu2", "pdu1,pdu2"]);
+            let all: Vec<String> = targets.iter().map(|target| format!("{target}: {levels}")).collect();
+            cluster.configure(format!("fencing_topology {}", all.join(" ")));
+        }
+        _ => device(cluster, "pdu1", &targets.join(" ")),
+    }
+}
+
+fn device(cluster: &mut Cluster, id: &str, targets: &str) {
+    let delay = if cluster.has_two_quorums { " pcmk_delay_max=5s" } else { "" };
+    cluster.configure(format!("primitive {id} stonith:fence_dummy params pcmk_host_list=\"{targets}\"{delay}"));
+    cluster.fence_devices.push(id.to_owned());
+}

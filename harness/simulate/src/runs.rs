@@ -1,0 +1,55 @@
+//! What `simulate` and `sweep` run for each seed, as their command lines describe it.
+
+use super::{FaultMix, read_scenario};
+use harness_sim::scenario::Script;
+use harness_sim::{Bug, BuildError, Mutation, Outcome, RunOptions};
+use std::process::ExitCode;
+use std::time::Duration;
+
+/// The values of `--mutation`.
+pub(super) fn mutations() -> Vec<&'static str> {
+    Mutation::ALL.iter().map(|(name, _)| *name).chain(Bug::ALL.iter().map(|bug| bug.name())).collect()
+}
+
+pub(super) struct Runs<'a> {
+    /// The path of the scenario, or the option that draws one.
+    pub(super) source: &'a str,
+    /// `None`: each seed draws its own.
+    pub(super) script: Option<Script>,
+    pub(super) options: RunOptions,
+    mix: FaultMix,
+    mutation: Option<&'a str>,
+}
+
+impl<'a> Runs<'a> {
+    /// Reads the scenario, if there is a path. Prints what is wrong with it.
+    pub(super) fn new(
+        command: &str,
+        path: Option<&'a str>,
+        mix: FaultMix,
+        mutation: Option<&'a str>,
+    ) -> Result<Self, ExitCode> {
+        let script = path.map(|path| read_scenario(command, path)).transpose()?;
+        let options = RunOptions {
+            stable_at_end: mix.faults().is_some(),
+            faults: mix.faults(),
+            until: (mix == FaultMix::Brief).then_some(Duration::from_secs(150)),
+            mutation: mutation.and_then(Mutation::of_name),
+            ..RunOptions::default()
+        };
+        Ok(Runs { source: path.unwrap_or("--swarm"), script, options, mix, mutation })
+    }
+
+    pub(super) fn run(&self, seed: u64) -> Result<(Script, Outcome), BuildError> {
+        let mut script = self.mix.script(self.script.clone().unwrap_or_else(|| Script::swarm(seed)), seed)?;
+        script.bug = self.mutation.and_then(Bug::of_name).or(script.bug);
+        let outcome = script.run(seed, &self.options)?;
+        Ok((script, outcome))
+    }
+
+    /// Prints the command that repeats a run.
+    pub(super) fn tell_replay(&self, seed: u64) {
+        let mutation = self.mutation.map_or_else(String::new, |name| format!(" --mutation {name}"));
+        println!("\nReplay: metronome simulate {} --seed {seed}{}{mutation} --verbose", self.source, self.mix.flag());
+    }
+}
