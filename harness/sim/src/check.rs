@@ -296,7 +296,7 @@ impl Checker {
     /// Invariant 2: on a node that stays up, the version never goes back, and two copies of the same version are equal.
     pub(super) fn copies(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
         let Some(node) = hosts[at].node() else { return };
-        check.marks.look(node);
+        check.marks.look(hosts[at].config.id, node);
         if check.keeps_copies(node)
             && let Some(text) = check.copies.look(hosts, at)
         {

@@ -53,13 +53,13 @@ impl Marks {
     }
 
     /// Call this after every input to a node.
-    pub(super) fn look(&mut self, node: &Node) {
+    pub(super) fn look(&mut self, id: u32, node: &Node) {
         let epoch = epoch(node);
-        if self.epochs.insert(node.id(), epoch) != Some(epoch)
+        if self.epochs.insert(id, epoch) != Some(epoch)
             && self.seen.last().is_none_or(|last| last.epoch != epoch || last.group != node.group())
         {
             let mut group = node.group().to_vec();
-            group.extend(group.is_empty().then_some(node.id()));
+            group.extend(group.is_empty().then_some(id));
             self.seen.push(Seen { epoch, group, marks: marks_in(node.cib()) });
         }
     }

@@ -117,9 +117,10 @@ impl Listener {
     fn follow(&mut self, now: Duration, me: u32, (from, to): (u32, Option<u32>), group: &[u8], doc: &Document) {
         let field = |name| doc.attr(doc.root(), name);
         let (question, is_answer) = match (field("crm_task").or(field("cib_op")), group) {
-            // An election, and a node that leaves, end the offers of the coordinator before.
+            // An election, and a node that leaves, end the offers of the coordinator before. Old offers stay open:
+            // a node that ignores them calls an election itself after `dc-deadtime`.
             (Some("vote" | "req_shutdown"), b"crmd\0") => {
-                return self.open.retain(|(open, _), _| *open != Question::Offer);
+                return self.open.retain(|(open, _), since| *open != Question::Offer || now > *since + PATIENCE / 2);
             }
             (Some("join_offer"), _) => (Question::Offer, false),
             (Some("join_request"), _) => (Question::Offer, true),

@@ -3,7 +3,7 @@
 //! These are samples: `.ci/run` sweeps more seeds of the same with the optimised program.
 
 use harness::sim::scenario::Script;
-use harness::sim::{Broken, Faults, Mutation, Ordinary, RunOptions};
+use harness::sim::{Broken, Bug, Faults, Mutation, Ordinary, RunOptions};
 use std::path::PathBuf;
 
 fn folder() -> PathBuf {
@@ -114,6 +114,45 @@ fn broken_rules_are_found() {
             outcome.broken.is_some_and(|b| b.invariant == Some(mutation.breaks()))
         });
         assert!(found.is_some(), "400 seeds without a finding: {name}");
+    }
+}
+
+/// The same for the other rules: a scenario that holds breaks exactly that rule with the bug.
+#[test]
+fn every_rule_has_a_bug_that_it_finds() {
+    for &bug in Bug::ALL {
+        let mut script = read(if bug == Bug::IgnoreOffers { "pacemaker-three.scenario" } else { "limits.scenario" });
+        script.bug = Some(bug);
+        let script = Script::read(&script.write()).expect("it was written");
+        let broken = script.run(1, &RunOptions::default()).expect("a valid scenario").broken;
+        assert_eq!(broken.as_ref().and_then(|b| b.invariant), Some(bug.breaks()), "{bug:?}: {broken:?}");
+    }
+    let mut rules = Mutation::ALL.map(|(_, mutation)| mutation.breaks()).to_vec();
+    rules.extend(Bug::ALL.iter().map(|bug| bug.breaks()));
+    assert!((1..=12).all(|rule| rules.contains(&rule)), "{rules:?}");
+}
+
+#[test]
+fn a_service_that_is_configured_later_or_promoted_twice_is_found() {
+    let device = "primitive power stonith:fence_dummy params pcmk_host_list='n1 n2 n3'";
+    let promotable = "primitive r ocf:pacemaker:Stateful\nms set r\nlocation here set role=Promoted 100: n1";
+    for (service, finding) in [("primitive r Dummy\nlocation here r 100: n1", "r runs"), (promotable, "r is promoted")]
+    {
+        let text = format!(
+            "nodes n1 n2 n3\nmutation recover-unfenced\nat 20s configure {{\n{device}\n{service}\n}}\n\
+             at 40s die n1\nuntil 70s"
+        );
+        let outcome = Script::read(&text).unwrap().run(1, &RunOptions::default()).unwrap();
+        let what = outcome.broken.expect("it runs twice").what;
+        assert!(what.starts_with(&format!("safety invariant 3 is broken: {finding} on n1 and")), "{what}");
+    }
+}
+
+#[test]
+fn drawn_clusters_hold() {
+    for seed in 0..6 {
+        let outcome = Script::swarm(seed).run(seed, &RunOptions::default()).expect("a valid scenario");
+        assert!(outcome.is_ok(), "metronome simulate --swarm --seed {seed}: {:?}", outcome.broken);
     }
 }
 

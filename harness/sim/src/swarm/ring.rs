@@ -15,7 +15,7 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
 }
 
 fn transport(draw: &mut Draw, cluster: &mut Cluster) {
-    cluster.links = draw.one_of(&[0, 0, 0, 0, 1, 1, 1, 2, 2, 3]);
+    cluster.links = draw.one_of(&[0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 1, 2, 2, 3]);
     if cluster.links > 0 {
         cluster.state(format!("links {}", cluster.links));
         match draw.number(1..=10) {
@@ -29,8 +29,8 @@ fn transport(draw: &mut Draw, cluster: &mut Cluster) {
     if cluster.links > 1 {
         cluster.state(format!("totem link_mode {}", draw.one_of(&["passive", "active", "rr"])));
     }
-    if draw.chance(50) {
-        cluster.state(format!("totem token {}", draw.one_of(&[1000, 5000])));
+    if draw.chance(60) {
+        cluster.state(format!("totem token {}", draw.one_of(&[1000, 5000, 5000, 5000, 10_000])));
     }
     if draw.chance(15) {
         cluster.state(format!("sequence {}", u32::MAX as usize - draw.number(0..=300)));
