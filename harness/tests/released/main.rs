@@ -13,6 +13,8 @@ mod decide;
 mod drive;
 #[cfg(feature = "drive")]
 mod fleet;
+#[cfg(feature = "console")]
+mod reexports;
 mod ring;
 #[cfg(feature = "sim")]
 mod simulate;
