@@ -291,6 +291,12 @@ impl Member {
         self.ring.accelerate(messages);
     }
 
+    /// As [`Ring::count_from`].
+    #[doc(hidden)]
+    pub fn count_from(&mut self, first: u32) {
+        self.ring.count_from(first);
+    }
+
     /// Learns the address of an unlisted node from its message to the group. It receives tokens at the same port as all nodes.
     fn hear(&mut self, from: SocketAddr, datagram: &Bytes) {
         let Transport::Udp { group } = self.config.transport else { return };

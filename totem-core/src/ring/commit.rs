@@ -112,7 +112,9 @@ impl Ring {
         self.originated_token = true;
         self.set_retrans_flg = !self.retrans.is_empty();
         let token = OrfToken {
-            aru: u32::MAX,
+            seq: self.first_seq,
+            token_seq: self.first_seq,
+            aru: self.first_seq.wrapping_sub(1),
             aru_addr: self.me,
             ring: self.ring,
             retrans_flg: u32::from(self.set_retrans_flg),

@@ -170,6 +170,8 @@ pub struct Ring {
     installed_at: Option<Duration>,
 
     // message order
+    /// Where each ring begins to count its messages and tokens.
+    first_seq: u32,
     my_aru: u32,
     my_high_seq: u32,
     my_high_delivered: u32,
@@ -260,6 +262,7 @@ impl Ring {
             paused_at: None,
             cannot_form_at: None,
             installed_at: None,
+            first_seq: 0,
             my_aru: 0,
             my_high_seq: 0,
             my_high_delivered: 0,
@@ -343,6 +346,13 @@ impl Ring {
     /// this one still does: the Accelerated Ring of Babay and Amir. The order and its guarantees stay as they are. It counts in rings whose members all run this engine; 0, the default, is the ring of Corosync.
     pub fn accelerate(&mut self, messages: u32) {
         self.accelerated = messages;
+    }
+
+    /// Makes each ring count its messages and tokens from `first` instead of 0, so that a test reaches the
+    /// wrap-around. All members need the same number, before their first timeout or datagram.
+    #[doc(hidden)]
+    pub fn count_from(&mut self, first: u32) {
+        self.first_seq = first;
     }
 
     /// Time has passed: handles due timers, and gives the node its own messages.

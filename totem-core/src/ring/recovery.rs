@@ -12,12 +12,13 @@ impl Ring {
     pub(super) fn recover(&mut self, token: CommitToken) {
         self.notice(Notice::Recovery);
         self.discard_tokens = false;
-        self.recovery.reset();
+        let first = self.first_seq;
+        self.recovery.reset(first);
         self.retrans.clear();
         let entries = token.members.clone();
         self.state = State::Recovery;
         self.forward_commit_token(token);
-        self.my_token_seq = u32::MAX;
+        self.my_token_seq = first.wrapping_sub(1);
 
         let entry = |node| entries.iter().find(|m| m.0 == node).map(|m| m.1);
         let came_along = |node| entry(node).is_some_and(|e| e.ring == self.old_ring);
@@ -33,7 +34,7 @@ impl Ring {
         }
         self.old_delivered = delivered;
 
-        (self.my_aru, self.my_high_seq, self.install_seq, self.last_released) = (0, 0, 0, 0);
+        (self.my_aru, self.my_high_seq, self.install_seq, self.last_released) = (first, first, first, first);
         (self.my_aru_count, self.my_seq_unchanged) = (0, 0);
         (self.retrans_flg_count, self.rotation_count) = (0, 0);
         self.token_held = false;
@@ -108,7 +109,6 @@ impl Ring {
         self.deliver(self.old_high_seq, Mode::Normal);
 
         self.memb.clone_from(&self.new_memb);
-        self.last_released = 0;
         self.set_retrans_flg = false;
         self.outputs.push_back(Output::Configuration(ConfigurationChange {
             kind: ConfigurationKind::Transitional,
@@ -144,7 +144,7 @@ impl Ring {
 
     /// Step 2: puts old-ring messages that came inside new-ring ones in their old places.
     fn unwrap_recovered(&mut self) {
-        for seq in 1..=self.recovery.head().wrapping_add(self.recovery.span()) {
+        for seq in (1..self.recovery.span()).map(|i| self.recovery.head().wrapping_add(i)) {
             if lt(self.my_aru, seq) {
                 break;
             }
@@ -168,9 +168,9 @@ impl Ring {
     /// Steps 9 and 10: the new ring's messages become the ordinary ones; recovery messages are never delivered as such.
     fn switch_stores(&mut self) {
         std::mem::swap(&mut self.regular, &mut self.recovery);
-        self.recovery.reset();
-        (self.my_last_aru, self.sent_aru) = (0, 0);
-        let mut high = 0;
+        self.recovery.reset(self.first_seq);
+        (self.my_last_aru, self.sent_aru) = (self.first_seq, self.first_seq);
+        let mut high = self.first_seq;
         for seq in (0..self.regular.span()).map(|i| self.regular.head().wrapping_add(i)) {
             if le(seq, self.my_high_seq) && self.regular.contains(seq) {
                 high = seq;

@@ -35,9 +35,9 @@ impl Store {
         Self { head: 0, slots: VecDeque::new(), limit: limit as u32 }
     }
 
-    /// Empties the store; the window starts at 0 again.
-    pub(super) fn reset(&mut self) {
-        self.head = 0;
+    /// Empties the store; the window starts at `head`.
+    pub(super) fn reset(&mut self, head: u32) {
+        self.head = head;
         self.slots.clear();
     }
 

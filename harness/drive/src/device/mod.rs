@@ -122,7 +122,7 @@ impl DeviceDriver {
         let node = NodeId(config.local_node().id);
         let mut disk = None;
         let device: Box<dyn Device> = match &settings.model {
-            DeviceModel::Net(net) => Box::new(ArbiterClient::new(client_options(config, &settings, net))),
+            DeviceModel::Net(net) => Box::new(ArbiterClient::new(ClientOptions::of(config, &settings, net))),
             DeviceModel::Ping { targets, rule, interval, timeout } => {
                 Box::new(PingTarget::new(targets.clone(), *rule, *interval, *timeout))
             }
@@ -409,20 +409,6 @@ impl DeviceDriver {
 fn settings(config: &Config) -> io::Result<Option<DeviceSettings>> {
     DeviceSettings::read(config)
         .map_err(|e| io::Error::other(e.place().map_or_else(|| e.to_string(), |place| format!("{e} ({place})"))))
-}
-
-fn client_options(config: &Config, settings: &DeviceSettings, net: &NetSettings) -> ClientOptions {
-    ClientOptions {
-        node: NodeId(config.local_node().id),
-        cluster: net.cluster.clone(),
-        nodes: config.nodes.iter().map(|node| NodeId(node.id)).collect(),
-        algorithm: net.algorithm,
-        preference: net.preference,
-        timeout: settings.timeout,
-        keep_active: net.keep_active,
-        wait_for_all: config.quorum.wait_for_all.unwrap_or(config.quorum.two_node),
-        heuristics: settings.heuristics.is_some(),
-    }
 }
 
 /// Tries every address of the arbiter, IPv6 first if both are allowed, as Corosync does.

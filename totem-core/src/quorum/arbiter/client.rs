@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::{Algorithm, Framing, Heuristics, Kind, ListType, ListedNode, Message, Preference, Vote};
+use crate::config::{Config, DeviceSettings, NetSettings};
 use crate::quorum::device::{Device, DeviceInput, DeviceOutput};
 use crate::wire::{NodeId, RingId};
 
@@ -28,6 +29,23 @@ pub struct ClientOptions {
     pub wait_for_all: bool,
     /// Whether own checks run at every change of the ring.
     pub heuristics: bool,
+}
+
+impl ClientOptions {
+    /// The options of the local node of a configuration, whose device has these settings.
+    pub fn of(config: &Config, settings: &DeviceSettings, net: &NetSettings) -> ClientOptions {
+        ClientOptions {
+            node: NodeId(config.local_node().id),
+            cluster: net.cluster.clone(),
+            nodes: config.nodes.iter().map(|node| NodeId(node.id)).collect(),
+            algorithm: net.algorithm,
+            preference: net.preference,
+            timeout: settings.timeout,
+            keep_active: net.keep_active,
+            wait_for_all: config.quorum.wait_for_all.unwrap_or(config.quorum.two_node),
+            heuristics: settings.heuristics.is_some(),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
