@@ -31,8 +31,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
-use totem_core::config::{Config, CryptoModel};
-use totem_core::link::{Secret, Settings};
+use totem_core::config::Config;
+use totem_core::link::Settings;
 use totem_core::services::State;
 
 /// Seconds since the epoch at the beginning of every simulation: 2026-01-01 00:00:00 UTC.
@@ -94,6 +94,8 @@ pub struct Builder {
     totem: Vec<(String, String)>,
     quorum: Vec<(String, String)>,
     votes: Vec<(String, u32)>,
+    nat: Vec<String>,
+    first_sequence: u32,
     pub(super) configuration: String,
     network: Vec<(NetworkSetting, Option<u8>)>,
     pub(super) events: Vec<At<Event>>,
@@ -135,6 +137,8 @@ impl Builder {
             totem: Vec::new(),
             quorum: Vec::new(),
             votes: Vec::new(),
+            nat: Vec::new(),
+            first_sequence: 0,
             configuration: String::new(),
             network: Vec::new(),
             events: Vec::new(),
@@ -316,6 +320,20 @@ impl Builder {
     #[must_use]
     pub fn votes(mut self, node: &str, votes: u32) -> Self {
         self.votes.push((node.to_owned(), votes));
+        self
+    }
+
+    /// Lets a node reach the others at translated addresses, so that its node list differs from theirs.
+    #[must_use]
+    pub fn nat(mut self, node: &str) -> Self {
+        self.nat.push(node.to_owned());
+        self
+    }
+
+    /// Makes each ring count its messages and tokens from this number instead of 0, to reach the wrap-around.
+    #[must_use]
+    pub fn sequence(mut self, first: u32) -> Self {
+        self.first_sequence = first;
         self
     }
 
@@ -505,7 +523,7 @@ impl Builder {
         let releases = self.feature_sets.iter().map(|(node, _)| node).chain(self.formats.iter().map(|(node, _)| node));
         let users = self.commands.iter().map(|command| &command.node);
         let users = users.chain(self.spared.iter().flat_map(|(_, nodes)| nodes));
-        named.chain(releases).chain(users).try_for_each(|node| known.node(node))?;
+        named.chain(&self.nat).chain(releases).chain(users).try_for_each(|node| known.node(node))?;
         self.commands.iter().try_for_each(|command| known.state(&command.state))?;
         self.remotes.iter().filter_map(|(_, container)| container.as_ref()).try_for_each(|id| known.resource(id))?;
         self.events.iter().try_for_each(|event| known.event(&event.what).map_err(|e| e.on(event.line)))?;
@@ -539,15 +557,16 @@ impl Builder {
         let alone = self.has_only_programs();
         let drawn = self.drawn_for(self.seed, &doc);
         let corosync = self.corosync();
-        let conf = corosync.listing(&self.nodes);
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
         let mut hosts = Vec::new();
         for (i, name) in self.nodes.iter().enumerate() {
             let epoch = Duration::from_secs(EPOCH);
+            let conf = corosync.listing(i, &self.nodes);
             let addresses: Vec<IpAddr> =
                 (0..usize::from(self.links.max(1))).map(|link| address_of(i, link).ip()).collect();
             let mut config =
                 NodeConfig::new(name, &addresses, &conf, epoch).map_err(|e| BuildError::Corosync(e.to_string()))?;
+            corosync.check(&config.totem)?;
             config.seed = rng.random();
             config.links = (self.links > 0).then(|| knet(&config.totem));
             let own = |all: &[(String, String)]| all.iter().find(|(n, _)| n == name).map(|(_, value)| value.clone());
@@ -597,6 +616,7 @@ impl Builder {
         }
         let mut check = check::Checker::new(&doc, &self.nodes);
         check.mixed = mixed;
+        check.order.first_sequence = self.first_sequence;
         if let Some((from, spared)) = &self.spared {
             check.spare(*from, &self.nodes, spared);
         }
@@ -612,6 +632,7 @@ impl Builder {
             next_connection: 0,
             alerts: Vec::new(),
             network,
+            arbiter: Default::default(),
             world: agents::model::World::new("metronome"),
             corosync,
             shared: Shared::of(&self.shared),
@@ -679,7 +700,7 @@ pub(super) fn address_of(node: NodeIx, link: usize) -> SocketAddr {
 /// The node and link of an address.
 pub(super) fn place_of(address: SocketAddr) -> Option<(NodeIx, usize)> {
     let IpAddr::V4(ip) = address.ip() else { return None };
-    let [10, net, 0, host] = ip.octets() else { return None };
+    let [10, net, 0 | 1, host] = ip.octets() else { return None };
     Some((usize::from(host.checked_sub(1)?), usize::from(95u8.checked_sub(net)?)))
 }
 
@@ -689,9 +710,7 @@ const INTERFACE_MTU: u32 = 1500;
 /// The redundant links of a node. Each start has another seed for them.
 fn knet(config: &Config) -> Settings {
     let interface_mtu = config.links.iter().map(|link| (link.number, INTERFACE_MTU)).collect();
-    // Corosync's own ciphers change nothing that a simulation could show.
-    let sealed = config.totem.crypto_model == CryptoModel::Metronome;
-    let protection = sealed.then(|| Secret::new("metronome", &[1; 128]).expect("long enough").into());
+    let protection = super::corosync::protection(config);
     Settings { config: config.clone(), protection, interface_mtu, seed: [0; 32] }
 }
 
@@ -706,6 +725,8 @@ impl Builder {
             interfaces: self.interfaces.clone(),
             quorum: self.quorum.clone(),
             votes: self.votes.clone(),
+            nat: self.nat.clone(),
+            first_sequence: self.first_sequence,
         }
     }
 }

@@ -2,8 +2,15 @@
 
 use sorted_runs::SortedSet;
 
-use super::NodeIx;
+use super::arbiter::QuorumDevice;
 use super::build::address_of;
+use super::{BuildError, NodeIx};
+use std::net::{IpAddr, SocketAddr};
+use totem_core::config::{Config, CryptoModel, DeviceSettings, Transport};
+use totem_core::link::{Guard, Protection, Secret};
+
+/// The content of the key file.
+const KEY: &[u8] = &[1; 128];
 
 /// What it is made of.
 #[derive(Clone, Debug, Default)]
@@ -20,16 +27,33 @@ pub(super) struct Corosync {
     pub(super) interfaces: Vec<(u8, String, String)>,
     pub(super) quorum: Vec<(String, String)>,
     pub(super) votes: Vec<(String, u32)>,
+    /// Nodes that reach the others at translated addresses.
+    pub(super) nat: Vec<String>,
+    /// Where each ring begins to count its messages and tokens. It is in no file.
+    pub(super) first_sequence: u32,
 }
 
 impl Corosync {
-    /// The text with these nodes in its list.
-    pub(super) fn listing(&self, listed: &[String]) -> String {
-        let transport = if self.links > 0 { "knet" } else { "udpu" };
-        let mut text = format!("totem {{\n  version: 2\n  cluster_name: metronome\n  transport: {transport}\n");
-        for (key, value) in &self.totem {
-            text.push_str(&format!("  {key}: {value}\n"));
+    /// The address that `node` has for `viewer`.
+    pub(super) fn address(&self, viewer: NodeIx, node: NodeIx, link: usize) -> SocketAddr {
+        let mut address = address_of(node, link);
+        if let IpAddr::V4(ip) = address.ip()
+            && viewer != node
+            && self.nat.contains(&self.nodes[viewer])
+        {
+            let [a, b, _, host] = ip.octets();
+            address.set_ip([a, b, 1, host].into());
         }
+        address
+    }
+
+    /// The file of `viewer` with these nodes in its list.
+    pub(super) fn listing(&self, viewer: NodeIx, listed: &[String]) -> String {
+        let mut text = "totem {\n  version: 2\n  cluster_name: metronome\n".to_owned();
+        if !self.totem.iter().any(|(key, _)| key == "transport") {
+            text.push_str(&entry("transport", if self.links > 0 { "knet" } else { "udpu" }));
+        }
+        text.extend(self.totem.iter().map(|(key, value)| entry(key, value)));
         for link in 0..self.links {
             text.push_str(&format!("  interface {{\n    linknumber: {link}\n"));
             for (_, key, value) in self.interfaces.iter().filter(|(of, ..)| *of == link) {
@@ -38,14 +62,15 @@ impl Corosync {
             text.push_str("  }\n");
         }
         text.push_str("}\nquorum {\n  provider: corosync_votequorum\n");
-        for (key, value) in &self.quorum {
-            text.push_str(&format!("  {key}: {value}\n"));
+        if self.quorum.iter().any(|(key, _)| key == "device.model") {
+            text.push_str(&entry("device.net.host", "arbiter"));
         }
+        text.extend(self.quorum.iter().map(|(key, value)| entry(key, value)));
         text.push_str("}\nnodelist {\n");
         for (i, name) in self.nodes.iter().enumerate().filter(|(_, name)| listed.contains(name)) {
             text.push_str("  node {\n");
             for link in 0..usize::from(self.links.max(1)) {
-                text.push_str(&format!("    ring{link}_addr: {}\n", address_of(i, link).ip()));
+                text.push_str(&format!("    ring{link}_addr: {}\n", self.address(viewer, i, link).ip()));
             }
             for (_, votes) in self.votes.iter().filter(|(node, _)| node == name) {
                 text.push_str(&format!("    quorum_votes: {votes}\n"));
@@ -55,4 +80,33 @@ impl Corosync {
         text.push_str("}\n");
         text
     }
+
+    /// Refuses a configuration that the simulation would silently run as another one.
+    pub(super) fn check(&self, config: &Config) -> Result<(), BuildError> {
+        let device = DeviceSettings::read(config).map_err(|error| BuildError::Corosync(error.to_string()))?;
+        let problem = if device.is_some() && QuorumDevice::of(config).is_none() {
+            "only the quorum device 'net' without heuristics can be simulated"
+        } else if self.links > 0 && config.totem.transport == Transport::Udp {
+            "the transport udp cannot be simulated with 'links'"
+        } else {
+            return Ok(());
+        };
+        Err(BuildError::Corosync(problem.to_owned()))
+    }
+}
+
+/// The lines for a key. What stands before a dot is a subsection.
+fn entry(key: &str, value: &str) -> String {
+    match key.split_once('.') {
+        Some((section, key)) => format!("  {section} {{\n{}  }}\n", entry(key, value)),
+        None => format!("  {key}: {value}\n"),
+    }
+}
+
+/// The encryption of the links, if the configuration asks for any.
+pub(super) fn protection(config: &Config) -> Option<Guard> {
+    config.totem.is_protected().then(|| match config.totem.crypto_model {
+        CryptoModel::Metronome => Secret::new("metronome", KEY).expect("long enough").into(),
+        CryptoModel::Stock => Protection::new(config.totem.crypto, KEY.into()).expect("long enough").into(),
+    })
 }

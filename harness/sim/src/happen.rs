@@ -23,7 +23,7 @@ impl Simulation {
                 if self.hosts[to].boot != boot || self.hosts[to].node.is_none() => {}
             Happening::Datagram { to, .. } if self.hosts[to].paused.is_some() => self.postpone(to, what),
             Happening::Datagram { to, link, from, datagram, .. } => {
-                let (source, link) = (super::build::address_of(from, link), LinkIx(link as u8));
+                let (source, link) = (self.corosync.address(to, from, link), LinkIx(link as u8));
                 self.with_ring(to, |ring, now| ring.member().handle_datagram(now, link, source, datagram));
             }
             Happening::AgentEnds { node, run, .. } => self.agent_ends(node, run),
@@ -33,6 +33,7 @@ impl Simulation {
                     self.heard_of_remote(node, &remote, connection, event);
                 }
             }
+            Happening::Arbiter(what) => self.at_arbiter(what),
             Happening::Script(event) => self.event(*event),
             Happening::Release(step) => self.release(step),
             Happening::Resume { node, boot, noted } => {
@@ -145,6 +146,10 @@ impl Simulation {
     }
 
     pub(super) fn transmit(&mut self, from: NodeIx, link: usize, to: SocketAddr, datagram: &Bytes) {
+        if to.ip().is_multicast() || to.ip() == std::net::Ipv4Addr::BROADCAST {
+            let others = (0..self.hosts.len()).filter(|node| *node != from);
+            return others.for_each(|node| self.transmit(from, link, super::build::address_of(node, link), datagram));
+        }
         let Some((node, _)) = super::build::place_of(to).filter(|(node, _)| *node < self.hosts.len()) else { return };
         let boot = self.hosts[node].boot;
         for delay in self.network.route(from, node, link, &mut self.rng).into_iter().flatten() {
@@ -238,6 +243,7 @@ impl Simulation {
     /// The cluster software ends, while the machine and its services go on.
     pub(super) fn end_software(&mut self, at: NodeIx) {
         if self.hosts[at].power == Power::On {
+            self.disconnect_device(at);
             let sequence = self.software_gone(at);
             self.hosts[at].power = Power::Ended;
             self.check.order.gone(at, self.has_forgotten(at, sequence));

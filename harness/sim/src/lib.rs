@@ -134,6 +134,7 @@
 pub mod behaviour;
 
 mod alarms;
+mod arbiter;
 mod availability;
 mod build;
 mod check;
@@ -212,6 +213,8 @@ enum Happening {
     Datagram { to: NodeIx, boot: u32, link: usize, from: NodeIx, datagram: Bytes },
     /// An agent's run ends.
     AgentEnds { node: NodeIx, boot: u32, run: RunId },
+    /// Something happens at the arbiter or on its network.
+    Arbiter(arbiter::ArbiterHappening),
     /// An event of the scenario.
     Script(Box<Event>),
     /// A node gets another release, or the upgrade is confirmed.
@@ -303,6 +306,7 @@ pub struct Simulation {
     next_connection: ConnectionId,
     alerts: Vec<Told>,
     network: Network,
+    arbiter: arbiter::ArbiterHost,
     world: agents::model::World,
     corosync: corosync::Corosync,
     queue: BinaryHeap<Reverse<Scheduled>>,

@@ -294,7 +294,7 @@ impl Simulation {
                 let id = NodeId(self.hosts[at].config.id);
                 self.with_ring(other, |ring, now| ring.member().handle_hang_up(now, id));
                 for link in 0..self.network.links() {
-                    let to = super::build::address_of(at, link);
+                    let to = self.corosync.address(other, at, link);
                     self.with_ring(other, |ring, now| ring.member().handle_refused(now, LinkIx(link as u8), to));
                 }
             }
@@ -306,7 +306,7 @@ impl Simulation {
         let links = self.network.links();
         let addresses: Vec<IpAddr> = (0..links).map(|link| super::build::address_of(at, link).ip()).collect();
         let host = &mut self.hosts[at];
-        let text = self.corosync.listing(listed);
+        let text = self.corosync.listing(at, listed);
         match NodeConfig::new(&host.name, &addresses, &text, host.config.epoch) {
             Ok(read) => {
                 if let Some(links) = &mut host.config.links {

@@ -3,6 +3,7 @@
 //! What one part tells the other, what the disk has stored and what the scheduler has found takes a moment, mostly none and at times milliseconds. So what can
 //! overtake something else on a machine can do so here.
 
+use super::arbiter::QuorumDevice;
 use super::{Kind, NodeIx, Simulation};
 use agents::standard::{Exit, RunId};
 use harness_node::{
@@ -91,6 +92,8 @@ pub(super) struct Waiting {
     writing: Option<Writing>,
     /// Computations, each with the time of its end.
     works: Vec<(Duration, Work)>,
+    /// The quorum device, which runs beside the ring member.
+    pub(super) device: Option<Box<QuorumDevice>>,
 }
 
 impl Waiting {
@@ -162,7 +165,7 @@ impl Simulation {
             self.drain_ring(at);
             self.drain_services(at);
             self.observe(at);
-            if !self.hand_over(at) {
+            if !self.serve_device(at) && !self.hand_over(at) {
                 break;
             }
         }
@@ -171,7 +174,10 @@ impl Simulation {
 
     /// Call this after every input to a node, when its clock has changed, and when it begins to hang.
     pub(super) fn set_alarm(&mut self, at: NodeIx) {
-        self.alarms.set(at, self.hosts[at].wakes_at());
+        let host = &self.hosts[at];
+        let device = host.waiting.device.as_ref().filter(|_| host.paused.is_none());
+        let device = device.and_then(|device| device.poll_timeout()).map(|local| host.clock.virtual_time(local));
+        self.alarms.set(at, host.wakes_at().into_iter().chain(device).min());
     }
 
     fn drain_ring(&mut self, at: NodeIx) {
@@ -181,6 +187,10 @@ impl Simulation {
                 RingOutput::Tell(output) => {
                     if self.hosts[at].is_pacemaker {
                         self.check.pacemaker_hears(self.now, &self.hosts, at, &output);
+                    }
+                    let host = &mut self.hosts[at];
+                    if let Some(device) = &mut host.waiting.device {
+                        device.note(host.clock.local(self.now), &output);
                     }
                     self.say(at, Said::Output(output));
                 }
@@ -251,6 +261,7 @@ impl Simulation {
 
     /// The software of a node has started. No other node relies on it yet, so its first outputs are carried out in order.
     pub(super) fn begin(&mut self, at: NodeIx) {
+        self.hosts[at].waiting.device = QuorumDevice::of(&self.hosts[at].config.totem);
         let mut unwritten = Vec::new();
         while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.poll_output()) {
             match output {
@@ -266,6 +277,7 @@ impl Simulation {
         let local = self.hosts[at].clock.local(self.now);
         let Some(node) = self.hosts[at].node.as_mut() else { return };
         node.part();
+        node.parts().0.member().count_from(self.corosync.first_sequence);
         if !unwritten.is_empty() {
             node.parts().1.begin_unstored(local, unwritten, FULL);
         }

@@ -184,6 +184,10 @@ fn builder(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]
     for (key, value) in &scenario.quorum {
         builder = builder.quorum(key, value);
     }
+    for (node, votes) in &script.votes {
+        builder = builder.votes(node, *votes);
+    }
+    builder = script.nat.iter().fold(builder.sequence(script.sequence), |builder, node| builder.nat(node));
     for &(setting, link) in &scenario.network {
         builder = builder.network(setting, link);
     }

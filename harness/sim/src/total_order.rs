@@ -14,6 +14,8 @@ pub(super) struct TotalOrder {
     lives: FxHashMap<(u32, u32), u32>,
     /// The ids of new machines. The others count from 1.
     ids: SortedMap<NodeIx, u32>,
+    /// Where each ring begins to count. The checker gets the distance from there, which does not wrap around.
+    pub(super) first_sequence: u32,
 }
 
 impl TotalOrder {
@@ -66,6 +68,7 @@ impl TotalOrder {
             }
             Order::Delivered { from, life, count, ring, seq, safe } => {
                 let token = self.token(from, life, count);
+                let seq = seq.wrapping_sub(self.first_sequence);
                 self.evs.observe(at, Event::Delivered { token, from: NodeId(from), ring, seq, safe })
             }
             Order::Changed(ref change) => self.evs.observe(at, Event::Changed(change)),

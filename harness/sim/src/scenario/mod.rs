@@ -23,6 +23,11 @@
 //! | `guest NAME in RESOURCE` | a remote host that lives in a resource: it boots when that starts, and ends with it |
 //! | `links N` | number of redundant links of the ring (knet), which count from 0; without it, the ring has one network of plain datagrams |
 //! | `totem KEY VALUE`, `quorum KEY VALUE` | as in `corosync.conf` (`totem link_mode active`) |
+//! | `totem transport udp` | multicast, without `links` |
+//! | `quorum device.model net` | the cluster has an arbiter; other keys of `device` are written with dots, too |
+//! | `votes NODE N` | its `quorum_votes` |
+//! | `nat NODE...` | these reach the others at translated addresses, so their node lists differ |
+//! | `sequence N` | each ring counts its messages and tokens from N, to reach the wrap-around after 4294967295 |
 //! | `link L KEY VALUE` | of that link's `interface` section (`link 1 knet_link_priority 2`) |
 //! | `network loss P%`, `network delay D..D`, `network duplicate P%`, `network spikes P% D`, each with or without `on link L` | the network from the start |
 //! | `pacemaker NODE...` | these nodes begin as Pacemaker 2.1.5, with the configuration; the others join them with empty disks |
@@ -46,6 +51,7 @@ mod script;
 mod words;
 mod write;
 
+pub use crate::arbiter::ArbiterFault;
 pub use parse::parse;
 pub use script::{Script, Step};
 #[doc(hidden)]

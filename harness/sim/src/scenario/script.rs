@@ -3,14 +3,25 @@
 use super::parse::{node, statement};
 use super::words::Words;
 use super::write::span;
-use super::{At, Scenario, ScenarioError};
+use super::{ArbiterFault, At, Scenario, ScenarioError};
 use crate::pacemaker;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 /// The words that begin a [`Step`].
-pub(super) const VERBS: [&str; 10] =
-    ["upgrade", "downgrade", "pacemaker", "confirm", "unreachable", "list", "suspend", "revert", "remove", "add"];
+pub(super) const VERBS: [&str; 11] = [
+    "upgrade",
+    "downgrade",
+    "pacemaker",
+    "confirm",
+    "unreachable",
+    "list",
+    "suspend",
+    "revert",
+    "remove",
+    "add",
+    "arbiter",
+];
 
 /// Everything that a scenario file can say: a [`Scenario`], which can get no new fields, and the statements that came later.
 #[derive(Clone, Debug, PartialEq, Default)]
@@ -26,6 +37,12 @@ pub struct Script {
     pub spared: Option<At<Vec<String>>>,
     /// Message formats that the cluster must have been confirmed for at a time.
     pub confirmed: Vec<At<u32>>,
+    /// The votes of nodes; the default is one.
+    pub votes: Vec<(String, u32)>,
+    /// Nodes that reach the others at translated addresses.
+    pub nat: Vec<String>,
+    /// Where each ring begins to count its messages and tokens.
+    pub sequence: u32,
 }
 
 /// An event that came later than [`Event`](super::Event).
@@ -53,6 +70,8 @@ pub enum Step {
     Add(String),
     /// `pacemaker NODE`: it leaves the cluster if it runs, and starts again as a Pacemaker, with the files that it last had as one. `upgrade` is the reverse.
     Pacemaker(String),
+    /// `arbiter down`, `arbiter up`, `arbiter cut NODE`, `arbiter mend NODE`.
+    Arbiter(ArbiterFault),
 }
 
 impl fmt::Display for Step {
@@ -65,6 +84,7 @@ impl fmt::Display for Step {
             Step::Confirm(without) => write!(f, "confirm upgrade without {}", without.join(" ")),
             Step::Unreachable(node) => write!(f, "unreachable {node}"),
             Step::Remove(node) => write!(f, "remove {node}"),
+            Step::Arbiter(fault) => write!(f, "arbiter {fault}"),
             Step::Add(node) => write!(f, "add {node}"),
             Step::List(node, listed) => write!(f, "list {node} {}", listed.join(" ")),
             Step::Suspend(guests, time) => write!(f, "suspend {} for {}", guests.join(" "), span(*time)),
@@ -119,6 +139,18 @@ impl Script {
                 words.next("")?;
                 self.formats.extend(nodes(&self.scenario, words)?.into_iter().map(|name| (name, pacemaker::FORMAT)));
             }
+            (Some("votes"), _) => {
+                words.next("")?;
+                self.votes.push((node(&self.scenario, words)?, words.number("how many votes")?));
+            }
+            (Some("nat"), _) => {
+                words.next("")?;
+                self.nat.extend(nodes(&self.scenario, words)?);
+            }
+            (Some("sequence"), _) => {
+                words.next("")?;
+                self.sequence = words.number("a number up to 4294967295")?;
+            }
             (Some("by"), Some("format")) => {
                 words.next("")?;
                 let time = words.duration()?;
@@ -146,6 +178,7 @@ impl Script {
                     "unreachable" => Step::Unreachable(node(&self.scenario, words)?),
                     "remove" => Step::Remove(node(&self.scenario, words)?),
                     "add" => Step::Add(node(&self.scenario, words)?),
+                    "arbiter" => Step::Arbiter(arbiter_fault(&self.scenario, words)?),
                     "list" => Step::List(node(&self.scenario, words)?, nodes(&self.scenario, words)?),
                     "revert" => {
                         let guest = node(&self.scenario, words)?;
@@ -182,6 +215,15 @@ impl Script {
                 format => writeln!(out, "format {format} {name}"),
             };
         }
+        for (name, votes) in &self.votes {
+            let _ = writeln!(out, "votes {name} {votes}");
+        }
+        if !self.nat.is_empty() {
+            let _ = writeln!(out, "nat {}", self.nat.join(" "));
+        }
+        if self.sequence != 0 {
+            let _ = writeln!(out, "sequence {}", self.sequence);
+        }
         for step in &self.steps {
             let _ = writeln!(out, "at {} {}", span(step.time), step.what);
         }
@@ -198,7 +240,22 @@ impl Script {
     pub(super) fn first_later(&self) -> Option<usize> {
         let steps = self.steps.iter().map(|s| s.line).chain(self.confirmed.iter().map(|c| c.line));
         let steps = steps.chain(self.spared.iter().map(|s| s.line)).min();
-        steps.or_else(|| (!self.formats.is_empty()).then_some(1))
+        let of_ring = !self.votes.is_empty() || !self.nat.is_empty() || self.sequence != 0;
+        steps.or_else(|| (of_ring || !self.formats.is_empty()).then_some(1))
+    }
+}
+
+fn arbiter_fault(s: &Scenario, words: &mut Words<'_>) -> Result<ArbiterFault, ScenarioError> {
+    if words.accept("down") {
+        Ok(ArbiterFault::Down)
+    } else if words.accept("up") {
+        Ok(ArbiterFault::Up)
+    } else if words.accept("cut") {
+        node(s, words).map(ArbiterFault::Cut)
+    } else if words.accept("mend") {
+        node(s, words).map(ArbiterFault::Mend)
+    } else {
+        Err(words.expected("'down', 'up', 'cut NODE' or 'mend NODE'"))
     }
 }
 
@@ -223,6 +280,12 @@ mod tests {
         assert_eq!(script.steps[2].what, Step::Suspend(vec!["a".into(), "b".into()], Duration::from_secs(20)));
         assert_eq!(script.spared.as_ref().map(|s| (s.time.as_secs(), s.what.len())), Some((60, 2)));
         assert_eq!(Script::read(&script.write()).unwrap().write(), script.write());
+    }
+
+    #[test]
+    fn statements_about_the_ring_are_read_and_written() {
+        let text = "votes a 2\nnat a b\nsequence 4294967290\nat 5s arbiter down\nat 6s arbiter cut b\n";
+        assert!(Script::read(&format!("nodes a b\n{text}")).unwrap().write().ends_with(text));
     }
 
     #[test]
