@@ -135,6 +135,7 @@
 pub mod behaviour;
 
 mod alarms;
+mod arbiter;
 mod availability;
 mod bugs;
 mod build;
@@ -219,6 +220,8 @@ enum Happening {
     Datagram { to: NodeIx, boot: u32, link: usize, from: NodeIx, datagram: Bytes },
     /// An agent's run ends.
     AgentEnds { node: NodeIx, boot: u32, run: RunId },
+    /// Something happens at the arbiter or on its network.
+    Arbiter(arbiter::ArbiterHappening),
     /// An event of the scenario.
     Script(Box<Event>),
     /// A node gets another release, or the upgrade is confirmed.
@@ -310,6 +313,7 @@ pub struct Simulation {
     next_connection: ConnectionId,
     alerts: Vec<Told>,
     network: Network,
+    arbiter: arbiter::ArbiterHost,
     world: agents::model::World,
     corosync: corosync::Corosync,
     queue: BinaryHeap<Reverse<Scheduled>>,
