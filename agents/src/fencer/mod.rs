@@ -37,6 +37,7 @@
 //! ```
 
 mod choose;
+mod countdown;
 mod device;
 mod execution;
 mod history;
@@ -97,7 +98,7 @@ enum Timer {
     Peer(OperationId),
     /// An operation had long enough altogether.
     Total(OperationId),
-    /// The watchdog has surely fired.
+    /// A step of the wait for the target's watchdog has passed.
     Watchdog(OperationId),
     /// A device's job may start: its delay, or the pause before a retry, has passed.
     Job(u64),
@@ -183,6 +184,7 @@ impl Fencer {
         self.peers.insert(self.options.node.clone());
         self.relays_lost(now);
         self.owners_lost(now);
+        self.follow_targets(now);
         let querying: Vec<_> =
             self.operations.iter().filter(|(_, o)| o.is_querying()).map(|(id, _)| id.clone()).collect();
         for id in querying {
@@ -284,7 +286,7 @@ impl Fencer {
                 Timer::Query(id) => self.query_over(now, &id),
                 Timer::Peer(id) => self.peer_silent(now, &id),
                 Timer::Total(id) => self.total_over(now, &id),
-                Timer::Watchdog(id) => self.watchdog_fired(now, &id),
+                Timer::Watchdog(id) => self.count_down(now, &id),
                 Timer::Job(job) => self.job_ready(now, job),
                 Timer::Deadline(run) => self.run_too_long(run),
                 Timer::Metadata(agent) => self.ask_metadata(now, &agent),

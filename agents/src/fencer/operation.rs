@@ -60,7 +60,7 @@ pub(super) struct Owned {
     pub(super) tried: SortedSet<(String, Option<String>)>,
     pub(super) asked: Option<(String, Option<String>)>,
     /// The peer that is asked falls by its watchdog: silence is success.
-    pub(super) watchdog: bool,
+    pub(super) watchdog: Option<super::countdown::Countdown>,
     pub(super) failure: Option<FenceResult>,
     pub(super) total_known: bool,
     pub(super) timers: Vec<(Duration, Timer)>,
@@ -254,7 +254,7 @@ impl Fencer {
             offers: Vec::new(),
             tried: SortedSet::new(),
             asked: None,
-            watchdog: false,
+            watchdog: None,
             failure: None,
             total_known: false,
             timers: Vec::new(),
@@ -384,18 +384,16 @@ impl Fencer {
         // The requested delay is for the first device only.
         owned.delay_s = owned.delay_s.map(|_| 0);
         let falls_alone = self.watchdog_falls(id, peer, device);
-        let mut limit = Duration::from_secs(limit_s);
-        if let (true, Some(wait)) = (falls_alone, watchdog) {
-            limit = wait;
-        }
         if let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) {
-            owned.watchdog = falls_alone;
+            owned.watchdog = None;
         }
         if let Some(total_s) = total {
             self.start_total(now, id, total_s, falls_alone);
         }
-        let timer = if falls_alone { Timer::Watchdog(id.clone()) } else { Timer::Peer(id.clone()) };
-        self.arm(id, now.saturating_add(limit), timer);
+        match watchdog.filter(|_| falls_alone) {
+            Some(wait) => self.await_watchdog(now, id, wait),
+            None => self.arm(id, now.saturating_add(Duration::from_secs(limit_s)), Timer::Peer(id.clone())),
+        }
         self.send(Destination::Peer(peer.to_owned()), Message::Execute(order));
     }
 

@@ -49,8 +49,8 @@ impl Fencer {
             return;
         }
         // A node that falls by its watchdog says so before it falls: only time makes it sure.
-        if owned.watchdog && result.is_ok() {
-            return;
+        if owned.watchdog.is_some() && result.is_ok() {
+            return self.start_countdown(now, id);
         }
         owned.asked = None;
         operation.record.delegate = Some(from.to_owned());
@@ -195,19 +195,22 @@ impl Fencer {
         if !turn || owned.failure.is_some() && !owned.has_topology() || !self.watchdog_applies(&target, &action) {
             return false;
         }
+        // A target that is in the cluster and was not asked goes on feeding its watchdog.
+        if self.peers.iter().any(|peer| peer.eq_ignore_ascii_case(&target)) {
+            return false;
+        }
         let known = owned.total_known;
         if let Some(operation) = self.operations.get_mut(id) {
             operation.record.state = OperationState::Exec;
             if let Some(owned) = operation.owned.as_mut() {
                 owned.asked = Some((target, None));
-                owned.watchdog = true;
                 owned.total_known = true;
             }
         }
         if !known {
             self.outputs.push_back(Output::TimeoutUpdate { operation: id.clone(), total: wait });
         }
-        self.arm(id, now.saturating_add(wait), Timer::Watchdog(id.clone()));
+        self.await_watchdog(now, id, wait);
         true
     }
 
@@ -226,7 +229,7 @@ impl Fencer {
     }
 
     /// The owner broadcasts the end. Only that makes it final.
-    fn conclude(&mut self, now: Duration, id: &OperationId, result: FenceResult) {
+    pub(super) fn conclude(&mut self, now: Duration, id: &OperationId, result: FenceResult) {
         self.disarm(id, |_| true);
         let Some(operation) = self.operations.get_mut(id) else { return };
         operation.owned = None;

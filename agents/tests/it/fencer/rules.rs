@@ -129,6 +129,19 @@ fn the_watchdog_counts_when_nothing_else_can() {
 }
 
 #[test]
+fn the_wait_for_a_watchdog_fails_when_its_target_returns() {
+    let mut c = Cluster::new(&["n1"]);
+    c.fencers.get_mut("n1").unwrap().set_watchdog(START, Some(Duration::from_secs(10)));
+    c.request("n1", Request::new("x", "n3", "reboot", 60));
+    c.run(Duration::from_secs(4));
+    let fencer = c.fencers.get_mut("n1").unwrap();
+    fencer.handle_peers(c.now, ["n1", "n3"]);
+    fencer.handle_peers(c.now, ["n1"]);
+    c.run(Duration::from_secs(20));
+    assert!(!c.verdicts[0].result.is_ok(), "it has fed its watchdog in between");
+}
+
+#[test]
 fn a_live_target_is_told_to_fall_by_its_watchdog() {
     let mut c = Cluster::new(&["n1", "n3"]);
     for fencer in c.fencers.values_mut() {

@@ -1,0 +1,74 @@
+//! The wait for a target's watchdog [CT-9.8].
+//!
+//! A node feeds its watchdog as long as it is in the cluster. So only time counts in which the target is away without
+//! interruption, or after it has confirmed the order to reset itself.
+
+use super::message::{FenceResult, OperationId};
+use super::{Fencer, Timer};
+use crate::standard::ExecutionStatus;
+use core::time::Duration;
+
+/// The wait is counted in steps, so that a clock that jumps forward shortens it by one step at most.
+const STEP: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Countdown {
+    /// What is left after the present step.
+    left: Duration,
+    running: bool,
+    /// The target has been out of the cluster.
+    was_away: bool,
+}
+
+impl Fencer {
+    /// The operation succeeds when its target has surely not fed its watchdog for `wait`.
+    pub(super) fn await_watchdog(&mut self, now: Duration, id: &OperationId, wait: Duration) {
+        let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) else { return };
+        owned.watchdog = Some(Countdown { left: wait, running: false, was_away: false });
+        self.follow_target(now, id);
+    }
+
+    /// The peers have changed.
+    pub(super) fn follow_targets(&mut self, now: Duration) {
+        let owned = self.operations.iter().filter(|(_, operation)| operation.owned.is_some());
+        for id in owned.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.follow_target(now, &id);
+        }
+    }
+
+    fn follow_target(&mut self, now: Duration, id: &OperationId) {
+        let Some(operation) = self.operations.get(id) else { return };
+        let is_peer = self.peers.iter().any(|peer| peer.eq_ignore_ascii_case(&operation.record.target));
+        let Some(countdown) = self.countdown(id) else { return };
+        if !is_peer {
+            countdown.was_away = true;
+            self.start_countdown(now, id);
+        } else if countdown.was_away {
+            let reason = "The target has rejoined the cluster before its watchdog had surely reset it";
+            self.conclude(now, id, FenceResult::failed(1, ExecutionStatus::Error, reason));
+        }
+    }
+
+    pub(super) fn start_countdown(&mut self, now: Duration, id: &OperationId) {
+        if self.countdown(id).is_some_and(|countdown| !std::mem::replace(&mut countdown.running, true)) {
+            // Timeouts below the wait are raised to it.
+            self.disarm(id, |timer| matches!(timer, Timer::Total(_)));
+            self.count_down(now, id);
+        }
+    }
+
+    pub(super) fn count_down(&mut self, now: Duration, id: &OperationId) {
+        self.disarm(id, |timer| matches!(timer, Timer::Watchdog(_)));
+        let Some(countdown) = self.countdown(id) else { return };
+        let step = countdown.left.min(STEP);
+        if step.is_zero() {
+            return self.watchdog_fired(now, id);
+        }
+        countdown.left -= step;
+        self.arm(id, now.saturating_add(step), Timer::Watchdog(id.clone()));
+    }
+
+    fn countdown(&mut self, id: &OperationId) -> Option<&mut Countdown> {
+        self.operations.get_mut(id)?.owned.as_mut().filter(|owned| owned.asked.is_some())?.watchdog.as_mut()
+    }
+}
