@@ -123,6 +123,15 @@ impl Controller {
         }
     }
 
+    /// Something outside the CIB has changed on which the last plan depends. Only the coordinator does anything.
+    #[doc(hidden)]
+    pub fn plan_again(&mut self, now: Duration, reason: &str) {
+        if self.is_dc {
+            self.abort(now, Abort::restart(reason));
+            self.run(now);
+        }
+    }
+
     /// The schedule is ready; `source` names the stored input, for the log.
     pub fn handle_graph(&mut self, now: Duration, reference: u64, graph: Graph, source: &str) {
         self.handle_compact_graph(now, reference, graph.into(), source);
