@@ -4,15 +4,19 @@
 //! of the setting, and stop feeding when they have lost their cluster. So each such node promises it, by the attribute [`PROMISE`] in the configuration,
 //! and only nodes that have promised are taken for reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
 
+use super::guardian::Farewell;
 use super::services::Writer;
 use super::timeline::ATTENTION;
-use super::{Event, Services};
+use super::{Event, Output, Services};
 use cib_core::rules::parse_milliseconds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The node attribute by which a node promises that it is reset within so many seconds of losing its cluster.
 pub(super) const PROMISE: &str = "watchdog";
+
+/// The exit code of a node that must not be started again.
+const STAY_DOWN: u8 = 100;
 
 /// The option's newer and older name.
 const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
@@ -146,6 +150,18 @@ impl Services {
 
     /// Whether to feed the watchdog of this machine. Not if others may count it as reset while it still runs something of the cluster.
     pub fn may_go_on(&self) -> bool {
-        self.quorate || self.watchdog_setting().0 == Setting::Off || !self.executor.may_hold_something()
+        self.quorate || !self.relies_on_watchdogs() || (self.tracking.is_empty() && !self.executor.may_hold_something())
+    }
+
+    /// Whether a node that ends with this exit code may stop its watchdog.
+    #[doc(hidden)]
+    pub fn may_disarm_watchdog(&self, code: u8) -> bool {
+        code == 0 && (!self.relies_on_watchdogs() || (self.may_go_on() && self.farewell(code) == Farewell::Left))
+    }
+
+    /// If the driver only ends the node, its guardian stops the resources, and its watchdog resets the machine.
+    pub(super) fn reset_machine(&mut self) {
+        self.say_farewell(STAY_DOWN);
+        self.outputs.push_back(Output::Reset);
     }
 }

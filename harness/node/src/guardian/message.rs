@@ -1,0 +1,115 @@
+//! What a node tells its guardian. Both run the same release.
+
+use agents::standard::{AgentName, Parameters, RunId};
+use serde::{Deserialize, Serialize};
+use sorted_runs::SortedMap;
+
+/// A resource that may be active on this machine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resource {
+    pub(super) agent: AgentName,
+    /// Those with which it was started or found.
+    pub(super) parameters: Parameters,
+    /// Whether it may be promoted.
+    pub(super) promoted: bool,
+}
+
+/// What the scheduler needs to plan a shutdown of this node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Configuration {
+    pub(super) id: u32,
+    pub(super) name: String,
+    /// The CIB without its status section.
+    pub(super) cib: String,
+    pub(super) utc_offset: i32,
+    /// Corosync would log each notice as a bad packet.
+    pub(super) beside_pacemaker: bool,
+}
+
+/// Why a node ends, if it has decided to. It is not started again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Farewell {
+    /// It has left the cluster in order.
+    Left,
+    /// Another process of this node takes over, with a guardian of its own.
+    Replaced,
+    /// It has not stopped its resources.
+    StaysDown,
+}
+
+/// A message of a node to its guardian.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Message {
+    /// The node is up and working.
+    Serving,
+    /// It has joined a cluster with quorum, whose coordinator will probe its resources.
+    Joined,
+    /// The configuration has changed.
+    Configured(Configuration),
+    /// This resource may be active.
+    Active(String, Resource),
+    /// This resource is stopped.
+    Inactive(String),
+    /// An agent that [changes its resource](super::changes_resource) has started. It would outlive the node.
+    AgentStarted {
+        /// The node's number for it.
+        run: RunId,
+        /// Its process id.
+        process: u32,
+        /// The timeout of its operation.
+        timeout_ms: u64,
+    },
+    /// That agent has ended.
+    AgentEnded(RunId),
+    /// The node is about to end.
+    Ends(Farewell),
+}
+
+/// The sum of a node's messages.
+#[derive(Clone, Debug, Default)]
+pub struct NodeState {
+    pub(super) serving: bool,
+    pub(super) joined: bool,
+    pub(super) configuration: Option<Configuration>,
+    pub(super) resources: SortedMap<String, Resource>,
+    /// Process id and timeout of each agent.
+    pub(super) agents: SortedMap<RunId, (u32, u64)>,
+    pub(super) farewell: Option<Farewell>,
+}
+
+impl NodeState {
+    /// Takes the next message.
+    pub fn apply(&mut self, message: Message) {
+        match message {
+            Message::Serving => self.serving = true,
+            Message::Joined => self.joined = true,
+            Message::Configured(configuration) => self.configuration = Some(configuration),
+            Message::Active(name, resource) => _ = self.resources.insert(name, resource),
+            Message::Inactive(name) => _ = self.resources.remove(&name),
+            Message::AgentStarted { run, process, timeout_ms } => _ = self.agents.insert(run, (process, timeout_ms)),
+            Message::AgentEnded(run) => _ = self.agents.remove(&run),
+            Message::Ends(farewell) => self.farewell = Some(farewell),
+        }
+    }
+
+    /// Messages that bring a new guardian to this state.
+    pub fn replay(&self) -> Vec<Message> {
+        let mut all = Vec::new();
+        all.extend(self.serving.then_some(Message::Serving));
+        all.extend(self.joined.then_some(Message::Joined));
+        all.extend(self.configuration.clone().map(Message::Configured));
+        all.extend(self.resources().map(|(name, resource)| Message::Active(name, resource)));
+        for (&run, &(process, timeout_ms)) in &self.agents {
+            all.push(Message::AgentStarted { run, process, timeout_ms });
+        }
+        all.extend(self.farewell.map(Message::Ends));
+        all
+    }
+
+    /// The resources that may be active.
+    pub fn resources(&self) -> impl Iterator<Item = (String, Resource)> {
+        self.resources.iter().map(|(name, resource)| (name.clone(), resource.clone()))
+    }
+}

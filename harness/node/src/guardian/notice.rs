@@ -1,0 +1,165 @@
+//! Notices of guardians, and how the coordinator waits for them.
+//!
+//! Without fencing, the scheduler takes the resources of a lost node for stopped. A notice says that they are not.
+//! It can only delay actions, and only until its lease ends.
+
+use super::Resource;
+use crate::timeline::ATTENTION;
+use crate::{Event, Services};
+use policy_core::scheduler::graph::{Action, CompactGraph};
+use serde::{Deserialize, Serialize};
+use sorted_runs::{SortedMap, SortedSet};
+use std::time::Duration;
+
+/// How often a guardian repeats its notice.
+pub(super) const INTERVAL: Duration = Duration::from_millis(200);
+/// How long a notice is valid.
+const LEASE: Duration = Duration::from_secs(5);
+/// The most resources that a notice names, so that it fits into the smallest MTU of IPv6.
+const NAMED: usize = 200;
+/// The most senders that are remembered.
+const SENDERS: usize = 1024;
+/// The sender of the one notice that a node sends itself.
+const NODE: u64 = 0;
+
+/// Says which resources may be active on a machine whose node is not in the cluster. Its fields are a wire format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Notice {
+    node: u32,
+    /// Tells the guardians of one node apart: for a moment it can have two.
+    sender: u64,
+    /// Grows with each notice of a sender.
+    sequence: u64,
+    /// Agents are changing the resources, so a probe would soon be wrong.
+    pub(super) busy: bool,
+    /// Hashes of their names; `None` if there are too many, which stands for all.
+    resources: Option<Vec<u32>>,
+}
+
+/// FNV-1a. A collision only delays one more resource.
+fn hash(name: &str) -> u32 {
+    name.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+}
+
+impl Notice {
+    pub(super) fn new(node: u32, sender: u64, sequence: u64, resources: &SortedMap<String, Resource>) -> Notice {
+        let resources = (resources.len() <= NAMED).then(|| resources.keys().map(|name| hash(name)).collect());
+        Notice { node, sender: sender.max(NODE + 1), sequence, busy: false, resources }
+    }
+
+    pub(super) fn of_node(node: u32, life: u32, resources: &SortedMap<String, Resource>) -> Notice {
+        Notice { sender: NODE, ..Notice::new(node, NODE, life.into(), resources) }
+    }
+
+    pub(super) fn names(&self, resource: &str) -> bool {
+        self.resources.as_ref().is_none_or(|all| all.contains(&hash(resource)))
+    }
+
+    fn delays(&self, action: &Action, fencing: bool) -> bool {
+        let (Some(primitive), Some(place)) = (&action.primitive, &action.element.node) else { return false };
+        let there = place.uuid.parse() == Ok(self.node);
+        let conflicts = match &*action.element.operation {
+            _ if there => self.busy,
+            "start" | "promote" => !fencing,
+            _ => false,
+        };
+        conflicts && self.names(&primitive.id)
+    }
+}
+
+/// The notices that a node has received. Any node may become the coordinator.
+#[derive(Debug, Default)]
+pub(crate) struct Notices {
+    /// With the end of the lease, by node and sender.
+    valid: SortedMap<(u32, u64), (Notice, Duration)>,
+    /// The last sequence of each sender, against replays.
+    seen: SortedMap<(u32, u64), u64>,
+    /// The nodes for which the last plan has left something out.
+    awaited: SortedSet<u32>,
+}
+
+impl Notices {
+    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
+        self.valid.values().map(|(_, until)| *until).min()
+    }
+
+    /// Returns whether the notice says something new.
+    pub(super) fn take(&mut self, now: Duration, notice: Notice) -> bool {
+        let key = (notice.node, notice.sender);
+        if self.seen.get(&key).is_some_and(|last| *last >= notice.sequence) {
+            return false;
+        }
+        if self.seen.len() >= SENDERS {
+            self.seen.retain(|key, _| self.valid.contains_key(key));
+        }
+        if self.seen.len() >= SENDERS && !self.seen.contains_key(&key) {
+            return false;
+        }
+        self.seen.insert(key, notice.sequence);
+        self.valid.remove(&(notice.node, NODE));
+        let same = |(old, _): &(Notice, _)| old.busy == notice.busy && old.resources == notice.resources;
+        let is_new = !self.valid.get(&key).is_some_and(same);
+        self.valid.insert(key, (notice, now + LEASE));
+        is_new
+    }
+}
+
+impl Services {
+    /// Takes a notice of a guardian. The driver has checked that it comes from this cluster.
+    #[doc(hidden)]
+    pub fn handle_notice(&mut self, now: Duration, notice: Notice) {
+        if self.notices.take(now, notice) {
+            self.plan_delayed_actions(now);
+        }
+        self.pump(now);
+    }
+
+    pub(crate) fn expire_notices(&mut self, now: Duration) {
+        if self.notices.poll_timeout().is_some_and(|at| at <= now) {
+            self.notices.valid.retain(|_, (_, until)| *until > now);
+            self.plan_delayed_actions(now);
+        }
+    }
+
+    fn plan_delayed_actions(&mut self, now: Duration) {
+        if !self.notices.awaited.is_empty() {
+            self.controller.plan_again(now, "Resources of a lost node have changed");
+        }
+    }
+
+    /// Takes the actions out of a plan that have to wait for a guardian.
+    pub(crate) fn wait_for_guardians(&mut self, graph: &mut CompactGraph) {
+        let before = std::mem::take(&mut self.notices.awaited);
+        if self.notices.valid.is_empty() {
+            return;
+        }
+        let (fencing, mut delayed) = (self.is_fencing_enabled(), Vec::new());
+        for (notice, _) in self.notices.valid.values() {
+            for step in graph.steps.iter().filter(|step| notice.delays(&step.action, fencing)) {
+                delayed.push(step.action.element.id);
+                self.notices.awaited.insert(notice.node);
+            }
+        }
+        remove_with_dependents(graph, delayed);
+        let new: Vec<String> = self.notices.awaited.difference(&before).map(|&id| self.name_of(id)).collect();
+        for name in new {
+            self.tell(Event::Warning(format!(
+                "{ATTENTION}the guardian on {name} reports that resources may still be active there: \
+                 their recovery waits until they have stopped, or the node is back"
+            )));
+        }
+    }
+}
+
+fn remove_with_dependents(graph: &mut CompactGraph, mut actions: Vec<u32>) {
+    let mut dependents: SortedMap<u32, Vec<u32>> = SortedMap::new();
+    for step in &graph.steps {
+        step.inputs.iter().for_each(|input| dependents.entry(*input).or_default().push(step.action.element.id));
+    }
+    let mut removed = SortedSet::new();
+    while let Some(action) = actions.pop() {
+        removed.insert(action);
+        actions.extend(dependents.remove(&action).unwrap_or_default());
+    }
+    graph.steps.retain(|step| !removed.contains(&step.action.element.id));
+}

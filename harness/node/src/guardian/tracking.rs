@@ -1,0 +1,169 @@
+//! The node's side: tracks which resources may be active on this machine, and tells the guardian.
+//!
+//! The executor does not know enough for that. It forgets a resource in a cleanup, and all of them when the node's
+//! process ends.
+
+use super::{Configuration, Farewell, Message, Notice, Resource};
+use crate::Services;
+use agents::executor::Report;
+use agents::standard::{Call, ExecutionStatus, ExitStatus, Standard};
+use cib_core::xml::Document;
+use policy_core::coordinator::controller::State;
+use sorted_runs::{SortedMap, SortedSet};
+use std::collections::VecDeque;
+
+/// Whether a run may change the role of a resource.
+pub fn changes_resource(call: &Call) -> bool {
+    let changes = matches!(&*call.action, "start" | "stop" | "promote" | "demote" | "migrate_to" | "migrate_from");
+    changes && call.agent.standard != Standard::Stonith
+}
+
+/// Whether a result shows that its resource is stopped.
+pub(super) fn shows_inactive(report: &Report) -> bool {
+    let probe = report.interval_ms == 0;
+    match (&*report.action, report.status, report.rc) {
+        ("stop", ExecutionStatus::Done, ExitStatus::OK) => true,
+        ("monitor" | "status", ExecutionStatus::Done, ExitStatus::NOT_RUNNING) => true,
+        // As the scheduler reads these [ST-10.7].
+        ("monitor" | "status", ExecutionStatus::Done, ExitStatus::INSTALLED | ExitStatus::ARGS) => probe,
+        ("monitor" | "status", ExecutionStatus::NotInstalled, _) => probe,
+        _ => false,
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Tracking {
+    resources: SortedMap<String, Resource>,
+    /// Those that an earlier process has left, and of which no agent has reported since.
+    unprobed: SortedSet<String>,
+    /// An earlier process may have left others.
+    incomplete: bool,
+    /// Set if the driver wants messages.
+    messages: Option<VecDeque<Message>>,
+    told_joined: bool,
+    /// Whether the guardian has the present configuration.
+    pub(crate) told_configuration: bool,
+}
+
+impl Tracking {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.resources.is_empty() && !self.incomplete
+    }
+
+    /// An agent is about to run.
+    pub(crate) fn begins(&mut self, call: &Call) {
+        if changes_resource(call) && matches!(&*call.action, "start" | "promote" | "migrate_from") {
+            let (agent, parameters) = (call.agent.clone(), (*call.parameters).clone());
+            self.set(&call.resource, Resource { agent, parameters, promoted: call.action == "promote" });
+        }
+    }
+
+    /// An operation has ended.
+    pub(crate) fn ended(&mut self, report: &Report) {
+        if report.agent.standard == Standard::Stonith || report.status == ExecutionStatus::Cancelled {
+            return;
+        }
+        let name = &report.resource;
+        self.unprobed.remove(name);
+        if shows_inactive(report) {
+            if self.resources.remove(name).is_some() || self.incomplete {
+                self.say(|| Message::Inactive(name.clone()));
+            }
+            return;
+        }
+        let known = self.resources.get(name);
+        let promoted = match (&*report.action, report.rc) {
+            ("notify", _) => return,
+            (_, ExitStatus::RUNNING_PROMOTED | ExitStatus::FAILED_PROMOTED | ExitStatus::DEGRADED_PROMOTED) => true,
+            ("demote" | "monitor", _) if report.is_ok() => false,
+            _ => known.is_some_and(|known| known.promoted),
+        };
+        let reloaded = report.action.starts_with("reload") && report.is_ok();
+        let resource = match known.filter(|_| !reloaded) {
+            Some(known) if known.promoted == promoted => return,
+            Some(known) => Resource { promoted, ..known.clone() },
+            None => Resource { agent: report.agent.clone(), parameters: (*report.parameters).clone(), promoted },
+        };
+        self.set(name, resource);
+    }
+
+    fn set(&mut self, name: &str, resource: Resource) {
+        self.say(|| Message::Active(name.to_owned(), resource.clone()));
+        self.resources.insert(name.to_owned(), resource);
+    }
+
+    fn say(&mut self, message: impl FnOnce() -> Message) {
+        if let Some(messages) = &mut self.messages {
+            messages.push_back(message());
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Services {
+    /// From here on there are [messages](Self::poll_guardian) for a guardian. Call this before any other input.
+    ///
+    /// `inherited` are the resources that an earlier process of this node has left since the machine booted. Unless
+    /// that list is `complete`, anything may be active.
+    pub fn supervise(&mut self, inherited: Vec<(String, Resource)>, complete: bool) {
+        self.tracking.messages = Some(VecDeque::from([Message::Serving]));
+        self.tracking.incomplete = !complete;
+        for (name, resource) in inherited {
+            self.tracking.set(&name, resource);
+            self.tracking.unprobed.insert(name);
+        }
+    }
+
+    /// The next message for the guardian. Pass all on before carrying out other outputs.
+    pub fn poll_guardian(&mut self) -> Option<Message> {
+        self.tracking.messages.as_ref()?;
+        if !self.tracking.resources.is_empty() && !std::mem::replace(&mut self.tracking.told_configuration, true) {
+            return Some(Message::Configured(self.configuration_for_guardian()));
+        }
+        if !self.tracking.told_joined && self.has_joined() {
+            self.tracking.told_joined = true;
+            return Some(Message::Joined);
+        }
+        self.tracking.messages.as_mut()?.pop_front()
+    }
+
+    /// What a node sends itself when it [stays down](Farewell::StaysDown), before it leaves the ring. The coordinator
+    /// would make its plan before the guardian's first notice arrives.
+    pub fn last_notice(&self) -> Option<Notice> {
+        let resources = &self.tracking.resources;
+        let needed = !resources.is_empty() && !self.is_beside_pacemaker();
+        needed.then(|| Notice::of_node(self.config.id, self.config.life, resources))
+    }
+
+    /// How a node ends with this exit code. The cluster has not stopped resources that it has not found yet.
+    pub(crate) fn farewell(&self, code: u8) -> Farewell {
+        if code == 0 && self.tracking.unprobed.is_empty() { Farewell::Left } else { Farewell::StaysDown }
+    }
+
+    pub(crate) fn say_farewell(&mut self, code: u8) {
+        let farewell = self.farewell(code);
+        self.tracking.say(|| Message::Ends(farewell));
+    }
+
+    fn has_joined(&self) -> bool {
+        (self.quorate || self.controller.options().ignores_quorum)
+            && self.cib_is_synchronized()
+            && matches!(self.state(), State::NotDc | State::TransitionEngine | State::Idle)
+    }
+
+    fn configuration_for_guardian(&self) -> Configuration {
+        let (from, mut cib) = (self.cib(), Document::new("cib"));
+        let root = cib.root();
+        from.attrs(from.root()).for_each(|(name, value)| cib.set_attr(root, name, value));
+        if let Some(configuration) = from.child(from.root(), "configuration") {
+            cib.copy(root, from, configuration);
+        }
+        Configuration {
+            id: self.config.id,
+            name: self.config.name.clone(),
+            cib: cib.write(),
+            utc_offset: self.planning.utc_offset,
+            beside_pacemaker: self.is_beside_pacemaker(),
+        }
+    }
+}
