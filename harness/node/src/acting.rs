@@ -20,10 +20,14 @@ impl Services {
 
     pub(super) fn on_executor(&mut self, now: Duration, output: executor::Output) {
         match output {
-            executor::Output::Spawn(call) => self.outputs.push_back(Output::Run(call)),
+            executor::Output::Spawn(call) => {
+                self.tracking.begins(&call);
+                self.outputs.push_back(Output::Run(call));
+            }
             executor::Output::Device(call) => self.fencer.handle_device_call(now, call),
             executor::Output::Kill { run, scope } => self.outputs.push_back(Output::Kill { run, scope }),
             executor::Output::Finished(report) => {
+                self.tracking.ended(&report);
                 if let Some((call, mut result)) = translate::report(&report) {
                     if report.action == "monitor" && report.interval_ms == 0 {
                         self.keep_guests_away(&report.resource, &mut result);
@@ -68,7 +72,7 @@ impl Services {
                 }
             }
             fencer::Output::Device { run, exit } => self.executor.handle_exit(now, run, exit),
-            fencer::Output::Panic { .. } => self.outputs.push_back(Output::Reset),
+            fencer::Output::Panic { .. } => self.reset_machine(),
             fencer::Output::TimeoutUpdate { .. } => {}
         }
     }

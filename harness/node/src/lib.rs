@@ -35,8 +35,12 @@ mod connections;
 mod differing;
 mod durable;
 mod event;
+#[doc(hidden)]
+pub mod feeder;
 mod fence;
 mod fence_tools;
+#[doc(hidden)]
+pub mod guardian;
 mod histories;
 mod inputs;
 pub mod journal;

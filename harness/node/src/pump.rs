@@ -145,6 +145,7 @@ impl Services {
     pub(super) fn end_turn(&mut self) {
         self.turns += 1;
         if let Some(code) = self.ending.take() {
+            self.say_farewell(code);
             self.wishes.push_back(Wish::Leave);
             self.outputs.push_back(Output::Exit { code });
         }
@@ -501,6 +502,7 @@ impl Services {
         }
         self.note_change(&changed);
         if changed.configuration {
+            self.tracking.told_configuration = false;
             self.configure_fencer(now);
             self.quorum_of_cib(now);
             self.tell_unfit();
@@ -593,7 +595,7 @@ impl Services {
                 self.ends_at = Some(now + LAST_WORDS);
             }
             controller::Output::Exit { code } => self.ending = Some(code),
-            controller::Output::Panic => self.outputs.push_back(Output::Reset),
+            controller::Output::Panic => self.reset_machine(),
         }
     }
 

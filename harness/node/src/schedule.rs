@@ -110,6 +110,7 @@ impl Services {
                     plan.graph
                 };
                 graph.header.recheck_by = expires;
+                self.wait_for_guardians(&mut graph);
                 graph
             }
             Err(reason) => {

@@ -2,6 +2,7 @@
 
 use super::differing::Differing;
 use super::durable::Durable;
+use super::guardian::{Notices, Tracking};
 use super::inputs::{Inputs, SavedInput};
 use super::own_runs::OwnRuns;
 use super::peers::{Neighbours, Peers};
@@ -109,6 +110,10 @@ pub struct Services {
     pub(super) alert_sentences: crate::journal::AlertSentences,
     pub(super) stays: fence::Stays,
     pub(super) watchdogs: watchdog::Reported,
+    /// What may be active on this machine.
+    pub(super) tracking: Tracking,
+    /// What guardians say may be active on theirs.
+    pub(super) notices: Notices,
     /// The releases of the members, and the message formats they understand.
     pub(super) releases: upgrade::Members,
     /// Set while it is in Pacemaker's groups.
@@ -185,6 +190,8 @@ impl Services {
             alert_sentences: Default::default(),
             stays: fence::Stays::of(now),
             watchdogs: watchdog::Reported::default(),
+            tracking: Tracking::default(),
+            notices: Notices::default(),
             releases,
             peers: None,
             neighbours: Neighbours::default(),
@@ -262,6 +269,7 @@ impl Services {
             self.take_disk_timeout(now);
         }
         self.take_peers_timeout(now);
+        self.expire_notices(now);
         for (run, agent) in self.runs.late(now) {
             self.outputs.push_back(Output::Kill { run, scope: KillScope::Group });
             self.controller.handle_agent(now, agent, None);
@@ -307,6 +315,7 @@ impl Services {
             self.executor.poll_timeout(),
             self.fencer.poll_timeout(),
             self.runs.poll_timeout(),
+            self.notices.poll_timeout(),
             self.durable.poll_timeout(),
             self.peers.as_deref().and_then(Peers::poll_timeout),
             self.ends_at,

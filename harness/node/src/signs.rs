@@ -9,6 +9,10 @@ use totem_core::member::Signs;
 const GUARDED: u32 = 2;
 
 impl Services {
+    pub(super) fn is_fencing_enabled(&self) -> bool {
+        fence::option(self.cib(), &["fencing-enabled", "stonith-enabled"]).is_none_or(|text| is_true(Some(text)))
+    }
+
     /// Tells the ring which signs to act on, after a change of the group or the configuration.
     ///
     /// With fencing, nothing is started elsewhere before the lost machine is off. So silence counts as soon as it takes links down, and before that if
@@ -16,9 +20,7 @@ impl Services {
     /// reset by watchdogs, which needs its own time. Without fencing only the word of the machine itself counts, because a guardian with running services keeps
     /// it from saying that its node has ended.
     pub(super) fn heed_signs(&mut self) {
-        let doc = self.cib();
-        let fencing =
-            fence::option(doc, &["fencing-enabled", "stonith-enabled"]).is_none_or(|text| is_true(Some(text)));
+        let fencing = self.is_fencing_enabled();
         let watchdogs = self.relies_on_watchdogs();
         let guarded = self.releases.newest_common(&self.in_group) >= GUARDED;
         let mut signs = Signs::default();
