@@ -59,6 +59,7 @@ impl Simulation {
             #[cfg(feature = "programs")]
             Happening::Program { node, boot, what } => self.programs_happen(node, boot, what),
             Happening::Command(number) => self.command(number),
+            Happening::Supervised { node, what } => self.supervised(node, what),
             Happening::Booted { node } => self.booted(node),
             Happening::Mark { number } => self.mark(number),
         }
@@ -102,6 +103,7 @@ impl Simulation {
                 if self.hosts[at].own.has(&call) {
                     return self.own_run(at, call);
                 }
+                self.node_runs_agent(at, &call);
                 let lie = self.hosts[at].tampering.as_mut().and_then(|t| t.run_begins(&call));
                 let at_once = lie.as_ref().map(|_| self.now);
                 lie.into_iter().for_each(|cue| self.world.cue(cue));
@@ -118,6 +120,7 @@ impl Simulation {
                 let name = self.hosts[at].name.clone();
                 self.check.flights.run_ends(self.now, &name, run);
                 if let Some(exit) = self.world.kill(self.now, &name, run, scope) {
+                    self.agent_of_node_ended(at, run);
                     self.hosts[at].waiting.ends(self.now, run, exit);
                 }
             }
@@ -132,8 +135,14 @@ impl Simulation {
             // Nothing in a simulation asks with a number, and there are no tools of the ring.
             Output::Member(_) | Output::Reply { .. } => {}
             Output::Exit { code } => {
+                self.node_exits(at, code);
                 self.finish(at);
                 self.note(Some(at), Kind::Fault, format!("cluster software has ended (code {code})"));
+                self.end_software(at);
+            }
+            // As with `--on-reset end`, which is the default and the slower way.
+            Output::Reset if self.hosts[at].supervisor.watchdog.is_some() => {
+                self.note(Some(at), Kind::Fencing, "resets itself: it ends, and leaves that to its watchdog");
                 self.end_software(at);
             }
             Output::Reset => {
@@ -156,6 +165,7 @@ impl Simulation {
     fn agent_ends(&mut self, at: NodeIx, run: RunId) {
         let name = self.hosts[at].name.clone();
         let Some(ended) = self.world.finish(self.now, &name, run) else { return };
+        self.agent_of_node_ended(at, run);
         let exit = match &mut self.hosts[at].tampering {
             Some(tampering) => tampering.run_ends(run, ended.exit),
             None => Some(ended.exit),
@@ -229,6 +239,7 @@ impl Simulation {
         let name = self.hosts[at].name.clone();
         let sequence = self.software_gone(at);
         self.hosts[at].power = Power::Off;
+        self.hosts[at].supervisor.power_off();
         self.hosts[at].disk.crash(&mut self.rng);
         self.check.order.gone(at, self.has_forgotten(at, sequence));
         self.world.node_down(self.now, &name);
@@ -242,6 +253,7 @@ impl Simulation {
             self.hosts[at].power = Power::Ended;
             self.check.order.gone(at, self.has_forgotten(at, sequence));
             self.installed(at);
+            self.node_ended(at);
         }
     }
 
@@ -292,6 +304,10 @@ impl Simulation {
         if self.programs.alone {
             return self.start_alone(at);
         }
+        if self.hosts[at].supervisor.starts_fail {
+            self.hosts[at].power = Power::Ended;
+            return self.note(Some(at), Kind::Fault, "cannot start");
+        }
         let now = self.now;
         match self.hosts[at].start(now) {
             Ok(()) => {
@@ -302,6 +318,7 @@ impl Simulation {
                 self.check.order.started(at, self.hosts[at].life.unwrap_or_default());
                 self.check.started(at, &self.hosts[at].name);
                 self.note(Some(at), Kind::Fault, "boots");
+                self.supervise(at);
                 self.begin(at);
             }
             Err(error) => self.note(Some(at), Kind::Fault, format!("cannot start: {error}")),
@@ -358,7 +375,10 @@ impl Simulation {
             }
             Event::Cut(stretch) => self.stretch(&stretch, &text, Network::cut),
             Event::Mend(stretch) => self.stretch(&stretch, &text, Network::mend_pair),
-            Event::Die(name) => self.on_node(&name, &text, |s, at| s.end_software(at)),
+            Event::Die(name) => self.on_node(&name, &text, |s, at| {
+                s.hosts[at].supervisor.kill_guardians();
+                s.end_software(at);
+            }),
             Event::Erase(name) => self.on_node(&name, &text, |s, at| {
                 s.hosts[at].disk.erase();
                 s.hosts[at].other_files.erase();

@@ -3,6 +3,7 @@
 use super::own::OwnAgents;
 use super::parts::Waiting;
 use super::replicated::Copies;
+use super::supervision::Supervisor;
 use super::tampering::Tampering;
 use super::{Clock, Disk, pacemaker};
 use harness_node::{Node, NodeConfig, Readings, Stored};
@@ -37,6 +38,8 @@ pub(super) struct Host {
     pub(super) waiting: Waiting,
     /// Changes the node's inputs and outputs, to break a rule on purpose.
     pub(super) tampering: Option<Tampering>,
+    /// Its guardian and its watchdog.
+    pub(super) supervisor: Supervisor,
     pub(super) clock: Clock,
     pub(super) power: Power,
     /// Number of starts. Events for an earlier start are dropped.
@@ -67,7 +70,8 @@ impl Host {
 
     /// Virtual time of its next timer.
     pub(super) fn wakes_at(&self) -> Option<Duration> {
-        let local = self.node.as_ref().and_then(|n| n.poll_timeout());
+        let feeding = self.supervisor.watchdog.as_ref().map(|watchdog| watchdog.due());
+        let local = self.node.as_ref().and_then(|n| n.poll_timeout().into_iter().chain(feeding).min());
         let due = local.map(|local| self.clock.virtual_time(local)).into_iter().chain(self.waiting.due()).min();
         due.filter(|_| self.paused.is_none())
     }
