@@ -110,6 +110,7 @@ pub struct Builder {
     feature_sets: Vec<(String, String)>,
     formats: Vec<(String, u32)>,
     pub(super) steps: Vec<At<Step>>,
+    pub(super) supervision: super::scenario::Supervision,
     own: Vec<Maker>,
     shared: Vec<SharedMaker>,
     #[cfg(feature = "programs")]
@@ -151,6 +152,7 @@ impl Builder {
             feature_sets: Vec::new(),
             formats: Vec::new(),
             steps: Vec::new(),
+            supervision: Default::default(),
             own: Vec::new(),
             shared: Vec::new(),
             #[cfg(feature = "programs")]
@@ -505,7 +507,7 @@ impl Builder {
         let releases = self.feature_sets.iter().map(|(node, _)| node).chain(self.formats.iter().map(|(node, _)| node));
         let users = self.commands.iter().map(|command| &command.node);
         let users = users.chain(self.spared.iter().flat_map(|(_, nodes)| nodes));
-        named.chain(releases).chain(users).try_for_each(|node| known.node(node))?;
+        named.chain(releases).chain(users).chain(self.supervision.nodes()).try_for_each(|node| known.node(node))?;
         self.commands.iter().try_for_each(|command| known.state(&command.state))?;
         self.remotes.iter().filter_map(|(_, container)| container.as_ref()).try_for_each(|id| known.resource(id))?;
         self.events.iter().try_for_each(|event| known.event(&event.what).map_err(|e| e.on(event.line)))?;
@@ -560,6 +562,7 @@ impl Builder {
             let is_pacemaker = pacemaker::is_installed(&config);
             config.initial_cib = own(&self.stored).or_else(|| (is_pacemaker || !mixed).then(|| doc.write()));
             config.observed = true;
+            config.watchdog = self.supervision.timeout(name);
             let lies = self.mutation == Some(check::Mutation::AcknowledgeEarly);
             hosts.push(Host {
                 name: name.clone(),
@@ -580,6 +583,7 @@ impl Builder {
                     0
                 }),
                 calendar_off: 0,
+                supervisor: self.supervision.supervisor(name),
                 power: Power::Booting,
                 boot: 0,
                 life: None,

@@ -170,9 +170,11 @@ mod snapshots;
 mod starts;
 mod steady;
 mod story;
+mod supervision;
 mod tampering;
 mod total_order;
 mod trial;
+mod watchdog;
 
 pub use build::{BuildError, Builder};
 pub use check::{Mutation, Violation};
@@ -220,6 +222,8 @@ enum Happening {
     Resume { node: NodeIx, boot: u32, noted: bool },
     /// A guest that was suspended goes on, and its clock.
     Wakes { node: NodeIx, boot: u32, stood: Duration },
+    /// Something happens to a machine's guardian or watchdog.
+    Supervised { node: NodeIx, what: supervision::Supervised },
     /// A machine has booted.
     Booted { node: NodeIx },
     /// Something reaches a remote host.

@@ -153,6 +153,7 @@ impl Simulation {
             ring.member().handle_timeout(local);
         }
         services.handle_timeout(local);
+        self.feed_watchdog(at);
         self.go_on(at);
     }
 
@@ -200,7 +201,9 @@ impl Simulation {
     fn drain_services(&mut self, at: NodeIx) {
         while let Some(node) = self.hosts[at].node.as_mut() {
             let services = node.parts().1;
-            if let Some(wish) = services.poll_wish() {
+            if let Some(message) = services.poll_guardian() {
+                self.tell_guardian(at, message);
+            } else if let Some(wish) = services.poll_wish() {
                 let arrives = self.now + moment(&mut self.rng);
                 self.hosts[at].waiting.orders.add(arrives, Order::Wish(wish));
             } else if let Some(output) = services.poll_output() {

@@ -63,6 +63,7 @@ impl Simulation {
                 self.note(Some(at), Kind::Fault, format!("{text}: {answer}"));
             }
             Step::Unreachable(name) => self.on_node(&name, &text, Self::unreachable),
+            Step::Process(name, fault) => self.on_node(&name, &text, |s, at| s.process_fault(at, fault)),
             Step::Remove(name) => self.on_node(&name, &text, Self::remove_machine),
             Step::Add(name) => self.on_node(&name, &text, Self::add_machine),
             Step::List(name, listed) => self.on_node(&name, &text, |s, at| s.list(at, &listed)),

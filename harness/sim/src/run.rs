@@ -174,7 +174,7 @@ fn builder(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]
             None => builder.remote(&remote.name),
         };
     }
-    builder = builder.links(scenario.links);
+    builder = builder.links(scenario.links).supervision(script.supervision.clone());
     for (link, key, value) in &scenario.interfaces {
         builder = builder.link(*link, key, value);
     }

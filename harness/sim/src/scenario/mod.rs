@@ -27,6 +27,7 @@
 //! | `network loss P%`, `network delay D..D`, `network duplicate P%`, `network spikes P% D`, each with or without `on link L` | the network from the start |
 //! | `pacemaker NODE...` | these nodes begin as Pacemaker 2.1.5, with the configuration; the others join them with empty disks |
 //! | `format N NODE...` | these nodes begin with an older release, which speaks message format N at most |
+//! | `guardian NODE...`, `watchdog D NODE...` | see [`Supervision`], and [`ProcessFault`] for their faults |
 //! | `configure {` ... `}` | `crm` configuration text, loaded before the nodes start |
 //! | `settles` | an operator writes a mark every 10 s until the last event; at the end the cluster must be stable, its status true, and no mark lost |
 //! | `mutation NAME` | a rule that is broken on purpose |
@@ -43,11 +44,13 @@
 mod event;
 mod parse;
 mod script;
+mod supervision;
 mod words;
 mod write;
 
 pub use parse::parse;
 pub use script::{Script, Step};
+pub use supervision::{ProcessFault, Supervision};
 #[doc(hidden)]
 pub use write::at;
 pub use write::{describe, write};

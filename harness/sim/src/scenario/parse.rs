@@ -6,7 +6,7 @@ use super::{At, Condition, Invariant, NetworkSetting, Recovery, Remote, Scenario
 use crate::Mutation;
 use crate::network::MAX_LINKS;
 
-const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 'link', 'totem', 'quorum', 'network', 'format', 'pacemaker', 'configure', 'settles', 'mutation', 'until', 'at', 'by', 'during', 'always' or 'never'";
+const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 'link', 'totem', 'quorum', 'network', 'format', 'pacemaker', 'guardian', 'watchdog', 'configure', 'settles', 'mutation', 'until', 'at', 'by', 'during', 'always' or 'never'";
 
 /// Reads a scenario.
 ///

@@ -3,14 +3,27 @@
 use super::parse::{node, statement};
 use super::words::Words;
 use super::write::span;
-use super::{At, Scenario, ScenarioError};
+use super::{At, ProcessFault, Scenario, ScenarioError, Supervision};
 use crate::pacemaker;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 /// The words that begin a [`Step`].
-pub(super) const VERBS: [&str; 10] =
-    ["upgrade", "downgrade", "pacemaker", "confirm", "unreachable", "list", "suspend", "revert", "remove", "add"];
+pub(super) const VERBS: [&str; 13] = [
+    "upgrade",
+    "downgrade",
+    "pacemaker",
+    "confirm",
+    "unreachable",
+    "list",
+    "suspend",
+    "revert",
+    "remove",
+    "add",
+    "sigkill",
+    "starts",
+    "reset",
+];
 
 /// Everything that a scenario file can say: a [`Scenario`], which can get no new fields, and the statements that came later.
 #[derive(Clone, Debug, PartialEq, Default)]
@@ -26,6 +39,8 @@ pub struct Script {
     pub spared: Option<At<Vec<String>>>,
     /// Message formats that the cluster must have been confirmed for at a time.
     pub confirmed: Vec<At<u32>>,
+    /// Guardians and watchdogs.
+    pub supervision: Supervision,
 }
 
 /// An event that came later than [`Event`](super::Event).
@@ -53,6 +68,8 @@ pub enum Step {
     Add(String),
     /// `pacemaker NODE`: it leaves the cluster if it runs, and starts again as a Pacemaker, with the files that it last had as one. `upgrade` is the reverse.
     Pacemaker(String),
+    /// Something happens to the processes of a node.
+    Process(String, ProcessFault),
 }
 
 impl fmt::Display for Step {
@@ -64,6 +81,7 @@ impl fmt::Display for Step {
             Step::Confirm(without) if without.is_empty() => f.write_str("confirm upgrade"),
             Step::Confirm(without) => write!(f, "confirm upgrade without {}", without.join(" ")),
             Step::Unreachable(node) => write!(f, "unreachable {node}"),
+            Step::Process(node, fault) => fault.write(node, f),
             Step::Remove(node) => write!(f, "remove {node}"),
             Step::Add(node) => write!(f, "add {node}"),
             Step::List(node, listed) => write!(f, "list {node} {}", listed.join(" ")),
@@ -127,6 +145,7 @@ impl Script {
                 words.expect("confirmed")?;
                 self.confirmed.push(At { time, what, line });
             }
+            (Some("guardian" | "watchdog"), _) => self.supervision.read(&self.scenario, words)?,
             (Some("spared"), _) => {
                 words.next("")?;
                 let mut names = vec![node(&self.scenario, words)?];
@@ -147,6 +166,7 @@ impl Script {
                     "remove" => Step::Remove(node(&self.scenario, words)?),
                     "add" => Step::Add(node(&self.scenario, words)?),
                     "list" => Step::List(node(&self.scenario, words)?, nodes(&self.scenario, words)?),
+                    "sigkill" | "starts" | "reset" => ProcessFault::read(verb, &self.scenario, words)?,
                     "revert" => {
                         let guest = node(&self.scenario, words)?;
                         words.expect("by")?;
@@ -182,6 +202,7 @@ impl Script {
                 format => writeln!(out, "format {format} {name}"),
             };
         }
+        let _ = write!(out, "{}", self.supervision);
         for step in &self.steps {
             let _ = writeln!(out, "at {} {}", span(step.time), step.what);
         }
@@ -198,12 +219,12 @@ impl Script {
     pub(super) fn first_later(&self) -> Option<usize> {
         let steps = self.steps.iter().map(|s| s.line).chain(self.confirmed.iter().map(|c| c.line));
         let steps = steps.chain(self.spared.iter().map(|s| s.line)).min();
-        steps.or_else(|| (!self.formats.is_empty()).then_some(1))
+        steps.or_else(|| (!self.formats.is_empty() || self.supervision.nodes().next().is_some()).then_some(1))
     }
 }
 
 /// Reads one or more nodes.
-fn nodes(s: &Scenario, words: &mut Words<'_>) -> Result<Vec<String>, ScenarioError> {
+pub(super) fn nodes(s: &Scenario, words: &mut Words<'_>) -> Result<Vec<String>, ScenarioError> {
     let mut names = vec![node(s, words)?];
     while !words.is_done() {
         names.push(node(s, words)?);
