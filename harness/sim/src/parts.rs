@@ -158,6 +158,7 @@ impl Simulation {
         if self.bug != Some(Bug::IgnoreTimers) {
             services.handle_timeout(local);
         }
+        self.feed_watchdog(at);
         self.go_on(at);
     }
 
@@ -214,7 +215,9 @@ impl Simulation {
     fn drain_services(&mut self, at: NodeIx) {
         while let Some(node) = self.hosts[at].node.as_mut() {
             let services = node.parts().1;
-            if let Some(wish) = services.poll_wish() {
+            if let Some(message) = services.poll_guardian() {
+                self.tell_guardian(at, message);
+            } else if let Some(wish) = services.poll_wish() {
                 let arrives = self.now + moment(&mut self.rng);
                 self.hosts[at].waiting.orders.add(arrives, Order::Wish(wish));
             } else if let Some(output) = services.poll_output() {

@@ -3,13 +3,13 @@
 use super::parse::{node, statement};
 use super::words::Words;
 use super::write::span;
-use super::{ArbiterFault, At, Scenario, ScenarioError};
+use super::{ArbiterFault, At, ProcessFault, Scenario, ScenarioError, Supervision};
 use crate::{Bug, pacemaker};
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 /// The words that begin a [`Step`].
-pub(super) const VERBS: [&str; 11] = [
+pub(super) const VERBS: &[&str] = &[
     "upgrade",
     "downgrade",
     "pacemaker",
@@ -21,6 +21,9 @@ pub(super) const VERBS: [&str; 11] = [
     "remove",
     "add",
     "arbiter",
+    "sigkill",
+    "starts",
+    "reset",
 ];
 
 /// Everything that a scenario file can say: a [`Scenario`], which can get no new fields, and the statements that came later.
@@ -45,6 +48,8 @@ pub struct Script {
     pub nat: Vec<String>,
     /// Where each ring begins to count its messages and tokens.
     pub sequence: u32,
+    /// Guardians and watchdogs.
+    pub supervision: Supervision,
 }
 
 /// An event that came later than [`Event`](super::Event).
@@ -74,6 +79,8 @@ pub enum Step {
     Pacemaker(String),
     /// `arbiter down`, `arbiter up`, `arbiter cut NODE`, `arbiter mend NODE`.
     Arbiter(ArbiterFault),
+    /// Something happens to the processes of a node.
+    Process(String, ProcessFault),
 }
 
 impl fmt::Display for Step {
@@ -85,6 +92,7 @@ impl fmt::Display for Step {
             Step::Confirm(without) if without.is_empty() => f.write_str("confirm upgrade"),
             Step::Confirm(without) => write!(f, "confirm upgrade without {}", without.join(" ")),
             Step::Unreachable(node) => write!(f, "unreachable {node}"),
+            Step::Process(node, fault) => fault.write(node, f),
             Step::Remove(node) => write!(f, "remove {node}"),
             Step::Arbiter(fault) => write!(f, "arbiter {fault}"),
             Step::Add(node) => write!(f, "add {node}"),
@@ -165,6 +173,7 @@ impl Script {
                 words.expect("confirmed")?;
                 self.confirmed.push(At { time, what, line });
             }
+            (Some("guardian" | "watchdog"), _) => self.supervision.read(&self.scenario, words)?,
             (Some("spared"), _) => {
                 words.next("")?;
                 let mut names = vec![node(&self.scenario, words)?];
@@ -186,6 +195,7 @@ impl Script {
                     "add" => Step::Add(node(&self.scenario, words)?),
                     "arbiter" => Step::Arbiter(arbiter_fault(&self.scenario, words)?),
                     "list" => Step::List(node(&self.scenario, words)?, nodes(&self.scenario, words)?),
+                    "sigkill" | "starts" | "reset" => ProcessFault::read(verb, &self.scenario, words)?,
                     "revert" => {
                         let guest = node(&self.scenario, words)?;
                         words.expect("by")?;
@@ -230,6 +240,7 @@ impl Script {
         if self.sequence != 0 {
             let _ = writeln!(out, "sequence {}", self.sequence);
         }
+        let _ = write!(out, "{}", self.supervision);
         for step in &self.steps {
             let _ = writeln!(out, "at {} {}", span(step.time), step.what);
         }
@@ -251,7 +262,8 @@ impl Script {
         let steps = steps.chain(self.bug.map(|_| 1));
         let steps = steps.chain(self.spared.iter().map(|s| s.line)).min();
         let of_ring = !self.votes.is_empty() || !self.nat.is_empty() || self.sequence != 0;
-        steps.or_else(|| (of_ring || !self.formats.is_empty()).then_some(1))
+        steps
+            .or_else(|| (of_ring || !self.formats.is_empty() || self.supervision.nodes().next().is_some()).then_some(1))
     }
 }
 
@@ -270,7 +282,7 @@ fn arbiter_fault(s: &Scenario, words: &mut Words<'_>) -> Result<ArbiterFault, Sc
 }
 
 /// Reads one or more nodes.
-fn nodes(s: &Scenario, words: &mut Words<'_>) -> Result<Vec<String>, ScenarioError> {
+pub(super) fn nodes(s: &Scenario, words: &mut Words<'_>) -> Result<Vec<String>, ScenarioError> {
     let mut names = vec![node(s, words)?];
     while !words.is_done() {
         names.push(node(s, words)?);

@@ -42,16 +42,12 @@ fn standard(draw: &mut Draw, cluster: &mut Cluster) {
     leave_out(draw, [restart, operator, die, flap, link, clock, disk, switch]);
     let Cluster { members, links, primitives, fence_devices, .. } = &*cluster;
     for mut event in kinds.plan(draw.0.random(), members, *links, primitives, fence_devices) {
-        match &mut event.what {
-            // A probe is the only evidence of what runs, so no cluster survives one that lies.
-            Event::Agent { action: Some(action), fault: AgentFault::Lies | AgentFault::Fails(7), .. }
-                if action == "monitor" =>
-            {
-                *action = "recurring".to_owned();
-            }
-            // Fencing by timeout needs monotonic clocks that run at about the same rate.
-            Event::Jump(..) if cluster.has_watchdog_fencing => continue,
-            _ => {}
+        // A probe is the only evidence of what runs, so no cluster survives one that lies.
+        if let Event::Agent { action: Some(action), fault: AgentFault::Lies | AgentFault::Fails(7), .. } =
+            &mut event.what
+            && action == "monitor"
+        {
+            *action = "recurring".to_owned();
         }
         cluster.at(event.time, describe(&event.what));
     }
