@@ -280,6 +280,11 @@ impl World {
         self.state.instances()
     }
 
+    /// Whether a resource is between `migrate_to` and `migrate_from`, and its agent shows it on neither node.
+    pub fn is_migrating(&self, resource: &str) -> bool {
+        self.state.nodes.values().any(|node| node.incoming.contains(resource))
+    }
+
     /// A number that grows whenever [`instances`](Self::instances) gives something else than before, and at times without that.
     pub fn changes(&self) -> u64 {
         self.state.changes

@@ -157,10 +157,12 @@ impl<'a> Scene<'a> {
         });
     }
 
-    /// Publishes the promotion score [RA-2.10].
+    /// Publishes the promotion score [RA-2.10]. In a container it may be an attribute of the host.
     pub(super) fn score(&mut self, score: Option<i64>) {
         let name = format!("master-{}", self.call.resource);
-        self.publish(&name, score.map(score_text), None);
+        let for_host = self.call.meta("container_attribute_target") == Some("host");
+        let node = self.call.meta("physical_host").filter(|_| for_host).unwrap_or(self.node);
+        self.publish_for(node, &name, score.map(score_text), None, false);
     }
 }
 

@@ -107,6 +107,8 @@ impl Behaviour for Domain {
                 }
                 scene.here_mut().domains.remove(&name);
                 scene.state.node_mut(&target).domains.insert(name);
+                // The machine runs there from now on. `migrate_from` only checks that.
+                scene.state.observe(&target, scene.call, Some(Role::Started));
             }
             "migrate_from" if !running => return exit(1),
             "monitor" | "status" | "migrate_from" | "validate-all" => {}

@@ -86,6 +86,8 @@ pub(super) struct Node {
     pub(super) things: SortedMap<String, String>,
     /// What is active, by resource id, with the call that was last seen of it.
     pub(super) instances: SortedMap<String, (Role, Call)>,
+    /// Resources that `migrate_to` has sent here, and whose agent has not run here since.
+    pub(super) incoming: SortedSet<String>,
     pub(super) down: bool,
 }
 
@@ -213,12 +215,20 @@ impl State {
 
     /// Records the real role after a run.
     pub(super) fn observe(&mut self, node: &str, call: &Call, role: Option<Role>) {
-        let instances = &mut self.node_mut(node).instances;
+        let Node { instances, incoming, .. } = self.node_mut(node);
+        let arrived = incoming.remove(&call.resource);
         let before = match role {
             Some(role) => instances.insert(call.resource.clone(), (role, call.clone())),
             None => instances.remove(&call.resource),
         };
-        self.changes += u64::from(before.map(|(role, _)| role) != role);
+        let has_left = call.action == "migrate_to" && before.is_some() && role.is_none();
+        self.changes += u64::from(arrived || before.map(|(role, _)| role) != role);
+        if let Some(target) = call.meta("migrate_target").filter(|target| has_left && self.is_up(target)) {
+            let target = self.node_mut(target);
+            if !target.instances.contains_key(&call.resource) {
+                target.incoming.insert(call.resource.clone());
+            }
+        }
     }
 
     pub(super) fn instances(&self) -> impl Iterator<Item = Instance<'_>> {

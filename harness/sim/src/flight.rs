@@ -89,6 +89,12 @@ impl Flights {
         self.forget(at);
     }
 
+    /// The executor of a remote host has ended. The host answers nothing until that is started again.
+    pub(super) fn executor_down(&mut self, now: Duration, machine: &str) {
+        self.stands_still(now, machine, true);
+        self.hanging.retain(|(m, _), _| m != machine);
+    }
+
     /// A node is no longer the coordinator, or begins a new graph, which takes care of actions that have not ended.
     pub(super) fn forget(&mut self, at: NodeIx) {
         self.open.retain(|(a, ..), _| *a != at);

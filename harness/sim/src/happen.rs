@@ -260,6 +260,7 @@ impl Simulation {
         self.hosts[at].boot += 1;
         self.hosts[at].paused = None;
         self.check.down(self.now, at, &self.hosts[at].name);
+        self.drop_connections(at);
         self.own_end(at);
         self.copies_end(at);
         #[cfg(feature = "programs")]

@@ -35,6 +35,8 @@ impl Known {
     pub(super) fn learn_from(&mut self, event: &Event) {
         if let Event::Configure(text, _) | Event::Crm(text) = event {
             self.resources.extend(text.split_whitespace().map(str::to_owned));
+            let pairs = text.split_whitespace().zip(text.split_whitespace().skip(1));
+            self.bundles.extend(pairs.filter(|(word, _)| *word == "bundle").map(|(_, id)| format!("{id}-")));
             self.agents.extend(text.split_whitespace().filter(|word| word.starts_with("ocf:")).map(str::to_owned));
         }
     }

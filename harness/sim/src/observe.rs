@@ -146,7 +146,7 @@ impl Simulation {
         let seen: SortedMap<(String, String), Role> =
             self.world.instances().map(|i| ((i.resource.to_owned(), i.node.to_owned()), i.role)).collect();
         if seen == self.observer.instances {
-            return;
+            return self.watch_guests();
         }
         self.world_changes += 1;
         let before = std::mem::take(&mut self.observer.instances);

@@ -13,6 +13,21 @@ use std::time::Duration;
 /// How long a message between a cluster node and a remote host takes.
 const DELAY: Duration = Duration::from_micros(200);
 
+/// How long the executor in the container of a bundle takes to start.
+const CONTAINER_BOOT: Duration = Duration::from_millis(500);
+
+/// The bundle and the number in the name of a bundle node, such as `web-0`.
+fn replica_of(node: &str) -> Option<(&str, u32)> {
+    let (bundle, number) = node.rsplit_once('-')?;
+    Some((bundle, number.parse().ok()?))
+}
+
+/// The ids that the container of a bundle node may have.
+fn containers_of(node: &str) -> impl Iterator<Item = String> {
+    let ids = |(bundle, number)| ["docker", "podman", "rkt"].map(|engine| format!("{bundle}-{engine}-{number}"));
+    replica_of(node).into_iter().flat_map(ids)
+}
+
 /// Index of a remote host.
 pub(super) type RemoteIx = usize;
 
@@ -58,6 +73,10 @@ impl RemoteHost {
             wakes_at: None,
         }
     }
+
+    fn is_replica(&self) -> bool {
+        containers_of(&self.name).any(|id| Some(id) == self.container)
+    }
 }
 
 /// Something that happens between cluster nodes and remote hosts.
@@ -72,9 +91,9 @@ pub(super) enum RemoteHappening {
     /// An agent on the remote host ends.
     AgentEnds { boot: u32, run: RunId },
     /// The host has booted.
-    Booted,
+    Booted { boot: u32 },
     /// An executor that hung goes on.
-    Thaw,
+    Thaw { boot: u32 },
 }
 
 impl Simulation {
@@ -87,10 +106,36 @@ impl Simulation {
         self.remote_index(name).is_some_and(|at| self.remotes[at].executor.is_some())
     }
 
+    /// Adds the guest in a container of a bundle, if that runs. A scenario declares only those that it names.
+    fn add_replica(&mut self, name: &str) -> Option<RemoteIx> {
+        let container = containers_of(name).find(|id| self.container_runs(id))?;
+        let at = self.remotes.len();
+        self.remotes.push(RemoteHost::new(name, Some(&container)));
+        self.remote_index.by_name.insert(name.to_owned(), at);
+        self.remote_boot(at);
+        Some(at)
+    }
+
+    /// Whether a guest in this resource has power. It keeps running during a live migration.
+    fn container_runs(&self, container: &str) -> bool {
+        self.world.instances().any(|i| i.resource == container) || self.world.is_migrating(container)
+    }
+
+    /// The software of a node has ended, and its connections with it.
+    pub(super) fn drop_connections(&mut self, node: NodeIx) {
+        self.links.retain(|(at, _), _| *at != node);
+        for host in &mut self.remotes {
+            host.open.retain(|_, (at, _)| *at != node);
+        }
+    }
+
     /// Carries out what a node wants for a connection.
     pub(super) fn remote_output(&mut self, node: NodeIx, remote: &str, output: RemoteOutput) {
-        let Some(at) = self.remote_index(remote) else {
-            return self.reach_node(node, remote, None, RemoteEvent::Refused { bad_key: false });
+        let Some(at) = self.remote_index(remote).or_else(|| self.add_replica(remote)) else {
+            if matches!(output, RemoteOutput::Connect { .. }) {
+                self.reach_node(node, remote, None, RemoteEvent::Refused { bad_key: false });
+            }
+            return;
         };
         let key = (node, remote.to_owned());
         match output {
@@ -136,7 +181,7 @@ impl Simulation {
         if connection.is_some() && self.links.get(&key).copied() != connection {
             return;
         }
-        if event == RemoteEvent::Closed {
+        if matches!(event, RemoteEvent::Closed | RemoteEvent::Refused { .. }) {
             self.links.remove(&key);
         }
         self.reach(node, Input::Remote(remote.to_owned(), event));
@@ -145,11 +190,13 @@ impl Simulation {
     /// Lets something happen at a remote host.
     pub(super) fn at_remote(&mut self, at: RemoteIx, what: RemoteHappening) {
         match what {
-            RemoteHappening::Booted => self.remote_booted(at),
-            RemoteHappening::Thaw => {
+            RemoteHappening::Booted { boot } | RemoteHappening::Thaw { boot } if self.remotes[at].boot != boot => {}
+            RemoteHappening::Booted { .. } => self.remote_booted(at),
+            RemoteHappening::Thaw { .. } => {
                 let waiting = self.remotes[at].frozen.take().unwrap_or_default();
                 self.refresh_remote(at);
                 let name = self.remotes[at].name.clone();
+                self.check.flights.stands_still(self.now, &name, false);
                 self.note(None, Kind::Fault, format!("{name} goes on"));
                 for happening in waiting {
                     self.happen(happening);
@@ -160,6 +207,9 @@ impl Simulation {
                 waiting.push(Happening::AtRemote { remote: at, what });
             }
             RemoteHappening::Open { from, boot, connection } => self.opened(at, from, boot, connection),
+            RemoteHappening::Message { connection, .. } if !self.remotes[at].open.contains_key(&connection) => {
+                self.reset_connection(at, connection);
+            }
             RemoteHappening::Message { connection, message } => {
                 self.with_remote(at, |r, now| r.handle_message(now, connection, &message));
             }
@@ -173,6 +223,7 @@ impl Simulation {
                     return;
                 }
                 let Some(ended) = self.world.finish(self.now, &name, run) else { return };
+                self.check.flights.run_ends(self.now, &name, run);
                 self.watch_resources();
                 self.with_remote(at, |r, now| r.handle_exit(now, run, ended.exit));
                 // Its tools reach the cluster through the node that serves it.
@@ -187,9 +238,17 @@ impl Simulation {
         }
     }
 
+    /// A machine that has booted since a connection was made answers its next segment with a reset.
+    fn reset_connection(&mut self, at: RemoteIx, connection: ConnectionId) {
+        let sender = self.links.iter().find(|(_, id)| **id == connection).map(|(key, _)| key.clone());
+        if let Some((node, name)) = sender.filter(|_| self.remotes[at].power == Power::On) {
+            self.reach_node(node, &name, Some(connection), RemoteEvent::Closed);
+        }
+    }
+
     fn opened(&mut self, at: RemoteIx, from: NodeIx, boot: u32, connection: ConnectionId) {
-        if self.remotes[at].power != Power::On {
-            return; // nobody is there to refuse
+        if self.remotes[at].power != Power::On && !self.remotes[at].is_replica() {
+            return; // nobody is there to refuse, as the host of a container would
         }
         let name = self.remotes[at].name.clone();
         let event = if self.remotes[at].executor.is_some() {
@@ -227,12 +286,14 @@ impl Simulation {
             }
             RemoteHostOutput::Run(call) => {
                 let plan = self.world.start(self.now, &name, &call, &mut self.rng);
+                self.check.flights.run_begins(self.now, &name, call.run, &call.resource, plan.ends);
                 if let Some(ends) = plan.ends {
                     let what = RemoteHappening::AgentEnds { boot, run: call.run };
                     self.schedule(ends, Happening::AtRemote { remote: at, what });
                 }
             }
             RemoteHostOutput::Kill { run, scope } => {
+                self.check.flights.run_ends(self.now, &name, run);
                 if let Some(exit) = self.world.kill(self.now, &name, run, scope) {
                     self.with_remote(at, |r, now| r.handle_exit(now, run, exit));
                 }
@@ -242,10 +303,16 @@ impl Simulation {
 
     // --- power -------------------------------------------------------------------------------------------------------
 
+    /// Boots the machine, or starts its executor if only that has ended.
     pub(super) fn remote_boot(&mut self, at: RemoteIx) {
-        if self.remotes[at].power == Power::Off {
+        let host = &self.remotes[at];
+        if host.power == Power::On && host.executor.is_none() {
+            self.start_executor(at);
+        } else if host.power == Power::Off && host.container.as_ref().is_none_or(|id| self.container_runs(id)) {
+            let booted = self.now + if host.is_replica() { CONTAINER_BOOT } else { BOOT };
+            let what = RemoteHappening::Booted { boot: host.boot };
             self.remotes[at].power = Power::Booting;
-            self.schedule(self.now + BOOT, Happening::AtRemote { remote: at, what: RemoteHappening::Booted });
+            self.schedule(booted, Happening::AtRemote { remote: at, what });
         }
     }
 
@@ -253,8 +320,13 @@ impl Simulation {
         if self.remotes[at].power != Power::Booting {
             return;
         }
+        self.world.node_up(self.now, &self.remotes[at].name);
+        self.start_executor(at);
+    }
+
+    fn start_executor(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
-        self.world.node_up(self.now, &name);
+        self.check.flights.stands_still(self.now, &name, false);
         let epoch = Duration::from_secs(super::build::EPOCH);
         self.remotes[at].executor = Some(Box::new(RemoteExecutor::new(epoch, self.now)));
         self.remotes[at].power = Power::On;
@@ -268,6 +340,7 @@ impl Simulation {
         (host.executor, host.power, host.frozen) = (None, Power::Off, None);
         host.boot += 1;
         host.open.clear();
+        self.check.flights.executor_down(self.now, &name);
         self.refresh_remote(at);
         self.world.node_down(self.now, &name);
         self.watch_resources();
@@ -276,7 +349,13 @@ impl Simulation {
     /// Only the executor ends, so its machine closes the connections.
     pub(super) fn remote_ends(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
-        self.remotes[at].executor = None;
+        let host = &mut self.remotes[at];
+        if host.executor.take().is_none() {
+            return;
+        }
+        host.frozen = None;
+        host.boot += 1;
+        self.check.flights.executor_down(self.now, &name);
         self.refresh_remote(at);
         for (connection, (node, _)) in std::mem::take(&mut self.remotes[at].open) {
             self.reach_node(node, &name, Some(connection), RemoteEvent::Closed);
@@ -287,7 +366,9 @@ impl Simulation {
         if self.remotes[at].executor.is_some() && self.remotes[at].frozen.is_none() {
             self.remotes[at].frozen = Some(Vec::new());
             self.refresh_remote(at);
-            self.schedule(self.now + span, Happening::AtRemote { remote: at, what: RemoteHappening::Thaw });
+            self.check.flights.stands_still(self.now, &self.remotes[at].name, true);
+            let what = RemoteHappening::Thaw { boot: self.remotes[at].boot };
+            self.schedule(self.now + span, Happening::AtRemote { remote: at, what });
         }
     }
 
@@ -295,8 +376,7 @@ impl Simulation {
     pub(super) fn watch_guests(&mut self) {
         for at in 0..self.remotes.len() {
             let Some(container) = self.remotes[at].container.clone() else { continue };
-            let runs = self.world.instances().any(|i| i.resource == container);
-            match (runs, self.remotes[at].power) {
+            match (self.container_runs(&container), self.remotes[at].power) {
                 (true, Power::Off) => self.remote_boot(at),
                 (false, Power::On | Power::Booting) => self.remote_off(at),
                 _ => {}
