@@ -56,9 +56,15 @@ pub(super) struct Planning {
     last: Option<Plan>,
 }
 
-/// Makes a plan from the stored CIB, the coordinator's request and the time; nothing else influences it.
-pub(super) fn plan(stored: Document, request: &ScheduleRequest, options: &Options) -> Result<Plan, String> {
-    let input = prepare_for(stored, request, options.clock).map_err(|error| error.to_string())?;
+/// Makes a plan from the stored CIB, the coordinator's request, the nodes that joined without quorum, and the time.
+pub(super) fn plan(
+    stored: Document,
+    request: &ScheduleRequest,
+    newcomers: &[u32],
+    options: &Options,
+) -> Result<Plan, String> {
+    let mut input = prepare_for(stored, request, options.clock).map_err(|error| error.to_string())?;
+    policy_core::scheduler::exclude_newcomers(&mut input, newcomers, options);
     let mut model = Model::read(&input, options).map_err(|error| error.to_string())?;
     let mut graph = model.decide_compact();
     graph.header.transition_id = request.transition;
@@ -86,7 +92,8 @@ impl Services {
     /// Runs the scheduler for the controller.
     pub(super) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
         let (stored, options) = (self.cib().clone(), self.scheduling(now));
-        self.lend(now, Task::Schedule { request: Box::new(request), stored, options });
+        let newcomers = self.controller.joined_without_quorum().collect();
+        self.lend(now, Task::Schedule { request: Box::new(request), stored, newcomers, options });
     }
 
     /// Passes the scheduler's result to the controller.
@@ -187,7 +194,8 @@ impl Services {
             no_quorum_panic: false,
             leaving: Vec::new(),
         };
-        Snapshot { stored: self.replica.snapshot(), request, options: self.scheduling(now) }
+        let newcomers = self.controller.joined_without_quorum().collect();
+        Snapshot { stored: self.replica.snapshot(), request, newcomers, options: self.scheduling(now) }
     }
 
     /// How many actions the scheduler would order now; 0 if the cluster is as configured.
@@ -205,7 +213,7 @@ impl Snapshot {
     /// The actions that the scheduler would order, as operation keys with nodes; empty if the cluster is as configured.
     pub fn wanted(self) -> Vec<String> {
         let stored = Arc::unwrap_or_clone(self.stored).into_document();
-        let Ok(Plan { input, graph, .. }) = plan(stored, &self.request, &self.options) else {
+        let Ok(Plan { input, graph, .. }) = plan(stored, &self.request, &self.newcomers, &self.options) else {
             return vec!["another configuration".to_owned()];
         };
         let elements = graph.steps.iter().map(|s| &s.action.element);

@@ -18,7 +18,7 @@ pub struct Work(Task);
 #[expect(clippy::large_enum_variant, reason = "few at a time, and their documents are far larger")]
 pub(super) enum Task {
     /// Run the scheduler.
-    Schedule { request: Box<ScheduleRequest>, stored: Document, options: Options },
+    Schedule { request: Box<ScheduleRequest>, stored: Document, newcomers: Vec<u32>, options: Options },
     /// A question about the CIB.
     Query { number: u64, cib: Arc<Cib>, request: Box<Request> },
 }
@@ -60,8 +60,8 @@ impl Work {
     /// Runs the computation. The same work always gives the same result.
     pub fn perform(self) -> Done {
         Done(match self.0 {
-            Task::Schedule { request, stored, options } => {
-                let plan = Box::new(plan(stored, &request, &options));
+            Task::Schedule { request, stored, newcomers, options } => {
+                let plan = Box::new(plan(stored, &request, &newcomers, &options));
                 Outcome::Schedule { request, plan }
             }
             Task::Query { number, cib, request } => {
@@ -77,6 +77,7 @@ impl Work {
 pub struct Snapshot {
     pub(super) stored: Arc<Cib>,
     pub(super) request: ScheduleRequest,
+    pub(super) newcomers: Vec<u32>,
     pub(super) options: Options,
 }
 

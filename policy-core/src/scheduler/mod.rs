@@ -40,5 +40,5 @@ pub(crate) mod sources;
 #[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod status;
 
-pub use prepare::{PrepareError, ScheduleRequest, prepare, prepare_for};
+pub use prepare::{PrepareError, ScheduleRequest, exclude_newcomers, prepare, prepare_for};
 pub use schedule::{Error, Options, Schedule, schedule};

@@ -2,8 +2,10 @@
 //!
 //! A running coordinator, `crm_simulate` and the status displays all use this, so that they agree.
 
-use crate::scheduler::model::Document;
+use crate::Options;
+use crate::scheduler::model::{Document, Model, QuorumPolicy, ResourceFlags};
 use cib_core::cib::pairs;
+use cib_core::rules::parse_boolean;
 use cib_core::schema::{self, Invalid, UpgradeError};
 
 /// Why a stored document cannot be scheduled.
@@ -92,14 +94,32 @@ pub fn prepare_for(mut stored: Document, request: &ScheduleRequest, now: i64) ->
     stored.set_attr(root, "execution-date", &now.to_string());
     force_watchdog(&mut stored, request.have_watchdog);
     for &(id, since) in &request.leaving {
-        note_leaving(&mut stored, &id.to_string(), since);
+        add_transient(&mut stored, &id.to_string(), "shutdown", &since.to_string());
     }
     prepare(stored)
 }
 
-/// Adds the attribute of a node that wants to leave, unless it is already there.
-fn note_leaving(doc: &mut Document, id: &str, since: u64) {
-    const NAME: &str = "shutdown";
+/// Keeps a partition without quorum from moving resources to nodes that have joined it since it lost quorum, as
+/// `no-quorum-policy=freeze` would allow. The partition with quorum may take such a node to be down, and recover the
+/// resources without fencing it. So `newcomers` are put in standby in the prepared document, unless they run resources
+/// that require fencing.
+pub fn exclude_newcomers(prepared: &mut Document, newcomers: &[u32], options: &Options) {
+    if newcomers.is_empty() {
+        return;
+    }
+    let Ok(m) = Model::read(prepared, options) else { return };
+    if m.quorate || !m.options.fencing_enabled || m.options.no_quorum_policy != QuorumPolicy::Freeze {
+        return;
+    }
+    for id in newcomers.iter().map(u32::to_string) {
+        if m.node_by_id(&id).is_some_and(|n| !m[n].active.iter().any(|&r| m[r].is(ResourceFlags::NEEDS_FENCING))) {
+            add_transient(prepared, &id, "standby", "true");
+        }
+    }
+}
+
+/// Sets a transient attribute of a node, unless it is already set to something other than false.
+fn add_transient(doc: &mut Document, id: &str, name: &str, value: &str) {
     let Some(status) = doc.path(doc.root(), &["status"]) else { return };
     let Some(state) = doc.children(status).find(|&n| doc.id(n) == Some(id)) else { return };
     let mut at = state;
@@ -113,12 +133,12 @@ fn note_leaving(doc: &mut Document, id: &str, since: u64) {
             }
         };
     }
-    let known = doc.children_named(at, "nvpair").find(|&n| doc.attr(n, "name") == Some(NAME));
-    if known.is_some_and(|pair| doc.attr(pair, "value").is_some_and(|v| v != "0")) {
+    let known = doc.children_named(at, "nvpair").find(|&n| doc.attr(n, "name") == Some(name));
+    if known.is_some_and(|pair| doc.attr(pair, "value").is_some_and(|v| parse_boolean(v) != Some(false))) {
         return;
     }
     let pair = known.unwrap_or_else(|| doc.append(at, "nvpair"));
-    pairs::fill(doc, pair, &format!("status-{id}-{NAME}"), NAME, &since.to_string());
+    pairs::fill(doc, pair, &format!("status-{id}-{name}"), name, value);
 }
 
 fn force_watchdog(doc: &mut Document, value: bool) {

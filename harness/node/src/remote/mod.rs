@@ -238,7 +238,22 @@ impl RemoteExecutor {
         }
     }
 
+    /// Cancels the recurring operations that a new operation ends or replaces ([CT-6.1]). A node does that itself, but
+    /// does not know those that were started before it took the connection over.
+    fn cancel_replaced(&mut self, now: Duration, new: &Operation) {
+        let ends_all = new.interval_ms == 0 && !matches!(new.task.as_str(), "monitor" | "notify");
+        self.operations.retain(|_, old| {
+            let is_same = old.task == new.task && old.interval_ms == new.interval_ms;
+            let ends = old.resource == new.resource && old.interval_ms > 0 && (ends_all || is_same);
+            if ends {
+                let _ = self.executor.cancel(now, &old.resource, &old.task, old.interval_ms);
+            }
+            !ends
+        });
+    }
+
     fn execute(&mut self, now: Duration, operation: Operation) {
+        self.cancel_replaced(now, &operation);
         let request = translate::operation(&operation);
         self.next_call = self.next_call.max(operation.call.saturating_add(1));
         match self.executor.request(now, request) {

@@ -217,9 +217,9 @@ impl Controller {
         let Some(connection) = self.connections.remove(name) else {
             return self.end_connection(now, name, call, 0, op_status::DONE, "");
         };
-        if !connection.taken {
+        self.release_remote(now, name);
+        if !(connection.expected && connection.taken) {
             self.command(name, RemoteCommand::Disconnect);
-            self.remote_lrms.remove(name);
             self.remote_down(name, false);
         }
         self.connections.get_or_new(name).going = connection.going;
@@ -283,10 +283,14 @@ impl Controller {
     fn taken_over(&mut self, now: Duration, name: &str) {
         let Some(connection) = self.connections.get_mut(name) else { return };
         connection.taken = true;
+        if !connection.expected {
+            // A node of another partition has taken it, and may change what runs there.
+            return self.connection_lost(now, name);
+        }
         connection.up = false;
         connection.monitors.clear();
         let stopping = connection.going.as_ref().filter(|g| g.task == "stop").map(|g| g.call);
-        self.remote_lrms.remove(name);
+        self.release_remote(now, name);
         if let Some(call) = stopping {
             self.stop_connection(now, name, call);
         }
@@ -302,7 +306,7 @@ impl Controller {
         let monitors: Vec<u32> = std::mem::take(&mut connection.monitors).into_keys().collect();
         let in_maintenance = connection.in_maintenance;
         let stopping = connection.going.as_ref().filter(|g| g.task == "stop").map(|g| g.call);
-        self.fail_remote_operations(now, name);
+        self.fail_remote_operations(now, name, |_| true);
         if let Some(call) = stopping {
             return self.stop_connection(now, name, call);
         }

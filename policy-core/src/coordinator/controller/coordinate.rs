@@ -160,6 +160,7 @@ impl Controller {
         self.schedule.source = source;
         self.drop_action_timers();
         self.transition = Transition::of(graph);
+        self.transition.promote_after_probes();
         self.pass_wanted = true;
     }
 
@@ -177,12 +178,11 @@ impl Controller {
                 return;
             }
             let pass = self.transition.pass(&self.limits);
-            for &action in &pass.fired {
-                self.start_action(now, action);
-            }
+            self.start_routed(now, &pass.fired);
             match pass.progress {
                 Progress::Active => {}
                 Progress::Pending => return,
+                Progress::Terminated if self.transition.break_cycle() => {}
                 Progress::Complete | Progress::Terminated => {
                     self.log(Event::TransitionEnd {
                         number: self.transition.number(),
@@ -229,7 +229,7 @@ impl Controller {
     }
 
     /// Starts one action ([CT-5.6]).
-    fn start_action(&mut self, now: Duration, id: u32) {
+    pub(super) fn start_action(&mut self, now: Duration, id: u32) {
         let Some(action) = self.transition.action(id).cloned() else { return };
         match (action.element.kind, action.element.operation.as_str()) {
             // To every controller, this one included.
@@ -260,12 +260,7 @@ impl Controller {
 
     /// Sends an action to the node that carries it out, and waits for its end if the action asks for that.
     fn start_remote(&mut self, now: Duration, action: &Action, message: Message) {
-        let Some(to) = action.receiver().and_then(|name| self.peers.named(name)).map(|p| p.id) else {
-            self.confirm(action.element.id, true);
-            // With a delay, because the next graph may have the same action.
-            self.delay_abort(now, Duration::from_secs(1), "Unknown node");
-            return;
-        };
+        let Some(to) = self.receiver_of(action).map(|p| p.id) else { return self.end_undeliverable(now, action) };
         self.send(Receiver::Node(to), message);
         if action.no_wait() {
             self.tell_initiating(action, false, None);
@@ -303,7 +298,7 @@ impl Controller {
 
     fn start_shutdown(&mut self, now: Duration, action: &Action) {
         let Some(peer) = action.receiver().and_then(|name| self.peers.named(name)).map(|p| p.id) else {
-            return self.confirm(action.element.id, true);
+            return self.end_undeliverable(now, action);
         };
         if peer == self.me.id {
             self.transition.complete_with(Completion::Shutdown);
@@ -318,7 +313,7 @@ impl Controller {
 
     fn start_clearing(&mut self, now: Duration, action: &Action) {
         let (Some(primitive), Some(place)) = (&action.primitive, &action.element.node) else {
-            return self.confirm(action.element.id, true);
+            return self.end_undeliverable(now, action);
         };
         let operation = action.meta("clear_failure_op").map(|task| {
             let interval = action.meta("clear_failure_interval").and_then(|t| t.parse().ok()).unwrap_or(0);
@@ -356,7 +351,7 @@ impl Controller {
     /// Records the end of an action. Only the first call for an action counts.
     pub(super) fn end_action(&mut self, id: u32, end: ActionEnd, failed: bool) {
         self.timers.remove(&Timer::Action(id));
-        if self.transition.is_in_flight(id) {
+        if self.transition.is_in_flight(id) && !self.transition.is_deferred(id) {
             self.log(Event::ActionEnded { number: self.transition.number(), action: id, end });
         }
         if let Some(action) = self.transition.action(id).filter(|_| failed) {

@@ -48,6 +48,9 @@ impl Controller {
         self.seen_view = true;
         let quorum_changed = view.quorate != self.quorate;
         self.quorate = view.quorate;
+        if quorum_changed && self.quorate {
+            self.note_quorum_gained();
+        }
         let epoch = self.epoch_seconds(now);
         let mut changes = Vec::new();
         for (id, name) in &view.members {
@@ -155,6 +158,9 @@ impl Controller {
         let greets = |output: &Output| matches!(output, Output::Send { message: Message::Hello, .. });
         if change == Change::Online && !self.is_dc && id != self.me.id && !self.outputs.iter().any(greets) {
             self.send(Receiver::Node(id), Message::Hello);
+        }
+        if change == Change::Online {
+            self.note_arrival(id);
         }
         if change == Change::Member {
             self.fencing.cleanup.retain(|(target, _)| *target != id);

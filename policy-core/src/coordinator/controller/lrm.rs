@@ -146,6 +146,9 @@ impl Controller {
             if let Some(lrm) = self.lrm(remote.as_deref()) {
                 lrm.operations.remove(&operation.call);
             }
+        } else if remote.is_some() {
+            // The node that had the connection before may have started it.
+            self.ask_cancel(&Operation { task: task.to_owned(), interval_ms: interval, ..asked.clone() });
         }
         self.delete_entry(remote.as_deref(), &operation_key(&resource, task, interval, &[]), call);
         asked.task = "cancel".to_owned();

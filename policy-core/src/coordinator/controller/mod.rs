@@ -51,6 +51,7 @@ mod local;
 mod lrm;
 mod matching;
 mod message;
+mod migration;
 mod options;
 mod output;
 mod pacemaker;
@@ -59,9 +60,11 @@ mod perform;
 mod probes;
 mod queue;
 mod record;
+mod rejoin;
 mod remote;
 mod repetition;
 mod roll_call;
+mod routing;
 mod status;
 mod throttle;
 mod timers;
@@ -170,6 +173,8 @@ pub struct Controller {
     expectations: SortedSet<NodeId>,
     sequence: u64,
     seen_view: bool,
+    /// Nodes that have joined since this partition last had quorum.
+    joined_inquorate: SortedSet<NodeId>,
     quorate: bool,
     had_quorum: bool,
     panic_armed: bool,
@@ -249,6 +254,7 @@ impl Controller {
             expectations: SortedSet::new(),
             sequence: 0,
             seen_view: false,
+            joined_inquorate: SortedSet::new(),
             quorate: false,
             had_quorum: false,
             panic_armed: false,

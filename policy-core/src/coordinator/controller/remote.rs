@@ -75,20 +75,29 @@ impl Controller {
         self.take_report(Some(name), call, report);
     }
 
-    /// Fails the operations in flight over a broken connection ([CT-6.1]).
-    pub(super) fn fail_remote_operations(&mut self, now: Duration, name: &str) {
-        let Some(lrm) = self.remote_lrms.remove(name) else { return };
-        let calls: Vec<(u32, u64)> = lrm.operations.iter().map(|(&call, r)| (call, r.report.started)).collect();
-        self.remote_lrms.insert(name.to_owned(), lrm);
-        for (call, started) in calls {
-            let reason = "Action was pending when executor connection was dropped";
-            let mut report = self.failed_now(now, 1, op_status::NOT_CONNECTED, reason);
-            (report.started, report.changed) = (started.max(1), started.max(1));
-            self.take_report(Some(name), call, report);
+    /// Ends all operations over a connection that is gone. Those that `fails` selects are reported as failed ([CT-6.1]).
+    pub(super) fn fail_remote_operations(&mut self, now: Duration, name: &str, fails: fn(&Record) -> bool) {
+        let Some(lrm) = self.remote_lrms.get(name) else { return };
+        let records: Vec<Record> = lrm.operations.values().cloned().collect();
+        for record in records {
+            if record.is_awaited() {
+                self.cancelled(&record);
+            } else if fails(&record) {
+                let reason = "Action was pending when executor connection was dropped";
+                let mut report = self.failed_now(now, 1, op_status::NOT_CONNECTED, reason);
+                (report.started, report.changed) = (record.report.started.max(1), record.report.started.max(1));
+                self.take_report(Some(name), record.operation.call, report);
+            }
         }
         if let Some(lrm) = self.remote_lrms.get_mut(name) {
             lrm.operations.clear();
         }
+    }
+
+    /// A connection was stopped or handed over. The results that a transition still waits for will not arrive here.
+    pub(super) fn release_remote(&mut self, now: Duration, name: &str) {
+        self.fail_remote_operations(now, name, Record::owes_result);
+        self.remote_lrms.remove(name);
     }
 
     /// The connection to a remote node is up; `fresh`: it was started, not taken over.

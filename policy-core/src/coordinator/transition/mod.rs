@@ -21,7 +21,9 @@
 mod action;
 mod key;
 mod load;
+mod orderings;
 mod queue;
+mod routes;
 
 pub use key::{KeyError, TransitionKey, TransitionMagic};
 pub use load::{Limits, LoadMode, NodeLimit};
@@ -143,6 +145,7 @@ pub struct Transition {
     followers: Vec<Vec<u32>>,
     queue: Queue,
     in_flight: SortedSet<usize>,
+    routes: routes::Routes,
     counts: Counts,
     /// The synapses that take a node down, by its id.
     downing: SortedMap<String, Vec<usize>>,
@@ -211,6 +214,7 @@ impl Transition {
             followers,
             queue,
             in_flight: SortedSet::new(),
+            routes: routes::Routes::default(),
             counts: Counts::default(),
             downing,
             cancelling,

@@ -1,0 +1,37 @@
+//! Nodes that come back after a shutdown or after fencing.
+//!
+//! A node that is expected to be down is not fenced when it is missing ([CT-7.7]). So nothing may run on it as long as
+//! any present or future coordinator expects that.
+
+use super::{Controller, Expected, NodeId};
+
+impl Controller {
+    /// A controller has joined the group.
+    pub(super) fn note_arrival(&mut self, id: NodeId) {
+        self.forget_shutdown(id);
+        if !self.quorate {
+            self.joined_inquorate.insert(id);
+        }
+    }
+
+    /// Only the present coordinator learns that a node is a member again, and writes that to the CIB. A later one must
+    /// not overwrite it with what it remembers of the node's last shutdown.
+    fn forget_shutdown(&mut self, id: NodeId) {
+        if let Some(peer) = self.peers.get_mut(id).filter(|_| id != self.me.id) {
+            peer.expected.take_if(|expected| *expected == Expected::Down);
+        }
+    }
+
+    /// This partition has gained quorum. Absent nodes may have joined the other one meanwhile, as its CIB will show.
+    pub(super) fn note_quorum_gained(&mut self) {
+        self.joined_inquorate.clear();
+        let absent: Vec<NodeId> = self.peers.iter().filter(|peer| !peer.online).map(|peer| peer.id).collect();
+        absent.into_iter().for_each(|id| self.forget_shutdown(id));
+    }
+
+    /// The nodes that have joined this partition since it last had quorum. A partition with quorum may take them to be
+    /// down, and then does not fence them.
+    pub fn joined_without_quorum(&self) -> impl Iterator<Item = NodeId> {
+        self.joined_inquorate.iter().copied()
+    }
+}

@@ -1,0 +1,45 @@
+//! Sends actions on remote and guest nodes through the member that has the connection ([CT-5.6]).
+//!
+//! The scheduler chooses that member by the kind of action ([AC-14.4]), and does not order notifications and demotions
+//! against a move of the connection. So it may name a member that is lost or has handed the connection over, or none.
+
+use super::{Controller, Peer};
+use crate::scheduler::graph::{Action, ElementKind};
+use std::time::Duration;
+
+impl Controller {
+    /// Starts the actions of a pass, and those deferred before, unless they have to wait for a connection.
+    pub(super) fn start_routed(&mut self, now: Duration, fired: &[u32]) {
+        for id in self.transition.route(fired) {
+            self.start_action(now, id);
+            // A deferred action that is not awaited may have been the last one.
+            self.pass_wanted |= fired.is_empty();
+        }
+    }
+
+    /// The member that carries an action out. A lost member passes nothing on to a remote node.
+    pub(super) fn receiver_of(&self, action: &Action) -> Option<&Peer> {
+        let peer = self.peers.named(action.receiver()?)?;
+        (action.element.router.is_none() || peer.is_active()).then_some(peer)
+    }
+
+    /// Ends an action that no member can carry out.
+    pub(super) fn end_undeliverable(&mut self, now: Duration, action: &Action) {
+        let element = &action.element;
+        self.tell_initiating(action, true, None);
+        match (element.kind, element.operation.as_str(), &element.node) {
+            // A notification never fails, whatever becomes of it.
+            (ElementKind::Resource, "notify", _) => self.confirm(element.id, false),
+            // Nobody receives the results of the operation, and the next connection cancels it.
+            (ElementKind::Resource, "cancel", Some(place)) => {
+                self.delete_entry(Some(&place.name), &element.key, None);
+                self.confirm(element.id, false);
+            }
+            _ => {
+                self.confirm(element.id, true);
+                // With a delay, because the next graph may have the same action.
+                self.delay_abort(now, Duration::from_secs(1), "Unknown node");
+            }
+        }
+    }
+}
