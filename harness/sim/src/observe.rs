@@ -1,17 +1,15 @@
 //! Observes nodes from outside: writes the timeline, and checks conditions.
 
-use super::check::{Checker, calendar};
+use super::check::Checker;
 use super::host::Power;
-use super::instances;
 use super::marks::{self, Mark};
 use super::scenario::Condition;
 use super::{Kind, NodeIx, Simulation};
 use agents::model::Role;
-use cib_core::patch::digest::fingerprint;
-use cib_core::xml::{Document, XmlNode};
+use cib_core::xml::Document;
 use harness_node::Event;
 use harness_node::timeline::headline;
-use policy_core::coordinator::controller::{Event as ControllerEvent, State};
+use policy_core::coordinator::controller::Event as ControllerEvent;
 use policy_core::display::report::DISK_FAILURE;
 use sorted_runs::{SortedMap, SortedSet};
 use std::time::Duration;
@@ -245,7 +243,7 @@ impl Simulation {
         instances + self.links.keys().filter(|(at, remote)| remote == resource && here(*at)).count()
     }
 
-    fn joined(&self, name: &str) -> bool {
+    pub(super) fn joined(&self, name: &str) -> bool {
         let Some(at) = self.index(name) else { return self.connected(name) };
         let id = self.hosts[at].config.id;
         self.hosts.iter().filter_map(|h| h.node()).any(|n| n.is_dc() && n.status().controller.confirmed.contains(&id))
@@ -260,96 +258,6 @@ impl Simulation {
             let up = |value: Option<&str>| value.is_some_and(|v| !matches!(v, "0" | "false"));
             states.any(|s| cib.attr(s, "uname") == Some(name) && up(cib.attr(s, "in_ccm")))
         })
-    }
-
-    /// Marks that were acknowledged but are not in the coordinator's CIB. Meaningful only when the cluster is stable.
-    fn lost_marks(&self) -> Vec<u64> {
-        let Some(dc) = self.hosts.iter().filter_map(|h| h.node()).find(|n| n.is_dc()) else { return Vec::new() };
-        self.check.marks.lost(dc.cib(), dc.group())
-    }
-
-    /// Whether all nodes that are up have one coordinator, which is idle and has nothing left to do.
-    pub fn is_stable(&self) -> bool {
-        self.unrest().is_none()
-    }
-
-    /// What keeps the cluster from being stable.
-    fn unrest(&self) -> Option<String> {
-        let up: Vec<_> =
-            self.hosts.iter().filter(|h| h.power == Power::On).filter_map(|h| Some((h, h.node()?))).collect();
-        let dcs: Vec<_> = up.iter().filter(|(_, n)| n.is_dc()).collect();
-        let [(host, dc)] = dcs.as_slice() else { return Some(format!("{} nodes coordinate", dcs.len())) };
-        let status = dc.status().controller;
-        if status.state != State::Idle {
-            return Some(format!("{} is in {}", host.name, status.state));
-        }
-        if status.confirmed.len() != up.len() {
-            return Some(format!("{} of {} nodes have joined", status.confirmed.len(), up.len()));
-        }
-        if let Some((other, node)) = up.iter().find(|(_, n)| n.cib_version() != dc.cib_version()) {
-            let (theirs, version) = (node.cib_version(), dc.cib_version());
-            return Some(format!("{} holds the CIB {theirs:?}, {} {version:?}", other.name, host.name));
-        }
-        let wanted = dc.wanted(host.clock.local(self.now));
-        (!wanted.is_empty()).then(|| format!("the scheduler still wants {}", wanted.join(", ")))
-    }
-
-    /// Why the cluster is not settled, with the number of the safety invariant: it is not stable, the status in the CIB is not true, an acknowledged write
-    /// is lost, or a message never came back to its sender.
-    pub fn unsettled(&self) -> Option<(u8, String)> {
-        #[cfg(feature = "programs")]
-        if self.programs.alone {
-            return self.fleet_unrest().map(|text| (5, text));
-        }
-        if let Some(unrest) = self.unrest() {
-            return Some((5, format!("the cluster is not stable at the end: {unrest}")));
-        }
-        let lost = self.lost_marks();
-        if !lost.is_empty() {
-            return Some((2, format!("acknowledged writes are lost: {lost:?}")));
-        }
-        let copies = self.hosts.iter().filter_map(|h| h.node()).map(|node| fingerprint(node.cib()));
-        if copies.collect::<SortedSet<u64>>().len() > 1 {
-            return Some((2, "copies of the CIB differ at the end".to_owned()));
-        }
-        if let Some(text) = self.untrue_status().or_else(|| self.unnoticed_instance()) {
-            return Some((5, text));
-        }
-        let alive = (0..self.hosts.len()).filter(|&i| self.hosts[i].node.is_some() && self.hosts[i].paused.is_none());
-        let alive = alive.filter(|&i| !self.hosts[i].is_pacemaker);
-        self.check.order.finish(alive).err().map(|violation| (1, violation.to_string()))
-    }
-
-    /// A monitored resource whose state in the coordinator's CIB is not its real one.
-    fn untrue_status(&self) -> Option<String> {
-        let dc = self.hosts.iter().filter_map(|h| h.node()).find(|n| n.is_dc())?;
-        let recorded = active_by_history(dc.cib());
-        for ((resource, node), active) in &recorded {
-            // Without fencing, nobody knows what runs on a lost node.
-            if self.node(node).is_none() && !self.remote_runs(node) {
-                continue;
-            }
-            let connected = self.index(node).is_some_and(|at| self.links.contains_key(&(at, resource.clone())));
-            let truly = connected || self.world.instances().any(|i| i.resource == resource && i.node == node);
-            if *active != truly {
-                let (says, is) = if *active { ("started", "not running") } else { ("stopped", "running") };
-                return Some(format!("{resource} is {is} on {node}, the CIB says it is {says}"));
-            }
-        }
-        None
-    }
-
-    /// A configured resource that runs on a node that is online, while the coordinator's CIB has no history of it there, or
-    /// says that it is stopped. Nothing would keep the cluster from starting it a second time.
-    fn unnoticed_instance(&self) -> Option<String> {
-        let cib = self.hosts.iter().filter_map(|h| h.node()).find(|n| n.is_dc())?.cib();
-        let (histories, configured) = (histories(cib), instances::configured(cib, calendar(self.now)));
-        let unnoticed = self.world.instances().find(|i| {
-            histories.get(&(i.resource, i.node)).is_none_or(|entries| last_state(entries) == Some(false))
-                && configured.contains(base_name(i.resource))
-                && self.joined(i.node)
-        })?;
-        Some(format!("{} is running on {}, and the CIB does not know", unnoticed.resource, unnoticed.node))
     }
 
     /// The status display of the coordinator, or of any node that is up.
@@ -377,131 +285,10 @@ impl Simulation {
     }
 }
 
-/// Whether each resource is active on a node, from its history in the CIB. Only for resources with a recurring monitor on that node. If the last
-/// operation has failed, the state is not known.
-fn active_by_history(cib: &Document) -> SortedMap<(String, String), bool> {
-    let monitored = histories(cib).into_iter().filter(|(_, entries)| entries.iter().any(|e| e.interval > 0));
-    monitored
-        .filter_map(|((id, node), entries)| Some(((id.to_owned(), node.to_owned()), last_state(&entries)?)))
-        .collect()
-}
-
-/// Whether a resource is active after the last operation of a history; `None` if that failed.
-fn last_state(entries: &[Entry<'_>]) -> Option<bool> {
-    let done = entries.iter().filter(|e| e.call_id > 0 && ACTS.contains(&e.operation));
-    done.reduce(|kept, next| if next.is_after(kept) { next } else { kept })?.leaves_active()
-}
-
-/// The histories of all resources but fence devices, by resource and node.
-fn histories(cib: &Document) -> SortedMap<(&str, &str), Vec<Entry<'_>>> {
-    let mut found = SortedMap::new();
-    let states = cib.path(cib.root(), &["status"]).into_iter().flat_map(|s| cib.children_named(s, "node_state"));
-    for state in states {
-        let Some(node) = cib.attr(state, "uname") else { continue };
-        for history in cib.descendants(state).filter(|&n| cib.name(n) == "lrm_resource") {
-            let Some(resource) = cib.id(history).filter(|_| cib.attr(history, "class") != Some("stonith")) else {
-                continue;
-            };
-            let entries: Vec<Entry<'_>> =
-                cib.children_named(history, "lrm_rsc_op").map(|n| Entry::of(cib, n)).collect();
-            found.insert((resource, node), entries);
-        }
-    }
-    found
-}
-
-/// Operations that show or change a resource's state.
-const ACTS: [&str; 7] = ["start", "stop", "promote", "demote", "monitor", "migrate_from", "migrate_to"];
-
-/// An operation in a history.
-struct Entry<'a> {
-    operation: &'a str,
-    on_node: &'a str,
-    call_id: i64,
-    last_change: i64,
-    interval: i64,
-    rc: i64,
-}
-
-impl<'a> Entry<'a> {
-    fn of(cib: &'a Document, n: XmlNode) -> Self {
-        let number = |name: &str| cib.attr(n, name).and_then(|v| v.parse().ok());
-        Entry {
-            operation: cib.attr(n, "operation").unwrap_or_default(),
-            on_node: cib.attr(n, "on_node").unwrap_or_default(),
-            call_id: number("call-id").unwrap_or(-1),
-            last_change: number("last-rc-change").unwrap_or(-1),
-            interval: number("interval").unwrap_or(0),
-            rc: number("rc-code").unwrap_or(-1),
-        }
-    }
-
-    /// Whether it came later than another one. All results of a recurring operation have the same call id, and a failure has an entry of its own next to
-    /// the last success. Between those two, the time of the change decides. If that is equal as well, the first in the document counts [ST-9].
-    fn is_after(&self, other: &Entry<'_>) -> bool {
-        let by_time = self.last_change > other.last_change;
-        if self.on_node == other.on_node && self.call_id != other.call_id {
-            self.call_id > other.call_id
-        } else {
-            by_time
-        }
-    }
-
-    /// Whether the resource is active after it; `None` if it failed.
-    fn leaves_active(&self) -> Option<bool> {
-        match (self.operation, self.rc) {
-            ("stop" | "migrate_to", 0) | ("monitor", 5 | 7) => Some(false),
-            ("stop" | "migrate_to", _) => None,
-            (_, 0 | 8) => Some(true),
-            _ => None,
-        }
-    }
-}
-
 /// A resource without its instance number.
 pub(super) fn base_name(resource: &str) -> &str {
     match resource.rsplit_once(':') {
         Some((base, n)) if !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()) => base,
         _ => resource,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn is_active(entries: &[&str]) -> Option<bool> {
-        let entries: String = entries.iter().map(|e| format!("<lrm_rsc_op {e}/>")).collect();
-        let text = format!(
-            r#"<cib><status><node_state id="1" uname="n1"><lrm id="1"><lrm_resources><lrm_resource id="r" class="ocf">{entries}</lrm_resource></lrm_resources></lrm></node_state></status></cib>"#
-        );
-        let cib = Document::parse(&text).expect("well-formed");
-        active_by_history(&cib).get(&("r".to_owned(), "n1".to_owned())).copied()
-    }
-
-    const START: &str = r#"operation="start" on_node="n1" call-id="10" rc-code="0" interval="0" last-rc-change="620""#;
-    const STOP: &str = r#"operation="stop" on_node="n1" call-id="12" rc-code="0" interval="0" last-rc-change="900""#;
-
-    fn monitor(rc: i32, at: i32) -> String {
-        format!(
-            r#"operation="monitor" on_node="n1" call-id="11" rc-code="{rc}" interval="10000" last-rc-change="{at}""#
-        )
-    }
-
-    #[test]
-    fn of_two_results_of_one_recurring_monitor_the_later_counts() {
-        for (good, failed, active) in [(840, 830, Some(true)), (620, 830, None)] {
-            let (good, failed) = (monitor(8, good), monitor(1, failed));
-            assert_eq!(is_active(&[START, &good, &failed]), active);
-            assert_eq!(is_active(&[START, &failed, &good]), active);
-        }
-        assert_eq!(is_active(&[START, &monitor(0, 640), &monitor(7, 840)]), Some(false));
-    }
-
-    #[test]
-    fn the_last_call_counts_whatever_the_clock_says() {
-        assert_eq!(is_active(&[STOP, &monitor(0, 950)]), Some(false));
-        assert_eq!(is_active(&[&STOP.replace("rc-code=\"0\"", "rc-code=\"1\""), &monitor(0, 640)]), None);
-        assert_eq!(is_active(&[START]), None, "nothing watches it");
     }
 }
