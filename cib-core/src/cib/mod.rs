@@ -29,6 +29,7 @@ mod perform;
 mod query;
 mod request;
 pub(crate) mod score;
+pub mod screen;
 mod section;
 pub mod settings;
 pub(crate) mod version;
