@@ -4,6 +4,7 @@ mod acknowledge;
 mod held;
 mod numbers;
 mod pacemaker;
+mod trusted;
 
 use core::time::Duration;
 use std::borrow::Cow;
@@ -37,6 +38,9 @@ pub struct Replica {
     config: Config,
     /// Copied only if it changes while a reader has it.
     cib: Arc<Cib>,
+    /// The copy with the true status, while a tool has overwritten that.
+    trusted: Option<Arc<Cib>>,
+    protects_status: bool,
     company: Company,
     phase: Phase,
     peers: Vec<MemberId>,
@@ -94,6 +98,8 @@ impl Replica {
             next_number: (u64::from(config.incarnation) << 32) + 1,
             config,
             cib: Arc::new(cib),
+            trusted: None,
+            protects_status: false,
             company: if of_peers { Company::Peer } else { Company::Own },
             phase: Phase::Alone,
             peers: Vec::new(),
@@ -431,8 +437,12 @@ impl Replica {
         }
         let before = self.cib.version();
         let holder = if self.has_say() { Holder::Member } else { Holder::Minority };
-        let is_passed_over =
-            !self.follows_histories && request.operation == Operation::Modify && !request.final_versions;
+        let earlier = self.before_tool(request);
+        let is_passed_over = !self.follows_histories
+            && earlier.is_none()
+            && self.trusted.is_none()
+            && request.operation == Operation::Modify
+            && !request.final_versions;
         let described =
             if is_passed_over { Described::NotHistoriesBeside(self.config.member.0) } else { Described::Everything };
         let outcome = match Arc::make_mut(&mut self.cib).perform_described(request, holder, described) {
@@ -442,6 +452,7 @@ impl Replica {
                 return self.acknowledge(now, from, number, request, Err(Code::Error), None);
             }
         };
+        let output = if outcome.result.is_ok() { self.follow(earlier, request) } else { Output::Changed };
         if outcome.changed {
             // Also if only the version rose, because an acknowledged version must not be lost.
             let after = self.cib.version();
@@ -461,7 +472,7 @@ impl Replica {
         if is_passed_over && outcome.changed && outcome.patch.is_none() {
             self.outputs.push_back(Output::Recorded);
         } else if outcome.changed || outcome.patch.is_some() {
-            self.outputs.push_back(Output::Changed(Changed {
+            self.outputs.push_back(output(Changed {
                 patch: outcome.patch,
                 version: self.cib.version(),
                 cause: Cause::Request { origin: from, operation: request.operation },
@@ -550,7 +561,7 @@ impl Replica {
         }
         let patch = patch_set(&self.cib, &fresh, Ordered::Yes);
         if patch.is_some() {
-            self.cib = Arc::new(fresh);
+            self.take_copy(fresh);
             self.unsaved = true;
             self.usable = schema::validate(&self.cib).is_ok();
             self.outputs.push_back(Output::Changed(Changed {

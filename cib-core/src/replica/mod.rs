@@ -167,6 +167,9 @@ pub enum Output {
     /// Operations of other nodes were recorded, and nothing else changed but the version and their `crm-debug-origin`. It stands for [`Output::Changed`] where
     /// [histories are not followed](Replica::follow_histories).
     Recorded,
+    /// Stands for [`Output::Changed`] if a tool has overwritten the status, or that was undone: the status of
+    /// [`Replica::trusted`] is as before. Only after [`Replica::protect_status`].
+    Overwritten(Changed),
     /// Answer a local request.
     Reply {
         /// Which one.

@@ -64,7 +64,7 @@ impl Replica {
         self.waiting.clear();
         self.unconfirmed.clear();
         (self.company, self.phase) = (Company::Newcomer, Phase::Exchanging);
-        (self.cib, self.usable) = (Arc::new(Cib::empty_as_peer()), true);
+        (self.cib, self.trusted, self.usable) = (Arc::new(Cib::empty_as_peer()), None, true);
         (self.unsaved, self.check_at, self.authority) = (false, None, 0);
     }
 
@@ -102,17 +102,20 @@ impl Replica {
             return Ok(());
         }
         let (before, operation) = (self.cib.version(), request.operation);
+        let earlier = self.before_tool(request);
         let outcome = Arc::make_mut(&mut self.cib).perform_as_peer(request).map_err(|why| {
             self.outputs.push_back(Output::Failed { origin, operation, why });
             Code::Error
         })?;
+        let output =
+            if outcome.result.is_ok() || outcome.changed { self.follow(earlier, request) } else { Output::Changed };
         let version = self.cib.version();
         let rose = (before.admin_epoch, before.epoch) != (version.admin_epoch, version.epoch);
         self.unsaved |= rose || (outcome.changed && outcome.configuration);
         if outcome.changed || outcome.patch.is_some() {
             let (patch, configuration) = (outcome.patch, outcome.configuration);
             let cause = Cause::Request { origin, operation };
-            self.outputs.push_back(Output::Changed(Changed { patch, version, cause, configuration }));
+            self.outputs.push_back(output(Changed { patch, version, cause, configuration }));
         }
         outcome.result
     }
@@ -126,7 +129,8 @@ impl Replica {
             let is_same = fresh.version() == self.cib.version() && fresh.digest_as_peer() == self.cib.digest_as_peer();
             let patch = if is_same { None } else { patch_set(&self.cib, &fresh, Ordered::Yes) };
             // Also without a patch: the order of attributes counts for the digest.
-            (self.cib, self.usable) = (Arc::new(fresh), true);
+            self.take_copy(fresh);
+            self.usable = true;
             if patch.is_some() {
                 self.unsaved = true;
                 let (version, cause) = (self.cib.version(), Cause::Synchronization { owner });
