@@ -47,7 +47,7 @@ impl Services {
         self.changes.as_mut()?.pop_front()
     }
 
-    pub(super) fn note_change(&mut self, changed: &Changed) {
+    pub(super) fn note_change(&mut self, changed: &Changed, trusted: bool) {
         if self.changes.is_none() {
             return;
         }
@@ -63,7 +63,7 @@ impl Services {
                 objects: changed.patch.as_ref().map(|patch| objects(patch, doc)).unwrap_or_default(),
             }));
         }
-        if let Some(patch) = changed.patch.as_ref().filter(|_| self.is_dc()) {
+        if let Some(patch) = changed.patch.as_ref().filter(|_| trusted && self.is_dc()) {
             let told_here = |node: &str| node == self.name() || self.remote_hosts().any(|(name, _)| name == node);
             news.extend(operations(patch, told_here).into_iter().map(CibNews::Operation));
         }

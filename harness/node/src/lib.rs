@@ -30,6 +30,7 @@ pub mod behaviour;
 
 mod acting;
 mod changes;
+mod cleanup;
 mod config;
 mod connections;
 mod differing;
@@ -54,6 +55,7 @@ mod request;
 mod rights;
 mod ring;
 mod schedule;
+mod screening;
 mod services;
 mod sight;
 mod signs;
@@ -68,6 +70,8 @@ pub mod wire;
 mod work;
 
 pub use changes::{CibNews, ConfigurationChange};
+#[doc(hidden)]
+pub use cleanup::Cleanup;
 pub use config::{NodeConfig, NodeError};
 pub use event::{Event, Order};
 pub use fence_tools::{FencingOrder, FencingQuestion, FencingReply};

@@ -4,7 +4,7 @@ use super::event::Order;
 use super::peers::tongue::Group;
 use super::remote::ToRemote;
 use super::ring::Parcel;
-use super::services::{OWN_CLIENT, Writer};
+use super::services::Writer;
 use super::timeline::ATTENTION;
 use super::wire::{Envelope, Message, Stamp, Unread};
 use super::{Asker, Event, Output, RemoteEvent, Reply, Request, RequestError, Services, Wish, stored, translate};
@@ -13,7 +13,7 @@ use agents::standard::{Exit, RunId};
 use bytes::Bytes;
 use cib_core::cib::Code;
 use cib_core::patch;
-use cib_core::replica::{self, MemberId, MessageError, Phase, RequestId};
+use cib_core::replica::{self, MemberId, MessageError, Phase};
 use policy_core::coordinator::attributes::{self, Update};
 use policy_core::coordinator::controller::{
     self, ChangeKind, CibChange, CibWrite, NodeId, Receiver, Report, View, op_status,
@@ -415,21 +415,22 @@ impl Services {
             return self.write_cib(now, writer, last);
         }
         let Some(request) = CibWrite::to_request(writes) else { return self.written(now, writer, true) };
-        self.next_request += 1;
-        let id = RequestId(self.next_request);
-        self.writing.insert(id.0, writer);
-        let (client, request) = match writer {
-            Writer::Client(_) => ("crm", self.with_rights(request)),
-            _ => (OWN_CLIENT, request),
-        };
-        self.replica.handle_request(now, id, request.from(&self.config.name, client));
+        match writer {
+            Writer::Client(_) => {
+                let request = self.with_rights(request).from(&self.config.name, "crm");
+                self.submit_for_client(now, writer, request);
+            }
+            _ => self.submit(now, writer, request),
+        }
     }
 
     fn written(&mut self, now: Duration, writer: Writer, ok: bool) {
         match writer {
             Writer::Controller(call) => self.controller.handle_written(now, call, ok),
             Writer::Attributes(call) => self.attributes.handle_written(now, call, ok),
-            Writer::Nobody | Writer::Client(0) => {}
+            // Without a change in between, another attempt would end as this one did.
+            Writer::Restoration(changes) if changes != self.cib_changes => self.restore_status(now),
+            Writer::Restoration(_) | Writer::Nobody | Writer::Client(0) => {}
             Writer::Client(number) => self.tell(Event::Acknowledged { number, ok }),
             Writer::Tool { number, .. } => {
                 let result = if ok { Ok(()) } else { Err(Code::Error) };
@@ -443,7 +444,8 @@ impl Services {
             replica::Output::Broadcast(bytes) => self.broadcast(Envelope::Cib(bytes)),
             replica::Output::Share(request) => self.share(now, request),
             replica::Output::Persist(step) => self.outputs.push_back(Output::Persist(step)),
-            replica::Output::Changed(changed) => self.cib_changed(now, changed),
+            replica::Output::Changed(changed) => self.cib_changed(now, changed, true),
+            replica::Output::Overwritten(changed) => self.cib_changed(now, changed, false),
             replica::Output::Recorded => self.history_recorded(now),
             replica::Output::Reply { id, result, output } => {
                 if let Some(&Writer::Tool { number, .. }) = self.writing.get(&id.0) {
@@ -451,7 +453,8 @@ impl Services {
                     let reply = Reply::Cib { result, output };
                     return self.outputs.push_back(Output::Reply { number, reply });
                 }
-                if let Err(code) = &result {
+                let restores = matches!(self.writing.get(&id.0), Some(Writer::Restoration(_)));
+                if let Some(code) = result.err().filter(|&code| !(restores && code == Code::OldData)) {
                     self.tell(Event::Warning(format!("CIB write refused: {}", code.text())));
                 }
                 if let Some(writer) = self.writing.remove(&id.0) {
@@ -483,12 +486,19 @@ impl Services {
         }
     }
 
-    fn cib_changed(&mut self, now: Duration, changed: replica::Changed) {
+    /// The CIB has changed. Unless that is `trusted`, its changes of the status say nothing about the cluster.
+    fn cib_changed(&mut self, now: Duration, changed: replica::Changed, trusted: bool) {
         self.cib_changes += 1;
-        let doc = self.replica.cib().document();
+        self.restore_status(now);
+        let doc = self.replica.trusted().document();
         match &changed.patch {
             Some(patch) => {
-                let changes: Vec<CibChange> = patch.changes().filter_map(|c| change_of(patch, &c)).collect();
+                let of_status = |change: &CibChange| {
+                    change.path.starts_with("/cib/status")
+                        || change.object.is_some_and(|n| patch.document().name(n) == "status")
+                };
+                let changes = patch.changes().filter_map(|c| change_of(patch, &c));
+                let changes: Vec<CibChange> = changes.filter(|change| trusted || !of_status(change)).collect();
                 self.controller.handle_cib(now, doc, &changes, Some(patch.document()));
             }
             None => self.controller.handle_cib(now, doc, &[], None),
@@ -499,7 +509,7 @@ impl Services {
         if is_foreign && !(self.is_beside_pacemaker() && self.controller.status().confirmed.is_empty()) {
             self.controller.handle_foreign_copy(now);
         }
-        self.note_change(&changed);
+        self.note_change(&changed, trusted);
         if changed.configuration {
             self.configure_fencer(now);
             self.quorum_of_cib(now);

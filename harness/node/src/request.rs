@@ -2,12 +2,11 @@
 
 use super::services::{OWN_CLIENT, Writer};
 use super::work::Task;
-use super::{Asker, Services};
+use super::{Asker, Cleanup, Services};
 use agents::fencer;
 use cib_core::cib::{Code, Operation, Request as CibRequest, pairs, settings};
 use cib_core::crmsh::{Circumstances, Line, command};
 use cib_core::patch::Ordered;
-use cib_core::replica::RequestId;
 use cib_core::rules::DateTime;
 use cib_core::xml::{Document, TextError, check_text};
 use policy_core::coordinator::attributes::{self, Update};
@@ -20,7 +19,8 @@ pub enum Request {
     /// Apply configuration text in the crm language.
     Configure(String),
     /// One command of the crm shell: every one in [`cib_core::crmsh::command`], such as `resource move R N` and `node standby N`, and those
-    /// that need a running cluster: `resource cleanup R`, `resource fail R N`, `node fence N`, `node clearstate N`.
+    /// that need a running cluster: `resource cleanup|refresh [R [N]]`, `site ticket grant|revoke|standby|activate T`,
+    /// `resource fail R N`, `node fence N`, `node clearstate N`.
     Crm(String),
     /// Set or clear standby of a node.
     Standby {
@@ -257,7 +257,7 @@ impl Services {
             }
             Request::Fence { number, target, action } => self.fence(now, number, &target, &action, false),
             Request::ConfirmDown { number, target } => self.fence(now, number, &target, "off", true),
-            Request::CleanUp { resource, node } => self.clean_up(resource, node),
+            Request::CleanUp { resource, node } => self.clean_up(now, resource, node),
             Request::ClearFailures { resource, operation, node } => {
                 self.change_attributes(attributes::Request::ClearFailure { resource, operation, node })
             }
@@ -323,11 +323,8 @@ impl Services {
         for (node, name) in settings::lapsed(self.cib(), doc) {
             self.end_transient(&node, name)?;
         }
-        self.next_request += 1;
-        let id = RequestId(self.next_request);
-        self.writing.insert(id.0, Writer::Client(0));
         let request = self.with_rights(request).from(&self.config.name, "crm");
-        self.replica.handle_request(now, id, request);
+        self.submit_for_client(now, Writer::Client(0), request);
         Ok(())
     }
 
@@ -379,11 +376,11 @@ impl Services {
     fn clear_state(&mut self, now: Duration, node: &str) -> Result<(), RequestError> {
         let target = node.to_owned();
         match self.node_id(node) {
-            Ok(id) if self.in_group.contains(&id) => self.clean_up(None, Some(target)),
+            Ok(id) if self.in_group.contains(&id) => self.clean_up(now, None, Some(target)),
             Ok(id) if self.members.contains(&id) => Err(RequestError::StillMember(target)),
             Err(error) if !self.remote_node(node) => Err(error),
             Err(_) if self.controller.remotes().any(|r| r.member && r.name == node) => {
-                self.clean_up(None, Some(target))
+                self.clean_up(now, None, Some(target))
             }
             _ => self.fence(now, 0, node, "off", true),
         }
@@ -399,11 +396,16 @@ impl Services {
                 self.accept(now, Request::Fence { number: 0, target, action })
             }
             ["node", "clearstate", node] => self.clear_state(now, node),
-            ["site", "ticket", word @ ("grant" | "revoke"), id] => {
-                let since = (*word == "grant").then(|| (self.config.epoch + now).as_secs());
-                self.write_for_client(now, 0, vec![ticket(id, since)])
+            ["site", "ticket", word @ ("grant" | "revoke" | "standby" | "activate"), id] => {
+                self.write_for_client(now, 0, vec![ticket(id, word, (self.config.epoch + now).as_secs())])
             }
-            ["resource", "cleanup", resource] => self.clean_up(Some((*resource).to_owned()), None),
+            ["resource", verb @ ("cleanup" | "refresh" | "reprobe"), arguments @ ..] => {
+                let Cleanup { failures, histories } = Cleanup::of(self.cib(), *verb != "cleanup", arguments)?;
+                for (resource, node) in failures {
+                    self.accept(now, Request::ClearFailures { resource, operation: None, node })?;
+                }
+                histories.into_iter().try_for_each(|(resource, node)| self.clean_up(now, resource, node))
+            }
             ["resource", "fail", resource, node] => self.fail_resource(resource, node),
             words => self.on_document(now, line, words),
         }
@@ -442,10 +444,7 @@ impl Services {
             let cib = self.replica.snapshot();
             return self.lend(now, Task::Query { number, cib, request: Box::new(request) });
         }
-        self.next_request += 1;
-        let id = RequestId(self.next_request);
-        self.writing.insert(id.0, Writer::Tool { number, durable });
-        self.replica.handle_request(now, id, request);
+        self.submit_for_client(now, Writer::Tool { number, durable }, request);
     }
 }
 
@@ -467,14 +466,15 @@ pub(super) fn node_attribute(id: &str, node: &str, remote: bool, name: &str, val
     })
 }
 
-/// Grants a ticket, since this second of the calendar, or revokes it.
-fn ticket(id: &str, since: Option<u64>) -> CibWrite {
+/// Does what `crm site ticket VERB` does, in this second of the calendar.
+fn ticket(id: &str, verb: &str, since: u64) -> CibWrite {
     CibWrite::merge("status", |doc, root| {
         let tickets = doc.append(root, "tickets");
         let ticket = doc.append(tickets, "ticket_state");
         doc.set_attr(ticket, "id", id);
-        doc.set_attr(ticket, "granted", &since.is_some().to_string());
-        if let Some(since) = since {
+        let name = if matches!(verb, "grant" | "revoke") { "granted" } else { "standby" };
+        doc.set_attr(ticket, name, &matches!(verb, "grant" | "standby").to_string());
+        if verb == "grant" {
             doc.set_attr(ticket, "last-granted", &since.to_string());
         }
     })

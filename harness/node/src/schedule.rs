@@ -85,7 +85,7 @@ pub(super) fn plan(stored: Document, request: &ScheduleRequest, options: &Option
 impl Services {
     /// Runs the scheduler for the controller.
     pub(super) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
-        let (stored, options) = (self.cib().clone(), self.scheduling(now));
+        let (stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
         self.lend(now, Task::Schedule { request: Box::new(request), stored, options });
     }
 

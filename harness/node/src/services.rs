@@ -36,6 +36,8 @@ pub(super) enum Writer {
     Attributes(u64),
     /// One of the node's own parts, which does not wait for the answer.
     Nobody,
+    /// The node restores an overwritten status, after this number of changes of the CIB.
+    Restoration(u64),
     Client(u64),
     /// Answered by [`Output::Reply`].
     Tool {
@@ -136,6 +138,7 @@ impl Services {
             .with_own_clients(&[OWN_CLIENT])
             .with_quorum_for_configuration();
         let (mut replica, findings) = Replica::recover(replica_config, files, now);
+        replica.protect_status();
         if config.plays_pacemaker() {
             replica.handle_copy(MemberId(config.id), None);
         }

@@ -231,6 +231,7 @@ fn configure(cib: &mut Document, words: &[&str], circumstances: &mut Circumstanc
     copy.take_messages();
     let mut outcome = Outcome::default();
     let changed = match words {
+        ["delete" | "rm", "-f" | "--force", ids @ ..] => Ok(copy.delete(ids, true)),
         ["delete" | "rm", ids @ ..] => Ok(copy.delete(ids, circumstances.force)),
         ["rename", old, new] => Ok(copy.rename(old, new)),
         ["modgroup", group, rest @ ..] => copy.modgroup(group, rest).map(|()| true),

@@ -4,6 +4,7 @@ use super::coordinate::Abort;
 use super::{Controller, Generation, Membership, NodeId, Output, Peer, State};
 use crate::coordinator::attributes::Request;
 use crate::coordinator::transition::{Completion, INFINITY};
+use cib_core::cib::screen::is_down;
 use cib_core::xml::{Document, XmlNode};
 use std::time::Duration;
 
@@ -68,6 +69,13 @@ fn is_of_member(doc: &Document, entry: XmlNode) -> bool {
     matches!(doc.name(entry), "node" | "node_state") && !is_remote
 }
 
+/// Whether a change deletes the entry of a node that may still run resources. The scheduler would not fence it.
+fn hides_lost_node(doc: &Document, change: &CibChange) -> bool {
+    let entry = change.path.strip_prefix("/cib/configuration/nodes/").filter(|entry| !entry.contains('/'));
+    let Some(id) = entry.filter(|_| change.kind == ChangeKind::Delete).and_then(last_id) else { return false };
+    entries(doc).any(|n| doc.name(n) == "node_state" && doc.id(n) == Some(id) && !is_down(doc, n))
+}
+
 impl Controller {
     /// The CIB has changed to `doc`. `changes` are the changes, and `patch` is the document with their created and modified
     /// elements; without a patch, everything may be new. Called once with the first CIB, then after every change.
@@ -102,7 +110,7 @@ impl Controller {
                 self.learn_remotes(doc);
             }
         }
-        if self.is_dc && changes.iter().any(|change| self.is_foreign(change)) {
+        if self.is_dc && changes.iter().any(|change| self.is_foreign(change) || hides_lost_node(doc, change)) {
             self.repair_status(now);
         }
         self.renew_history(changes, patch);

@@ -1,0 +1,79 @@
+//! What `crm resource cleanup` and `refresh` make the cluster forget [SH-12.2].
+
+use super::RequestError;
+use cib_core::xml::{Document, XmlNode};
+use policy_core::scheduler::model::{Model, base_name};
+use policy_core::{Options, prepare};
+use sorted_runs::SortedSet;
+
+/// The orders of a clean-up or a refresh.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Cleanup {
+    /// Resource and node of each [`Request::ClearFailures`](super::Request::ClearFailures).
+    pub failures: Vec<(Option<String>, Option<String>)>,
+    /// Resource and node of each [`Request::CleanUp`](super::Request::CleanUp).
+    pub histories: Vec<(Option<String>, Option<String>)>,
+}
+
+impl Cleanup {
+    /// Reads the arguments `[RESOURCE [NODE]] [force]`. A `refresh` forgets all histories, a clean-up only those with
+    /// a failure. Without `force`, a part of a group or clone stands for all of it [TR-8.2].
+    ///
+    /// # Errors
+    /// There is no such resource or node.
+    pub fn of(cib: &Document, refresh: bool, arguments: &[&str]) -> Result<Cleanup, RequestError> {
+        let mut words = arguments.iter().copied().filter(|word| *word != "force");
+        let (resource, node) = (words.next(), words.next());
+        let on = || node.map(str::to_owned);
+        if refresh && resource.is_none() {
+            return Ok(Cleanup { failures: Vec::new(), histories: vec![(None, None)] });
+        }
+        let names = resource.map(|id| names_in(cib, id, arguments.contains(&"force"))).transpose()?;
+        let status = cib.child(cib.root(), "status").into_iter().flat_map(|all| cib.children_named(all, "node_state"));
+        let states: Vec<XmlNode> = status.filter(|&n| node.is_none() || cib.attr(n, "uname") == node).collect();
+        if let Some(node) = node.filter(|_| !cib.descendants(cib.root()).any(|n| cib.attr(n, "uname") == node)) {
+            return Err(RequestError::Node(node.to_owned()));
+        }
+        let (mut counted, mut histories) = (names.clone().unwrap_or_default(), Vec::new());
+        for state in states {
+            for history in cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all)) {
+                let Some((id, place)) = cib.id(history).zip(cib.attr(state, "uname")) else { continue };
+                if names.as_ref().is_some_and(|names| !names.contains(id) && !names.contains(base_name(id))) {
+                    continue;
+                }
+                counted.insert(id.to_owned());
+                // The history of an absent node, and so its shutdown lock, is forgotten only if the node is named.
+                let is_present = cib.attr(state, "in_ccm").is_some_and(|since| !matches!(since, "0" | "false"));
+                if (is_present || node.is_some()) && (refresh || has_failure(cib, history)) {
+                    histories.push((Some(id.to_owned()), Some(place.to_owned())));
+                }
+            }
+        }
+        let failures = match names {
+            Some(_) => counted.into_iter().map(|name| (Some(name), on())).collect(),
+            None => vec![(None, None)],
+        };
+        Ok(Cleanup { failures, histories })
+    }
+}
+
+/// The primitives of a resource, also the implicit ones of a bundle, without the numbers of instances.
+fn names_in(cib: &Document, id: &str, alone: bool) -> Result<SortedSet<String>, RequestError> {
+    let refused = |error: &dyn ToString| RequestError::Refused(error.to_string());
+    let prepared = prepare(cib.clone()).map_err(|error| refused(&error))?;
+    let model = Model::read(&prepared, &Options::default()).map_err(|error| refused(&error))?;
+    let found = model.resource(id).or_else(|| model.resource(format!("{id}:0").as_str()));
+    let found = found.ok_or_else(|| refused(&format!("Resource '{id}' not found")))?;
+    let leaves = model.leaves(if alone { found } else { model.top(found) });
+    Ok(leaves.into_iter().map(|leaf| base_name(model.id(leaf)).to_owned()).collect())
+}
+
+/// Whether an operation has failed. A probe that found the resource in an unexpected role is recorded like a failure.
+fn has_failure(cib: &Document, history: XmlNode) -> bool {
+    cib.children(history).any(|entry| {
+        let text = |name| cib.attr(entry, name).unwrap_or_default();
+        let is_probe = text("operation") == "monitor" && text("interval") == "0" && text("op-status") == "0";
+        text("id").ends_with("_last_failure_0") && !(is_probe && matches!(text("rc-code"), "0" | "7" | "8"))
+    })
+}

@@ -1,0 +1,106 @@
+//! Passes requests of tools to the CIB without letting them overwrite its status, and restores the status after tools
+//! on nodes that do not see to that. See [`cib_core::cib::screen`].
+
+use super::services::{OWN_CLIENT, Writer};
+use super::{Event, Services, schedule};
+use cib_core::cib::screen::Screened;
+use cib_core::cib::{Code, Operation, Request};
+use cib_core::replica::{self, RequestId};
+use cib_core::xml::{Document, XmlNode};
+use policy_core::coordinator::controller::ScheduleRequest;
+use sorted_runs::SortedSet;
+use std::time::Duration;
+
+impl Services {
+    /// Sends a request of a tool or an administrator.
+    pub(super) fn submit_for_client(&mut self, now: Duration, writer: Writer, request: Request) {
+        let id = self.await_reply(writer);
+        match self.screen(now, request) {
+            Ok(request) => self.replica.handle_request(now, id, request),
+            Err(code) => self.take_replica(now, replica::Output::Reply { id, result: Err(code), output: None }),
+        }
+    }
+
+    /// Sends a request of the node's own parts.
+    pub(super) fn submit(&mut self, now: Duration, writer: Writer, request: Request) {
+        let id = self.await_reply(writer);
+        self.replica.handle_request(now, id, request.from(&self.config.name, OWN_CLIENT));
+    }
+
+    fn await_reply(&mut self, writer: Writer) -> RequestId {
+        self.next_request += 1;
+        self.writing.insert(self.next_request, writer);
+        RequestId(self.next_request)
+    }
+
+    fn screen(&mut self, now: Duration, mut request: Request) -> Result<Request, Code> {
+        // A node that stands for Pacemaker or the first release sends what those send.
+        if *self.config.formats.end() < 2 {
+            return Ok(request);
+        }
+        let cib = self.replica.trusted();
+        if self.is_beside_pacemaker() && request.operation == Operation::Replace {
+            request = cib.request_for_peers(request)?;
+        }
+        let is_managed = |node: &str, name: &str| {
+            self.attributes().get(name).is_some_and(|attribute| attribute.values.contains_key(&node.to_lowercase()))
+        };
+        let Screened { request, ignored, reprobe, .. } = cib.screen(request, &is_managed)?;
+        if ignored && !self.probe_again(now, &reprobe) {
+            let client = request.client.as_deref().unwrap_or_default();
+            self.tell(Event::Warning(format!("ignored the changes of {client} to the status section of the CIB")));
+        }
+        Ok(request)
+    }
+
+    /// Has nodes forget those of these histories that the scheduler would then probe for. Without a probe, a running
+    /// resource would count as stopped. Returns whether there were any.
+    fn probe_again(&mut self, now: Duration, histories: &[(String, String)]) -> bool {
+        if histories.is_empty() {
+            return false;
+        }
+        let histories: SortedSet<(&str, &str)> = histories.iter().map(|(n, r)| (n.as_str(), r.as_str())).collect();
+        let request = ScheduleRequest {
+            reference: 0,
+            transition: 0,
+            dc_uuid: self.config.id.to_string(),
+            have_quorum: self.quorate,
+            have_watchdog: false,
+            no_quorum_panic: false,
+            leaving: Vec::new(),
+        };
+        let cib = without(self.replica.trusted(), &histories);
+        let Ok(plan) = schedule::plan(cib, &request, &self.scheduling(now)) else { return false };
+        let mut any = false;
+        for action in
+            plan.graph.steps.iter().map(|step| &step.action).filter(|action| action.element.key.ends_with("_monitor_0"))
+        {
+            if let (Some(place), Some(resource)) = (&action.element.node, &action.primitive)
+                && histories.contains(&(place.uuid.as_str(), resource.id.as_str()))
+            {
+                any |= self.forget_history(&resource.id, &place.name);
+            }
+        }
+        any
+    }
+
+    /// Writes the true status back if it is overwritten, unless this node's last attempt is still on its way.
+    pub(super) fn restore_status(&mut self, now: Duration) {
+        if let Some(request) = self.replica.restoration()
+            && !self.writing.values().any(|writer| matches!(writer, Writer::Restoration(_)))
+        {
+            self.submit(now, Writer::Restoration(self.cib_changes), request);
+        }
+    }
+}
+
+/// The document without the histories of these nodes and resources.
+fn without(cib: &Document, histories: &SortedSet<(&str, &str)>) -> Document {
+    let mut rest = cib.clone();
+    for state in cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status)) {
+        let all = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
+        let is_meant = |&n: &XmlNode| cib.id(state).zip(cib.id(n)).is_some_and(|ids| histories.contains(&ids));
+        all.filter(is_meant).for_each(|history| rest.remove(history));
+    }
+    rest
+}
