@@ -611,6 +611,7 @@ impl Builder {
             links: SortedMap::new(),
             next_connection: 0,
             alerts: Vec::new(),
+            saved_cib: None,
             network,
             world: agents::model::World::new("metronome"),
             corosync,

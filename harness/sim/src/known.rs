@@ -127,6 +127,7 @@ impl Known {
             Step::Upgrade(node) | Step::Downgrade(node) | Step::Remove(node) | Step::Add(node) => self.node(node),
             Step::Pacemaker(node) | Step::Unreachable(node) | Step::Revert(node, _) => self.node(node),
             Step::Confirm(nodes) | Step::Suspend(nodes, _) => nodes.iter().try_for_each(|node| self.node(node)),
+            Step::Cib(edit) => edit.node().map_or(Ok(()), |node| self.node(node)),
             Step::List(node, listed) => std::iter::once(node).chain(listed).try_for_each(|node| self.node(node)),
         }
     }

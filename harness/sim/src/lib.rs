@@ -137,6 +137,7 @@ mod alarms;
 mod availability;
 mod build;
 mod check;
+mod cibadmin;
 mod clock;
 mod corosync;
 mod disk;
@@ -302,6 +303,8 @@ pub struct Simulation {
     links: SortedMap<(NodeIx, String), ConnectionId>,
     next_connection: ConnectionId,
     alerts: Vec<Told>,
+    /// The operator's copy of the CIB.
+    saved_cib: Option<cib_core::xml::Document>,
     network: Network,
     world: agents::model::World,
     corosync: corosync::Corosync,

@@ -63,6 +63,7 @@ impl Simulation {
                 self.note(Some(at), Kind::Fault, format!("{text}: {answer}"));
             }
             Step::Unreachable(name) => self.on_node(&name, &text, Self::unreachable),
+            Step::Cib(edit) => self.edit_cib(&edit),
             Step::Remove(name) => self.on_node(&name, &text, Self::remove_machine),
             Step::Add(name) => self.on_node(&name, &text, Self::add_machine),
             Step::List(name, listed) => self.on_node(&name, &text, |s, at| s.list(at, &listed)),

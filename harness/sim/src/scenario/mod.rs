@@ -40,12 +40,14 @@
 //! | `during T..T always CONDITION`, `during T..T never CONDITION` | the same, from one time to another |
 //! | `always RESOURCE back within D` | once up, it is never down for longer |
 
+mod cib_edit;
 mod event;
 mod parse;
 mod script;
 mod words;
 mod write;
 
+pub use cib_edit::CibEdit;
 pub use parse::parse;
 pub use script::{Script, Step};
 #[doc(hidden)]

@@ -3,14 +3,27 @@
 use super::parse::{node, statement};
 use super::words::Words;
 use super::write::span;
-use super::{At, Scenario, ScenarioError};
+use super::{At, CibEdit, Scenario, ScenarioError};
 use crate::pacemaker;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 /// The words that begin a [`Step`].
-pub(super) const VERBS: [&str; 10] =
-    ["upgrade", "downgrade", "pacemaker", "confirm", "unreachable", "list", "suspend", "revert", "remove", "add"];
+pub(super) const VERBS: [&str; 13] = [
+    "save",
+    "push",
+    "delete",
+    "upgrade",
+    "downgrade",
+    "pacemaker",
+    "confirm",
+    "unreachable",
+    "list",
+    "suspend",
+    "revert",
+    "remove",
+    "add",
+];
 
 /// Everything that a scenario file can say: a [`Scenario`], which can get no new fields, and the statements that came later.
 #[derive(Clone, Debug, PartialEq, Default)]
@@ -53,6 +66,8 @@ pub enum Step {
     Add(String),
     /// `pacemaker NODE`: it leaves the cluster if it runs, and starts again as a Pacemaker, with the files that it last had as one. `upgrade` is the reverse.
     Pacemaker(String),
+    /// `save cib`, `push cib`, `delete history NODE` and the like.
+    Cib(CibEdit),
 }
 
 impl fmt::Display for Step {
@@ -64,6 +79,7 @@ impl fmt::Display for Step {
             Step::Confirm(without) if without.is_empty() => f.write_str("confirm upgrade"),
             Step::Confirm(without) => write!(f, "confirm upgrade without {}", without.join(" ")),
             Step::Unreachable(node) => write!(f, "unreachable {node}"),
+            Step::Cib(edit) => edit.fmt(f),
             Step::Remove(node) => write!(f, "remove {node}"),
             Step::Add(node) => write!(f, "add {node}"),
             Step::List(node, listed) => write!(f, "list {node} {}", listed.join(" ")),
@@ -144,6 +160,7 @@ impl Script {
                     "downgrade" => Step::Downgrade(node(&self.scenario, words)?),
                     "pacemaker" => Step::Pacemaker(node(&self.scenario, words)?),
                     "unreachable" => Step::Unreachable(node(&self.scenario, words)?),
+                    "save" | "push" | "delete" => Step::Cib(CibEdit::read(verb, &self.scenario, words)?),
                     "remove" => Step::Remove(node(&self.scenario, words)?),
                     "add" => Step::Add(node(&self.scenario, words)?),
                     "list" => Step::List(node(&self.scenario, words)?, nodes(&self.scenario, words)?),
