@@ -91,7 +91,7 @@ pub(super) fn plan(
 impl Services {
     /// Runs the scheduler for the controller.
     pub(super) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
-        let (stored, options) = (self.cib().clone(), self.scheduling(now));
+        let (stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
         let newcomers = self.controller.joined_without_quorum().collect();
         self.lend(now, Task::Schedule { request: Box::new(request), stored, newcomers, options });
     }

@@ -638,6 +638,7 @@ impl Builder {
             links: SortedMap::new(),
             next_connection: 0,
             alerts: Vec::new(),
+            saved_cib: None,
             network,
             arbiter: Default::default(),
             world: agents::model::World::new("metronome"),

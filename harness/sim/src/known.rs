@@ -131,6 +131,7 @@ impl Known {
             Step::Process(node, _) => self.node(node),
             Step::Confirm(nodes) | Step::Suspend(nodes, _) => nodes.iter().try_for_each(|node| self.node(node)),
             Step::Arbiter(fault) => fault.node().map_or(Ok(()), |node| self.node(node)),
+            Step::Cib(edit) => edit.node().map_or(Ok(()), |node| self.node(node)),
             Step::List(node, listed) => std::iter::once(node).chain(listed).try_for_each(|node| self.node(node)),
         }
     }

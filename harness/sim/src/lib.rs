@@ -140,6 +140,7 @@ mod availability;
 mod bugs;
 mod build;
 mod check;
+mod cibadmin;
 mod clock;
 mod corosync;
 mod disk;
@@ -318,6 +319,8 @@ pub struct Simulation {
     links: SortedMap<(NodeIx, String), ConnectionId>,
     next_connection: ConnectionId,
     alerts: Vec<Told>,
+    /// The operator's copy of the CIB.
+    saved_cib: Option<cib_core::xml::Document>,
     network: Network,
     arbiter: arbiter::ArbiterHost,
     world: agents::model::World,

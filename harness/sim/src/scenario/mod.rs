@@ -46,6 +46,7 @@
 //! | `during T..T always CONDITION`, `during T..T never CONDITION` | the same, from one time to another |
 //! | `always RESOURCE back within D` | once up, it is never down for longer |
 
+mod cib_edit;
 mod event;
 mod parse;
 mod script;
@@ -54,6 +55,7 @@ mod words;
 mod write;
 
 pub use crate::arbiter::ArbiterFault;
+pub use cib_edit::CibEdit;
 pub use parse::parse;
 pub use script::{Script, Step};
 pub use supervision::{ProcessFault, Supervision};

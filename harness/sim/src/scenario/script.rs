@@ -3,13 +3,16 @@
 use super::parse::{node, statement};
 use super::words::Words;
 use super::write::span;
-use super::{ArbiterFault, At, ProcessFault, Scenario, ScenarioError, Supervision};
+use super::{ArbiterFault, At, CibEdit, ProcessFault, Scenario, ScenarioError, Supervision};
 use crate::{Bug, pacemaker};
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 /// The words that begin a [`Step`].
 pub(super) const VERBS: &[&str] = &[
+    "save",
+    "push",
+    "delete",
     "upgrade",
     "downgrade",
     "pacemaker",
@@ -81,6 +84,8 @@ pub enum Step {
     Arbiter(ArbiterFault),
     /// Something happens to the processes of a node.
     Process(String, ProcessFault),
+    /// `save cib`, `push cib`, `delete history NODE` and the like.
+    Cib(CibEdit),
 }
 
 impl fmt::Display for Step {
@@ -93,6 +98,7 @@ impl fmt::Display for Step {
             Step::Confirm(without) => write!(f, "confirm upgrade without {}", without.join(" ")),
             Step::Unreachable(node) => write!(f, "unreachable {node}"),
             Step::Process(node, fault) => fault.write(node, f),
+            Step::Cib(edit) => edit.fmt(f),
             Step::Remove(node) => write!(f, "remove {node}"),
             Step::Arbiter(fault) => write!(f, "arbiter {fault}"),
             Step::Add(node) => write!(f, "add {node}"),
@@ -191,6 +197,7 @@ impl Script {
                     "downgrade" => Step::Downgrade(node(&self.scenario, words)?),
                     "pacemaker" => Step::Pacemaker(node(&self.scenario, words)?),
                     "unreachable" => Step::Unreachable(node(&self.scenario, words)?),
+                    "save" | "push" | "delete" => Step::Cib(CibEdit::read(verb, &self.scenario, words)?),
                     "remove" => Step::Remove(node(&self.scenario, words)?),
                     "add" => Step::Add(node(&self.scenario, words)?),
                     "arbiter" => Step::Arbiter(arbiter_fault(&self.scenario, words)?),

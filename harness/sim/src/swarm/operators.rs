@@ -67,12 +67,11 @@ fn probe_again(draw: &mut Draw, cluster: &mut Cluster, time: Duration) {
 fn delete(draw: &mut Draw, cluster: &mut Cluster, time: Duration) {
     let resource = draw.one_of(&cluster.resources);
     let objects = resource.objects().rev().collect::<Vec<_>>().join(" ");
-    let force = draw.some_of(50, &["--force"]);
-    if force.is_empty() {
+    if draw.chance(50) {
         cluster.at(time, format!("crm resource stop {}", resource.id));
     }
     let deleted = time + draw.seconds(0..=10);
-    cluster.at(deleted, format!("crm configure delete{force} {objects}"));
+    cluster.at(deleted, format!("crm configure delete {objects}"));
     if draw.chance(50) {
         cluster.at(deleted + draw.seconds(0..=30), block(&resource.lines));
     }
