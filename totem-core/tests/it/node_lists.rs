@@ -171,6 +171,24 @@ fn who_fits_is_let_in() {
     assert_eq!(joined_by(&File { token: 2000, ..file(&[1, 2, 3]) }).members(2), [1, 2, 3]);
 }
 
+#[test]
+fn survivors_stay_together_whatever_their_lists() {
+    for extra in [[4, 4, 5], [4, 5, 6]] {
+        for lost in 1..=3 {
+            let mut world = World::default();
+            (1..=3).zip(extra).for_each(|(node, extra)| world.start(node, &file(&[1, 2, 3, extra])));
+            world.run(seconds(15));
+            world.rings.clear();
+            world.members.remove(&lost);
+            world.run(seconds(10));
+            let survivors: Vec<u32> = world.members.keys().copied().collect();
+            for node in &survivors {
+                assert_eq!(world.rings[node], std::slice::from_ref(&survivors), "{extra:?} without {lost}");
+            }
+        }
+    }
+}
+
 /// The joins that reach one member are enough to form a ring.
 #[test]
 fn who_returns_with_another_list_is_asked_by_those_who_missed_its_joins() {

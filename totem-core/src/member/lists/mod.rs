@@ -468,12 +468,20 @@ impl Member {
         let third = |node: &&NodeId| **node != me && **node != from;
         let alike = lists.agree(me, from);
         let unknown = |node: &NodeId| !self.config.peers.iter().any(|peer| peer.node == *node);
-        if !alike && (word.ring.iter().filter(third).any(|node| !self.reaches(*node)) || proposed.iter().any(unknown)) {
+        // A node that neither reaches has failed, and a member that this one has lost is for GATHER to sort out. If they
+        // counted here, survivors would ignore each other's joins, and each form a ring alone.
+        let ring = self.ring.members();
+        let unreached = |node: &NodeId| !self.reaches(*node) && word.reached.contains(node) && !ring.contains(node);
+        if !alike && (word.ring.iter().filter(third).any(unreached) || proposed.iter().any(unknown)) {
             return false;
         }
-        let members = self.ring.members().iter().filter(third).filter(|node| !lists.agree(**node, from));
+        // Between two members that have lost each other, this one can only choose if it has the list of one.
+        let neutral =
+            |node: &NodeId| ring.contains(&from) && word.ring.contains(node) && !alike && !lists.agree(me, *node);
+        let members =
+            ring.iter().copied().filter(|node| third(&node) && !lists.agree(*node, from) && self.reaches(*node));
         let against: Vec<NodeId> =
-            members.copied().filter(|node| !barred(node) && !word.reached.contains(node)).collect();
+            members.filter(|node| !barred(node) && !word.reached.contains(node) && !neutral(node)).collect();
         if against.is_empty() {
             return true;
         }
