@@ -2,6 +2,7 @@
 
 use sorted_runs::Arrange;
 
+use super::seq::{lt, max};
 use super::{Output, Ring, State, Timer, nodes};
 use crate::wire::{Body, CommitEntry, CommitToken, Datagram, NodeId, OrfToken, RingId};
 
@@ -85,8 +86,8 @@ impl Ring {
         };
         let filled = &mut token.members[..=index];
         let same_ring = |e: &CommitEntry| e.ring == self.old_ring;
-        let high = filled.iter().filter(|m| same_ring(&m.1)).map(|m| m.1.aru).max().unwrap_or(self.old_aru);
-        for (_, entry) in filled.iter_mut().filter(|m| same_ring(&m.1) && m.1.aru < high) {
+        let high = filled.iter().filter(|m| same_ring(&m.1)).map(|m| m.1.aru).fold(self.old_aru, max);
+        for (_, entry) in filled.iter_mut().filter(|m| same_ring(&m.1) && lt(m.1.aru, high)) {
             entry.received = 0;
         }
         self.received_flg = filled[index].1.received != 0;
@@ -127,5 +128,24 @@ impl Ring {
         self.saved_token = Some((self.token_target, datagram.clone()));
         self.unicast(self.token_target, datagram);
         self.reset_token_timers();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ring::{Config, Identity};
+    use std::time::Duration;
+
+    #[test]
+    fn the_member_before_the_wrap_around_lacks_messages() {
+        let identity = Identity { node: NodeId(2), ring_sequence: 0, seed: 0 };
+        let mut ring = Ring::new(Config::default(), identity, Duration::ZERO);
+        ring.old_aru = 2;
+        let behind = CommitEntry { ring: ring.old_ring, aru: u32::MAX, high_delivered: u32::MAX, received: 1 };
+        let members = vec![(NodeId(1), behind), (NodeId(2), CommitEntry::default())];
+        let mut token = CommitToken { token_seq: 1, ring: ring.ring, retrans_flg: 0, memb_index: 1, members };
+        ring.fill_entry(&mut token);
+        assert_eq!([0, 1].map(|i| token.members[i].1.received), [0, 1]);
     }
 }

@@ -1,7 +1,7 @@
 //! Receiving, delivering and releasing ordered messages. [TM-9.6] [TM-9.9] [TM-9.10]
 
 use super::outbox::Packet;
-use super::seq::lt;
+use super::seq::{lt, min};
 use super::store::Stored;
 use super::{GatherReason, Notice, Ring, State, status};
 use crate::wire::{ByteOrder, ENCAPSULATED, MULTICAST_LEN, MulticastHeader, Packed};
@@ -108,15 +108,14 @@ impl Ring {
 
     /// Frees what two successive tokens showed to be everywhere. [TM-9.10]
     pub(super) fn release(&mut self, aru: u32) {
-        let least = |a, b| if lt(a, b) { a } else { b };
-        let everywhere = least(aru, self.my_last_aru);
+        let everywhere = min(aru, self.my_last_aru);
         // Whoever lacks a message lowers the aru, and only that node raises it again. So what the token said when it left here, and still says, was there
         // at every member: this node's own messages are safe after one round.
-        let safe = least(aru, self.sent_aru);
+        let safe = min(aru, self.sent_aru);
         if lt(self.safe_to, safe) {
             self.safe_to = safe;
         }
-        let to = least(everywhere, self.my_high_delivered);
+        let to = min(everywhere, self.my_high_delivered);
         if !lt(to, self.last_released) {
             self.regular.release(to);
             self.last_released = to;

@@ -1,7 +1,7 @@
 //! RECOVERY: old-ring messages are exchanged on the new ring, which is then installed. [TM-10]
 
 use super::deliver::Mode;
-use super::seq::{le, lt};
+use super::seq::{le, lt, max, min};
 use super::store::Stored;
 use super::{ConfigurationChange, ConfigurationKind, Notice, Output, Ring, State, nodes};
 use crate::wire::{CommitToken, ENCAPSULATED, Header, MULTICAST_LEN, MulticastHeader, OrfToken};
@@ -26,10 +26,9 @@ impl Ring {
         self.deliver_memb.clone_from(&self.trans_memb);
         let along = || self.trans_memb.iter().filter_map(|&n| entry(n));
         // If one of them has delivered a message in the old configuration, safe messages included, all of them must deliver it there.
-        let latest = |a, b| if lt(a, b) { b } else { a };
-        let delivered = along().map(|e| e.high_delivered).fold(self.my_high_delivered, latest);
+        let delivered = along().map(|e| e.high_delivered).fold(self.my_high_delivered, max);
         if along().any(|e| e.received == 0) {
-            let low = along().map(|e| e.aru).fold(self.old_high_seq, |a, b| if lt(b, a) { b } else { a });
+            let low = along().map(|e| e.aru).fold(self.old_high_seq, min);
             self.copy_old_messages(low);
         }
         self.old_delivered = delivered;

@@ -347,6 +347,27 @@ fn a_message_split_over_a_join_reaches_everybody_whole() {
     assert!(net.machines[2].delivered > 0);
 }
 
+/// The sender's aru has wrapped around and that of the deaf member has not, when the third one crashes.
+#[test]
+fn messages_across_the_wrap_around_are_recovered() {
+    for (sender, deaf) in [(0, 2), (2, 1), (1, 0)] {
+        let mut net = Network::new(1, 3, TOKEN);
+        net.first_seq = u32::MAX - 2;
+        (0..3).for_each(|i| net.start(i));
+        net.settle(ms(10_000));
+        let third = 3 - sender - deaf;
+        net.cut[sender][deaf] = true;
+        net.cut[third][deaf] = true;
+        (0..5).for_each(|_| assert!(net.submit(sender, 1300)));
+        net.run_until(net.now + ms(50));
+        net.crash(third, false);
+        net.heal();
+        net.settle(ms(10_000));
+        net.finish();
+        assert_eq!(net.machines[deaf].delivered, 5);
+    }
+}
+
 #[test]
 fn a_paused_member_comes_back() {
     let mut net = fair(8, 3);
@@ -483,6 +504,9 @@ fn disturb(net: &mut Network, nodes: usize, weather: &Weather) -> &'static str {
 fn run(seed: u64) -> (Duration, u64, u64, Tally) {
     let nodes = 3 + (seed % 5) as usize;
     let mut net = Network::new(seed, nodes, TOKEN);
+    if seed % 2 == 1 {
+        net.first_seq = u32::MAX - (seed / 2 % 200) as u32;
+    }
     let tally = storm(&mut net);
     // every partition may first have to find out what it lost, then merge, each within token and consensus
     let bound = (net.config.timers.token + net.config.timers.consensus) * 6;

@@ -60,6 +60,8 @@ pub(crate) struct Network {
     pub(crate) cut: Vec<Vec<bool>>,
     /// Nodes that must not lose each other.
     pub(crate) spared: Vec<usize>,
+    /// Where each ring begins to count.
+    pub(crate) first_seq: u32,
     pub(crate) evs: Evs,
     pub(crate) config: Config,
     pub(crate) log: Option<Vec<String>>,
@@ -100,6 +102,7 @@ impl Network {
                 .collect(),
             cut: vec![vec![false; nodes]; nodes],
             spared: Vec::new(),
+            first_seq: 0,
             evs: Evs::new(),
             config,
             log: std::env::var_os("RING_LOG").map(|_| Vec::new()),
@@ -137,6 +140,7 @@ impl Network {
         let mut ring = Ring::new(Config { kin_factor, ..self.config.clone() }, identity, self.now);
         // Some let messages follow the token, others do not: nobody has to know of it.
         ring.accelerate([0, 4, 1000][(self.seed as usize + 2 * i) % 3]);
+        ring.count_from(self.first_seq);
         ring.handle_interface_up(self.now);
         self.machines[i].ring = Some(ring);
         self.machines[i].paused_until = Duration::ZERO;
@@ -274,7 +278,8 @@ impl Network {
         }
         self.machines[i].delivered += 1;
         let safe = m.payload[14] == Guarantee::Safe as u8;
-        let event = Event::Delivered { token, from: m.from, ring: m.ring, seq: m.seq, safe };
+        let event =
+            Event::Delivered { token, from: m.from, ring: m.ring, seq: m.seq.wrapping_sub(self.first_seq), safe };
         if let Err(v) = self.evs.observe(id(i), event) {
             self.fail(v.to_string());
         }
