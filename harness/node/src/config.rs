@@ -143,6 +143,7 @@ impl NodeConfig {
             Some(links) => Member::over_links(config, identity, Knet::with_ports(links, self.ports.clone(), now), now),
         }
         .map_err(|e| invalid(&e))?;
+        member.with_votes(quorum::VoteQuorum::require_agreement);
         member.accelerate(self.totem.accelerated_window());
         member.introduce(NodeList::of(&self.totem, &self.ports));
         Ok(member)

@@ -13,6 +13,7 @@ impl VoteQuorum {
             self.handle_device_info(from, votes);
             return;
         }
+        let flags = self.note_announcement(node, expected, flags);
         let (quorate, own_expected) = (self.quorate, self.own_record().expected);
         let tracking = self.options.expected_votes_tracking;
         let (record, fresh) = self.records.entry(node);
@@ -25,7 +26,7 @@ impl VoteQuorum {
             record.state = NodeState::Leaving;
         }
         let announced = flags.has(Flags::QUORATE);
-        let adopts = !quorate && announced;
+        let adopts = !quorate && announced && self.may_adopt_from(node);
         if adopts {
             self.own().expected = expected;
         }
@@ -75,6 +76,7 @@ impl VoteQuorum {
     pub(super) fn handle_reconfigure(&mut self, from: NodeId, node: NodeId, value: u32, parameter: Parameter) {
         match parameter {
             Parameter::ExpectedVotes => {
+                self.override_agreement();
                 if value != 0 {
                     for member in self.records.members_mut() {
                         member.expected = value;
@@ -98,6 +100,7 @@ impl VoteQuorum {
                 }
             }
             Parameter::CancelWaitForAll => {
+                self.override_agreement();
                 self.waiting = false;
                 self.key("runtime.votequorum.wait_for_all_status", Value::U8(0));
                 self.log(Level::Info, format!("wait_for_all_status reset by user on node {from}."));

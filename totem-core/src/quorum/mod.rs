@@ -3,6 +3,7 @@
 //! [`threshold`] and [`decide`] compute from votes, expected votes and options whether a partition has quorum. [`VoteQuorum`] keeps their inputs the same on
 //! all members of a ring, and [`QuorumView`] passes the result to users.
 
+mod agreement;
 pub mod arbiter;
 mod calculator;
 mod device;

@@ -2,7 +2,9 @@
 
 use super::log::Level;
 use super::service::DEVICE;
-use super::{Change, Decision, Electorate, Flags, Output, Situation, Threshold, VoteQuorum, Voter, decide, threshold};
+use super::{
+    Change, Decision, Electorate, Flags, Output, Situation, Threshold, TieBreaker, VoteQuorum, Voter, decide, threshold,
+};
 use crate::config::Value;
 use crate::wire::NodeId;
 
@@ -11,7 +13,7 @@ impl VoteQuorum {
         Electorate {
             members,
             device_votes: self.device.votes,
-            device_casts: self.own_flags().has(Flags::CAST_VOTE),
+            device_casts: self.has_device_vote(self.own_flags()),
             two_node: self.options.two_node,
             allow_downscale: self.options.allow_downscale,
             barrier: self.barrier,
@@ -52,7 +54,8 @@ impl VoteQuorum {
     /// [QG-2.5].
     pub(super) fn decide(&mut self, result: Threshold) {
         let members = self.records.member_ids();
-        if result.votes >= result.quorum && !(self.waiting_blocks(result.votes)) {
+        let disputed = self.disputed_sizes().is_some();
+        if result.votes >= result.quorum && !disputed && !(self.waiting_blocks(result.votes)) {
             self.remember_ends(&members);
         }
         let claims = Flags::MASTER_WINS | Flags::CAST_VOTE;
@@ -60,7 +63,7 @@ impl VoteQuorum {
             threshold: result,
             expected: self.own_record().expected,
             waiting: self.options.wait_for_all.then_some(self.waiting),
-            tie_breaker: &self.options.tie_breaker,
+            tie_breaker: if self.is_tie_disputed() { &TieBreaker::Off } else { &self.options.tie_breaker },
             history: &self.history,
             current: &self.current,
             members: &members,
@@ -79,7 +82,7 @@ impl VoteQuorum {
             Decision::MasterWins => self.log(Level::Debug, "node is quorate as part of master_wins partition"),
             _ => {}
         }
-        let quorate = decision.is_quorate();
+        let quorate = decision.is_quorate() && !disputed;
         let changed = self.quorate != quorate;
         self.quorate = quorate;
         self.own().flags.put(Flags::QUORATE, quorate);

@@ -70,6 +70,7 @@ impl VoteQuorum {
         let old = self.records.get(self.me).copied();
         if let Some(options) = reread {
             self.options = options;
+            self.forget_departed();
             if self.options.wait_for_all_automatic && !self.options.wait_for_all {
                 self.set_waiting(false);
             }

@@ -27,6 +27,7 @@ pub struct VoteQuorum {
     pub(super) current: Vec<NodeId>,
     pub(super) ring: RingId,
     pub(super) history: History,
+    pub(super) agreement: Option<super::agreement::Agreement>,
     pub(super) barrier: u32,
     pub(super) tracked: u32,
     pub(super) waiting: bool,
@@ -56,6 +57,7 @@ impl VoteQuorum {
             current: Vec::new(),
             ring: RingId::default(),
             history: History::default(),
+            agreement: None,
             barrier: options.expected_votes,
             tracked,
             waiting: options.wait_for_all,
@@ -124,7 +126,7 @@ impl VoteQuorum {
         let node = if node.0 == 0 { self.me } else { node };
         let record = self.records.get(node).ok_or(CsError::NotExist)?;
         let mut total = self.records.members().map(|r| r.votes).fold(0, u32::saturating_add);
-        if record.flags.has(Flags::CAST_VOTE) {
+        if self.has_device_vote(record.flags) {
             total = total.saturating_add(self.device.votes);
         }
         Ok(Info {
@@ -165,6 +167,7 @@ impl VoteQuorum {
         self.start_window(now, members, !gone.is_empty());
         self.history.previous = std::mem::replace(&mut self.current, members.to_vec());
         self.ring = ring;
+        self.begin_agreement();
         self.device_enters_round(now);
     }
 
@@ -204,6 +207,7 @@ impl VoteQuorum {
 
     fn sync_activate(&mut self) {
         self.recalculate(false, false);
+        self.log_dispute();
         self.tell_decision();
         self.in_round = false;
     }
@@ -231,7 +235,8 @@ impl VoteQuorum {
 
     pub(super) fn send_own_info(&mut self) {
         let own = self.own_record();
-        self.send(Message::NodeInfo { node: own.node, votes: own.votes, expected: own.expected, flags: own.flags });
+        let flags = own.flags | self.agreement_flags();
+        self.send(Message::NodeInfo { node: own.node, votes: own.votes, expected: own.expected, flags });
     }
 
     pub(super) fn send_device_info(&mut self) {

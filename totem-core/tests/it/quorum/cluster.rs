@@ -34,6 +34,8 @@ pub(crate) struct Cluster {
     pub(crate) running: BTreeMap<u32, Member>,
     /// Partitions of the network, each a set of node ids, running or not.
     pub(crate) partitions: Vec<Vec<u32>>,
+    /// Whether nodes start with [`VoteQuorum::require_agreement`].
+    pub(crate) agreement: bool,
     rounds: Vec<Round>,
     pub(crate) now: Duration,
     sequence: u64,
@@ -47,6 +49,7 @@ impl Cluster {
             votes,
             running: BTreeMap::new(),
             partitions: vec![(1..=size).collect()],
+            agreement: false,
             rounds: Vec::new(),
             now: Duration::ZERO,
             sequence: 1,
@@ -66,7 +69,10 @@ impl Cluster {
     /// Starts nodes that are not running; the ring they find is formed at once.
     pub(crate) fn start(&mut self, nodes: &[u32]) -> Result<(), String> {
         for node in nodes {
-            let service = VoteQuorum::new(NodeId(*node), self.options(*node)?, 0);
+            let mut service = VoteQuorum::new(NodeId(*node), self.options(*node)?, 0);
+            if self.agreement {
+                service.require_agreement();
+            }
             let ring = RingId::default();
             self.running.insert(*node, Member { service, last: Vec::new(), ring, settled: false, told: Vec::new() });
         }

@@ -8,26 +8,32 @@ use totem_core::wire::NodeId;
 
 use super::cluster::Cluster;
 
-fn section(lines: &str) -> QuorumSection {
+pub(super) fn section(lines: &str) -> QuorumSection {
     QuorumSection::read(&parse(&format!("quorum {{\n{lines}\n}}\n"), Mode::Strict, &Accounts::default()).unwrap().map)
 }
 
-fn started(size: u32, lines: &str) -> Cluster {
+fn started(size: u32, lines: &str, agreement: bool) -> Cluster {
     let mut cluster = Cluster::new(size, section(lines), BTreeMap::new());
+    cluster.agreement = agreement;
     cluster.start(&(1..=size).collect::<Vec<_>>()).unwrap();
     cluster
 }
 
 /// Goes through these files, each with one node more or less at most. No node that stays is ever without quorum.
 fn live(files: &[(u32, &str)]) {
-    let mut cluster = started(files[0].0, files[0].1);
+    live_with(files, false);
+    live_with(files, true);
+}
+
+fn live_with(files: &[(u32, &str)], agreement: bool) {
+    let mut cluster = started(files[0].0, files[0].1, agreement);
     for &(size, lines) in &files[1..] {
         cluster.running.values_mut().for_each(|member| member.told.clear());
         let before = cluster.size;
         cluster.kill(&[size + 1]);
         cluster.reload(size, section(lines));
         cluster.start(&(before + 1..=size).collect::<Vec<_>>()).unwrap();
-        let fresh = started(size, lines);
+        let fresh = started(size, lines, agreement);
         for (node, member) in &cluster.running {
             let [grown, fresh] = [member, &fresh.running[node]].map(|member| {
                 let info = member.service.info(NodeId(0)).unwrap();

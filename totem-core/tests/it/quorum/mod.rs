@@ -1,5 +1,6 @@
 //! Vote quorum on whole clusters: golden tables that a human can check, and many seeds of splits and merges.
 
+mod agreement;
 mod arbitrated;
 mod cluster;
 mod growth;

@@ -1,0 +1,143 @@
+//! Makes the members of a ring reach the same decision [QG-2.18].
+//!
+//! By Corosync's rules each decides from its own node list, its own history and its own connection to the device. One
+//! member can then have quorum with the votes of others that have none, while another partition has quorum, too.
+
+use sorted_runs::SortedMap;
+
+use super::log::Level;
+use super::{Flags, VoteQuorum};
+use crate::wire::NodeId;
+
+/// In a node info: the sender's tie breaker does not choose this ring.
+const LOSES_TIE: Flags = Flags(1 << 15);
+/// The flags from this bit on are the expected votes that the sender is configured with; 0 if it does not say.
+const SIZE_SHIFT: u32 = 16;
+
+/// What a node has announced last. All members learn it at the same place of the total order.
+#[derive(Clone, Copy, Debug, Default)]
+struct Announced {
+    size: u32,
+    loses_tie: bool,
+    has_device_vote: bool,
+}
+
+/// The announcements of members, and of nodes that have left.
+#[derive(Debug, Default)]
+pub(super) struct Agreement {
+    nodes: SortedMap<NodeId, Announced>,
+    /// What this node announces in this ring.
+    loses_tie: bool,
+    /// Whether an administrator has set the expected votes in this ring, directly or with a reload.
+    overridden: bool,
+}
+
+impl VoteQuorum {
+    /// Makes this member decide as the others of its ring do, which replicated data relies on [QG-2.18]. Call it
+    /// before the first ring.
+    ///
+    /// - The votes of a member do not count towards the quorum of a smaller cluster than it is configured for.
+    /// - A tie is won only if the tie breakers of all members say so.
+    /// - The device's vote for one member counts for all.
+    pub fn require_agreement(&mut self) {
+        self.agreement.get_or_insert_default();
+    }
+
+    /// The flags that this node sends in addition to Corosync's.
+    pub(super) fn agreement_flags(&self) -> Flags {
+        let Some(agreement) = &self.agreement else { return Flags::default() };
+        let mut flags = Flags(self.size() << SIZE_SHIFT);
+        flags.put(LOSES_TIE, agreement.loses_tie);
+        flags
+    }
+
+    fn size(&self) -> u32 {
+        self.options.expected_votes.min(u32::MAX >> SIZE_SHIFT)
+    }
+
+    /// Takes the flags of a node info. Returns Corosync's part of them.
+    pub(super) fn note_announcement(&mut self, node: NodeId, expected: u32, flags: Flags) -> Flags {
+        if let Some(agreement) = &mut self.agreement {
+            // A node's very first info has no size. It sends another in each ring.
+            let is_first = flags.has(Flags::FIRST) && flags.0 >> SIZE_SHIFT == 0;
+            let size = if is_first { expected } else { flags.0 >> SIZE_SHIFT };
+            let new = Announced { size, loses_tie: flags.has(LOSES_TIE), has_device_vote: flags.has(Flags::CAST_VOTE) };
+            // Members reload one after the other, and must not lose quorum in between.
+            agreement.overridden |=
+                agreement.nodes.insert(node, new).is_some_and(|old| old.size != size) && !self.in_round && !is_first;
+        }
+        Flags(flags.0 & (LOSES_TIE.0 - 1))
+    }
+
+    /// A new ring begins to count.
+    pub(super) fn begin_agreement(&mut self) {
+        let Some(agreement) = &mut self.agreement else { return };
+        let (breaker, members) = (&self.options.tie_breaker, &self.current);
+        let lost = self.history.previous.len().saturating_sub(members.len());
+        let wins = !self.waiting && lost < self.threshold as usize && breaker.wins(&self.history, members, members);
+        (agreement.loses_tie, agreement.overridden) = (!wins, false);
+        agreement.nodes.values_mut().for_each(|node| node.loses_tie = false);
+    }
+
+    /// An administrator has said what to expect: the word of nodes that have left no longer counts, nor, in this
+    /// ring, that of members.
+    pub(super) fn override_agreement(&mut self) {
+        self.forget_departed();
+        self.agreement.iter_mut().for_each(|agreement| agreement.overridden = true);
+    }
+
+    pub(super) fn forget_departed(&mut self) {
+        if let Some(agreement) = &mut self.agreement {
+            agreement.nodes.retain(|node, _| self.current.contains(node));
+        }
+    }
+
+    fn announced(&self, node: NodeId) -> Announced {
+        self.agreement.as_ref().and_then(|agreement| agreement.nodes.get(&node)).copied().unwrap_or_default()
+    }
+
+    /// Whether the device's votes count for a member with these flags.
+    pub(super) fn has_device_vote(&self, flags: Flags) -> bool {
+        match self.agreement {
+            Some(_) => self.records.members().any(|member| self.announced(member.node).has_device_vote),
+            None => flags.has(Flags::CAST_VOTE),
+        }
+    }
+
+    /// Whether a member's tie breaker does not choose this ring.
+    pub(super) fn is_tie_disputed(&self) -> bool {
+        self.agreement.as_ref().is_some_and(|agreement| !agreement.overridden)
+            && self.records.members().any(|member| self.announced(member.node).loses_tie)
+    }
+
+    /// Whether the members that are configured for `size` votes at most have more than half of that.
+    fn is_majority_of(&self, size: u32) -> bool {
+        let device = if self.has_device_vote(self.own_flags()) { self.device.votes } else { 0 };
+        let members = self.records.members().filter(|member| self.announced(member.node).size <= size);
+        members.map(|member| member.votes).fold(device, u32::saturating_add) > size / 2
+    }
+
+    /// Whether this node may take over the expected votes of a quorate member.
+    pub(super) fn may_adopt_from(&self, node: NodeId) -> bool {
+        let size = self.announced(node).size;
+        size == 0 || size >= self.size() || self.is_majority_of(size)
+    }
+
+    /// The smallest and the largest size of the cluster, if nodes differ about it and none of the sizes has a majority.
+    pub(super) fn disputed_sizes(&self) -> Option<(u32, u32)> {
+        let agreement = self.agreement.as_ref().filter(|agreement| !agreement.overridden)?;
+        let sizes = || self.records.members().map(|member| self.announced(member.node).size).filter(|size| *size > 0);
+        let (least, most) = (sizes().min()?, agreement.nodes.values().map(|node| node.size).max()?);
+        (least < most && !sizes().any(|size| self.is_majority_of(size))).then_some((least, most))
+    }
+
+    pub(super) fn log_dispute(&mut self) {
+        if let Some((least, most)) = self.disputed_sizes() {
+            let text = format!(
+                "No quorum: some nodes are configured for {least} votes and others for {most}. \
+                 Give all nodes the same corosync.conf and reload it"
+            );
+            self.log(Level::Warning, text);
+        }
+    }
+}
