@@ -72,6 +72,7 @@ pub mod queues;
 #[cfg(feature = "node")]
 pub mod remote;
 pub mod ring;
+mod ring_store;
 pub mod ring_udp;
 mod sealed;
 #[doc(hidden)]

@@ -1,11 +1,12 @@
 //! A ring member on real sockets: one thread, one loop, the ring sequence on disk.
 
 use super::keys;
+pub use super::ring_store::RingStore;
+use super::ring_store::Writer;
 use super::transport::Transport;
 pub use super::transport::host;
 use super::turn::{self, Attention, Driver};
-use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::ops::ControlFlow;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
@@ -19,6 +20,8 @@ use totem_core::wire::NodeId;
 
 /// For how long a driver's caller is not bothered with an idle token.
 const UNEVENTFUL: Duration = Duration::from_millis(1);
+/// How often the loop looks whether a ring sequence has reached the disk.
+const WRITE_POLL: Duration = Duration::from_millis(2);
 
 /// Why a member could not start or go on.
 #[derive(Debug, Error)]
@@ -43,61 +46,23 @@ pub enum RingError {
     Poll(#[source] io::Error),
 }
 
-/// Keeps a member's ring sequence across restarts, in the same file as Corosync [TM-8.3].
-#[derive(Clone, Debug)]
-pub struct RingStore {
-    directory: PathBuf,
-    node: NodeId,
-}
-
-impl RingStore {
-    /// The store of `node` in `directory`.
-    pub fn new(directory: impl Into<PathBuf>, node: NodeId) -> Self {
-        Self { directory: directory.into(), node }
-    }
-
-    fn path(&self) -> PathBuf {
-        self.directory.join(format!("ringid_{}", self.node))
-    }
-
-    /// The stored sequence. If there is none, makes a file with 0.
-    ///
-    /// # Errors
-    /// If the directory cannot be made or the file not read.
-    pub fn load(&self) -> Result<u64, RingError> {
-        let path = self.path();
-        let fail = |error| RingError::Store { path: path.clone(), error };
-        fs::create_dir_all(&self.directory).map_err(fail)?;
-        match fs::read(&path) {
-            Ok(bytes) if bytes.len() >= 8 => Ok(u64::from_ne_bytes(bytes[..8].try_into().expect("eight bytes"))),
-            Ok(_) => self.save(0).map(|()| 0),
-            Err(e) if e.kind() == io::ErrorKind::NotFound => self.save(0).map(|()| 0),
-            Err(e) => Err(fail(e)),
-        }
-    }
-
-    /// Writes a sequence, which then outlasts the process. It does not wait for the disk, because the ring's loop calls it: a loss of power may lose it.
-    ///
-    /// # Errors
-    /// If the file cannot be written.
-    pub fn save(&self, sequence: u64) -> Result<(), RingError> {
-        use std::os::unix::fs::OpenOptionsExt;
-        let path = self.path();
-        let write = || {
-            // A full disk would not give back the block of a truncated file.
-            let mut file = fs::OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(&path)?;
-            file.write_all(&sequence.to_ne_bytes())
-        };
-        write().map_err(|error| RingError::Store { path: path.clone(), error })
-    }
-}
-
 /// A member with its sockets, clock and store.
+///
+/// Only starting and dropping it wait for the disk. In between, another thread stores ring sequences
+/// [in advance](Member::keep_stock).
 pub struct RingDriver {
     member: Member,
     transport: Transport,
-    store: RingStore,
+    store: Writer,
     origin: Instant,
+}
+
+impl Drop for RingDriver {
+    /// Gives back the unused sequences, so that ring ids go on after a restart where they were, as Corosync's do.
+    fn drop(&mut self) {
+        // If this fails, the reserved sequence stays, which is as safe.
+        let _ = self.store.finish(self.member.status().ring.ring.seq);
+    }
 }
 
 impl RingDriver {
@@ -124,7 +89,7 @@ impl RingDriver {
     /// Starts a member on sockets that are open already.
     ///
     /// # Errors
-    /// If the store cannot be read, or timers are not valid.
+    /// If the store cannot be read or written, or timers are not valid.
     pub fn with_transport(
         mut config: member::Config,
         node: NodeId,
@@ -133,16 +98,19 @@ impl RingDriver {
         links: Option<Settings>,
     ) -> Result<Self, RingError> {
         let ring_sequence = store.load()?;
+        let reserved = ring_sequence.saturating_add(member::STOCK);
+        store.save(reserved)?;
         config.ring = config.ring.within_room(transport.receive_room());
         let process_id = std::process::id();
         let identity = Identity { ring_sequence, process_id, ..Identity::new(node, process_id.into()) };
         let origin = Instant::now();
-        let member = match links {
+        let mut member = match links {
             None => Member::new(config, identity, Duration::ZERO),
             Some(links) => Member::over_links(config, identity, Knet::new(links, Duration::ZERO), Duration::ZERO),
         }
         .map_err(|e| RingError::Config(e.to_string()))?;
-        Ok(Self { member, transport, store, origin })
+        member.keep_stock(ring_sequence, reserved);
+        Ok(Self { member, transport, store: Writer::new(store), origin })
     }
 
     /// Takes over a configuration that was read again: nodes, addresses, links, timers and keys. A change of keys travels in the order of messages, so that every member
@@ -195,7 +163,7 @@ impl RingDriver {
     ) -> Result<Vec<bool>, RingError> {
         let until = wait.and_then(|wait| self.now().checked_add(wait));
         let (mut caller, transport) = self.caller(until, others, tell);
-        turn::carry_out(&mut caller, transport)?;
+        caller.carry_out(transport)?;
         turn::turn(&mut caller, transport).map(|_| caller.ready)
     }
 
@@ -216,7 +184,7 @@ impl RingDriver {
         let is_idle = attention == Attention::All && status.outgoing + status.ring.queued == 0;
         let (mut caller, transport) = self.caller(now.checked_add(wait), others, tell);
         caller.attention = attention;
-        turn::carry_out(&mut caller, transport)?;
+        caller.carry_out(transport)?;
         while turn::turn(&mut caller, transport)?.is_continue()
             && is_idle
             && !caller.has_news
@@ -242,7 +210,7 @@ impl RingDriver {
     /// If the ring sequence cannot be written.
     pub fn carry_out(&mut self, tell: &mut impl FnMut(Output)) -> Result<(), RingError> {
         let (mut caller, transport) = self.caller(None, &[], tell);
-        turn::carry_out(&mut caller, transport)
+        caller.carry_out(transport)
     }
 
     /// Leaves the ring, so that the others need not wait for a timeout.
@@ -258,7 +226,7 @@ impl RingDriver {
 /// What the caller of a [`RingDriver`] brings to one turn.
 struct Caller<'a, T> {
     member: &'a mut Member,
-    store: &'a RingStore,
+    store: &'a mut Writer,
     origin: Instant,
     attention: Attention,
     until: Option<Duration>,
@@ -268,6 +236,22 @@ struct Caller<'a, T> {
     /// Whether one of them was, or the caller was told something.
     has_news: bool,
     tell: T,
+}
+
+impl<T: FnMut(Output)> Caller<'_, T> {
+    fn carry_out(&mut self, transport: &mut Transport) -> Result<(), RingError> {
+        self.poll_store()?;
+        turn::carry_out(self, transport)
+    }
+
+    /// Tells the member and the caller of a sequence that has reached the disk.
+    fn poll_store(&mut self) -> Result<(), RingError> {
+        if let Some(sequence) = self.store.poll()? {
+            self.member.handle_stored(sequence);
+            self.take(Output::PersistRingSequence(sequence));
+        }
+        Ok(())
+    }
 }
 
 impl<'a, T: FnMut(Output)> Driver for Caller<'a, T> {
@@ -285,7 +269,8 @@ impl<'a, T: FnMut(Output)> Driver for Caller<'a, T> {
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        self.until
+        let write = self.store.is_busy().then(|| self.origin.elapsed() + WRITE_POLL);
+        self.until.into_iter().chain(write).min()
     }
 
     fn fds(&self) -> Vec<BorrowedFd<'_>> {
@@ -298,11 +283,9 @@ impl<'a, T: FnMut(Output)> Driver for Caller<'a, T> {
         ControlFlow::Continue(())
     }
 
-    /// Waits for the file, as Corosync does, so that ring ids go on after a restart where they were.
     fn store(&mut self, sequence: u64) -> Result<(), RingError> {
-        self.store.save(sequence)?;
-        self.take(Output::PersistRingSequence(sequence));
-        Ok(())
+        self.store.request(sequence);
+        self.poll_store()
     }
 
     fn take(&mut self, output: Output) {
