@@ -15,6 +15,7 @@ use cib_core::schema;
 use cib_core::xml::{Document, XmlNode};
 use harness_drive::cluster::Request;
 use harness_shell::cib_tools::local_now;
+use harness_shell::cluster::cleanup_orders;
 use harness_shell::history::{is_secret, without_secrets};
 use harness_shell::resource_agents::SystemAgents;
 use maud::{Markup, html};
@@ -188,7 +189,7 @@ impl Draft {
 
     fn step(&mut self, words: &[&str], here: Option<&str>, agents: &dyn Agents) -> Result<(), Markup> {
         match words {
-            ["resource", "cleanup" | "refresh", rest @ ..] => return self.clean_up(rest),
+            ["resource", verb @ ("cleanup" | "refresh"), rest @ ..] => return self.clean_up(verb, rest),
             ["resource", "restart", id] => return self.restart(id),
             ["node", "fence", name] => return self.fence(name),
             ["node", "online", names @ ..] => self.end_standby_until_reboot(names, here),
@@ -256,18 +257,20 @@ impl Draft {
     }
 
     /// Failures are forgotten, and the resource is looked at anew. On the copy they are just gone.
-    fn clean_up(&mut self, words: &[&str]) -> Result<(), Markup> {
-        let words: Vec<&str> = words.iter().copied().filter(|word| *word != "force").collect();
+    fn clean_up(&mut self, verb: &str, arguments: &[&str]) -> Result<(), Markup> {
+        let words: Vec<&str> = arguments.iter().copied().filter(|word| *word != "force").collect();
         let (resource, node) = (words.first().copied(), words.get(1).copied());
         if let Some(id) = resource.filter(|id| Configuration::new(&self.after).find_resource(id).is_none()) {
             return Err(t!("wrong-resource", value = id));
         }
-        let owned = |word: Option<&str>| word.map(str::to_owned);
-        self.orders.push(Request::CleanUp { resource: owned(resource), node: owned(node) });
+        let orders = cleanup_orders(&self.after, verb == "refresh", arguments).map_err(|error| html! { (error) })?;
         let cib = &mut self.after;
         let status = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
         let states = status.filter(|&state| node.is_none_or(|node| cib.attr(state, "uname") == Some(node)));
-        let is_of = |id: &str| resource.is_none_or(|resource| id.split(':').next() == Some(resource));
+        let is_of = |id: &str| {
+            let clears = |order: &Request| matches!(order, Request::ClearFailures { resource: Some(r), .. } if r == id);
+            resource.is_none() || orders.iter().any(clears)
+        };
         let is_past = |part: &XmlNode| {
             let attr = |name: &str| cib.attr(*part, name).unwrap_or_default();
             match cib.name(*part) {
@@ -281,6 +284,7 @@ impl Draft {
         };
         let past: Vec<XmlNode> = states.flat_map(|state| cib.descendants(state)).filter(is_past).collect();
         past.into_iter().for_each(|part| cib.remove(part));
+        self.orders.extend(orders);
         Ok(())
     }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use super::others::no_cluster;
 use super::session::Session;
 use harness_drive::cluster::{Answer, AttributeRow, Request};
-use harness_shell::cluster::Live;
+use harness_shell::cluster::{Live, cleanup_orders};
 
 /// How long a restart waits for the cluster to come to rest.
 const REST: Duration = Duration::from_secs(600);
@@ -48,7 +48,20 @@ pub(super) fn cleanup(session: &mut Session, arguments: &[String]) -> bool {
             return false;
         }
     }
-    let done = order(session, arguments, Request::CleanUp { resource: resource.clone(), node: node.clone() });
+    let Some(live) = self::node(session) else { return no_cluster(session, arguments) };
+    let cib = match session.store.read_live() {
+        Ok(cib) => cib,
+        Err(text) => return session.fail(&text),
+    };
+    let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    let orders = match cleanup_orders(&cib, session.command != "cleanup", &words) {
+        Ok(orders) => orders,
+        Err(error) => return session.fail(&error.to_string()),
+    };
+    if let Err(error) = orders.into_iter().try_for_each(|request| live.order(request)) {
+        return session.fail(&error.to_string());
+    }
+    let done = !session.options.is_true("core.wait") || wait(session);
     if done {
         let (what, place) = (resource.as_deref().unwrap_or("all resources"), node.as_deref().unwrap_or("all nodes"));
         println!("Cleaned up {what} on {place}");

@@ -1,6 +1,7 @@
 //! Commands that run a whole node on this machine, and tools that talk to it.
 
 mod attributes;
+mod cleanup;
 mod devices;
 mod fencing;
 mod keeper;
@@ -14,6 +15,8 @@ mod tools;
 
 pub use super::attributes::{crm_attribute, crm_master};
 pub use attributes::attrd_updater;
+#[doc(hidden)]
+pub use cleanup::cleanup_orders;
 #[doc(hidden)]
 pub use fencing::history as fencing_history;
 pub use fencing::stonith_admin;
