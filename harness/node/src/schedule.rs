@@ -10,6 +10,7 @@ use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::display::report::{Display, Report};
 use policy_core::scheduler::graph::CompactGraph;
 use policy_core::scheduler::model::{Level, Model};
+use policy_core::scheduler::{Safeguards, exclude_newcomers, reconnect_guests};
 use policy_core::{Options, prepare, prepare_for};
 use sorted_runs::SortedSet;
 use std::sync::Arc;
@@ -41,8 +42,10 @@ pub struct Plan {
     expires: Option<i64>,
     /// The series in which its input is kept.
     pub(super) series: Series,
-    /// What the scheduler finds wrong in the configuration.
+    /// What the scheduler finds wrong in the configuration, and which actions are blocked.
     complaints: SortedSet<String>,
+    /// What is changed in the graph before it is executed.
+    safeguards: Safeguards,
 }
 
 /// What a node keeps from one plan to the next.
@@ -64,9 +67,13 @@ pub(super) fn plan(
     options: &Options,
 ) -> Result<Plan, String> {
     let mut input = prepare_for(stored, request, options.clock).map_err(|error| error.to_string())?;
-    policy_core::scheduler::exclude_newcomers(&mut input, newcomers, options);
+    exclude_newcomers(&mut input, newcomers, options);
     let mut model = Model::read(&input, options).map_err(|error| error.to_string())?;
-    let mut graph = model.decide_compact();
+    if let Some(other) = reconnect_guests(&input, &model, options) {
+        model = Model::read(&other, options).map_err(|error| error.to_string())?;
+        input = other;
+    }
+    let (mut graph, safeguards) = model.decide_for_execution();
     graph.header.transition_id = request.transition;
     let expires = model.next_expiry();
     // Other warnings do not count: the released coordinator, too, keeps a plain `pe-input` when it warns that it may not fence unseen nodes.
@@ -84,7 +91,8 @@ pub(super) fn plan(
         clock: options.clock,
         expires,
         series,
-        complaints: wrong.map(|message| message.text).collect(),
+        complaints: wrong.map(|message| message.text).chain(safeguards.reasons().map(str::to_owned)).collect(),
+        safeguards,
     })
 }
 
@@ -108,7 +116,7 @@ impl Services {
                     self.outputs.push_back(super::Output::Event(super::Event::Warning(text)));
                 }
                 self.planning.complaints = std::mem::take(&mut plan.complaints);
-                let expires = plan.expires;
+                let (expires, safeguards) = (plan.expires, std::mem::take(&mut plan.safeguards));
                 let mut graph = if self.config.observed {
                     let graph = plan.graph.clone();
                     self.planning.last = Some(plan);
@@ -116,6 +124,7 @@ impl Services {
                 } else {
                     plan.graph
                 };
+                safeguards.apply(&mut graph);
                 graph.header.recheck_by = expires;
                 graph
             }
@@ -213,9 +222,11 @@ impl Snapshot {
     /// The actions that the scheduler would order, as operation keys with nodes; empty if the cluster is as configured.
     pub fn wanted(self) -> Vec<String> {
         let stored = Arc::unwrap_or_clone(self.stored).into_document();
-        let Ok(Plan { input, graph, .. }) = plan(stored, &self.request, &self.newcomers, &self.options) else {
+        let Ok(Plan { input, mut graph, safeguards, .. }) = plan(stored, &self.request, &self.newcomers, &self.options)
+        else {
             return vec!["another configuration".to_owned()];
         };
+        safeguards.apply(&mut graph);
         let elements = graph.steps.iter().map(|s| &s.action.element);
         let real =
             elements.filter(|e| e.kind != policy_core::scheduler::graph::ElementKind::Pseudo && !is_over(&input, e));

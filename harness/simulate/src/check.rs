@@ -85,7 +85,10 @@ fn resources(text: &str, scenario: &Scenario, doc: &Document) -> Result<(), Stri
     let names = top.into_iter().flat_map(|t| doc.descendants(t)).filter(|&n| primitive(n)).filter_map(|n| doc.id(n));
     let names: Vec<&str> = names.collect();
     let bundles = || top.into_iter().flat_map(|t| doc.children_named(t, "bundle")).filter_map(|n| doc.id(n));
-    let is_known = |name: &str| known.contains(name) || bundles().any(|id| name.starts_with(&format!("{id}-")));
+    let is_instance = |name: &str| name.rsplit_once(':').is_some_and(|(id, _)| known.contains(id));
+    let is_known = |name: &str| {
+        known.contains(name) || is_instance(name) || bundles().any(|id| name.starts_with(&format!("{id}-")))
+    };
     let unknown = |(line, name): &(usize, &str)| (*line > 0 && !is_known(name)).then_some((*line, (*name).to_owned()));
     match named(scenario).iter().find_map(unknown) {
         None => Ok(()),

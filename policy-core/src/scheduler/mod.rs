@@ -34,6 +34,7 @@ pub mod ordering;
 pub mod placement;
 pub(crate) mod planned;
 mod prepare;
+mod safeguards;
 mod schedule;
 pub(crate) mod sources;
 #[doc(hidden)]
@@ -41,4 +42,5 @@ pub(crate) mod sources;
 pub mod status;
 
 pub use prepare::{PrepareError, ScheduleRequest, exclude_newcomers, prepare, prepare_for};
+pub use safeguards::{Safeguards, reconnect_guests};
 pub use schedule::{Error, Options, Schedule, schedule};

@@ -312,6 +312,9 @@ impl Controller {
         }
         if in_maintenance {
             // This counts as a successful stop.
+            for call in monitors {
+                self.end_connection(now, name, call, 7, op_status::DONE, "");
+            }
             self.connections.remove(name);
             self.remote_lrms.remove(name);
             return self.remote_down(name, false);

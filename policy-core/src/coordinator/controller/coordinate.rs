@@ -78,6 +78,7 @@ impl Controller {
             return;
         }
         self.schedule.forget();
+        self.reprobe_migration_targets();
         if !self.writing.is_empty() || self.counts.hold_plans() {
             // Its own writes must be in the CIB before that is scheduled [CT-5.1].
             self.start_timer(Timer::ScheduleRetry, now, Duration::from_secs(1));

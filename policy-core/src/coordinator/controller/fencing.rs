@@ -153,6 +153,7 @@ impl Controller {
         if !outcome.ok {
             return;
         }
+        self.abort_migrations_from(now, &outcome.target);
         let Some(target) = self.peers.named(&outcome.target).map(|p| p.id) else {
             return self.note_remote_fenced(now, outcome);
         };

@@ -1,43 +1,99 @@
-//! Live migrations whose source is fenced.
+//! Live migrations whose source loses its history, because it is fenced, restarted or refreshed.
 //!
-//! Until `migrate_from` has run, only the history of the source shows that the resource may be active on the target,
-//! and fencing deletes that history. A stop on the target does not settle it either: the migration may complete later,
-//! as long as the source has power. So the target is probed again after the fencing.
+//! Until `migrate_from` has run, only the history of the source shows that the resource may be active on the target. A
+//! stop on the target does not settle it either: the migration may complete later, as long as the source has power. So
+//! the coordinator has the target probed again.
 
 use super::coordinate::Abort;
-use super::{CibWrite, Controller, Deletion, FencingOutcome, WriteEnd};
-use cib_core::xml::Document;
+use super::{CibWrite, Controller, Deletion, Message, Receiver, WriteEnd};
+use crate::scheduler::graph::Place;
+use cib_core::xml::{Document, XmlNode};
 use std::time::Duration;
 
-/// The resources whose last operation on a node is `migrate_to`, each with its target.
-fn leaving<'d>(cib: &'d Document, node: &'d str) -> impl Iterator<Item = (&'d str, &'d str)> {
+#[derive(Clone, Debug)]
+struct Migration {
+    resource: String,
+    source: String,
+    target: String,
+}
+
+/// The migrations that a coordinator follows.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Migrations {
+    /// Those that the source has begun, and not ended with a stop. `None` until the CIB has been searched.
+    open: Option<Vec<Migration>>,
+    /// Those whose source has lost its history since the last plan.
+    orphaned: Vec<Migration>,
+}
+
+/// The name of each node in the status, with its `lrm_resources`.
+fn histories(cib: &Document) -> impl Iterator<Item = (&str, XmlNode)> {
     let states = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
-    states
-        .filter(move |&state| cib.attr(state, "uname") == Some(node))
-        .flat_map(|state| cib.descendants(state))
-        .filter(|&entry| cib.attr(entry, "operation") == Some("migrate_to"))
-        .filter_map(|entry| Some((cib.id(entry)?.strip_suffix("_last_0")?, cib.attr(entry, "migrate_target")?)))
+    states.filter_map(|state| Some((cib.attr(state, "uname")?, cib.path(state, &["lrm", "lrm_resources"])?)))
+}
+
+/// The last entry of a resource's history that is not a monitor. A pending one has no call number.
+fn last_action(cib: &Document, history: XmlNode) -> Option<XmlNode> {
+    let actions = cib.children(history).filter(|&entry| cib.attr(entry, "operation") != Some("monitor"));
+    actions.max_by_key(|&entry| cib.attr(entry, "call-id").and_then(|id| id.parse().ok()).unwrap_or(u32::MAX))
+}
+
+fn is_migrate_to(doc: &Document, entry: XmlNode) -> bool {
+    doc.attr(entry, "operation") == Some("migrate_to")
+}
+
+impl Migration {
+    fn all(cib: &Document) -> Vec<Self> {
+        let read = |source: &str, history| {
+            let entry = last_action(cib, history).filter(|&entry| is_migrate_to(cib, entry))?;
+            let (resource, target) = (cib.id(history)?.to_owned(), cib.attr(entry, "migrate_target")?.to_owned());
+            Some(Migration { resource, source: source.to_owned(), target })
+        };
+        histories(cib).flat_map(|(source, all)| cib.children(all).filter_map(move |one| read(source, one))).collect()
+    }
+
+    fn last_on_source(&self, cib: &Document) -> Option<XmlNode> {
+        let (_, all) = histories(cib).find(|(node, _)| *node == self.source)?;
+        last_action(cib, cib.children(all).find(|&history| cib.id(history) == Some(&self.resource))?)
+    }
 }
 
 impl Controller {
-    /// Has the resources that were migrating away from a fenced node probed on their targets. Call this with the present
-    /// CIB before [`handle_fenced`](Controller::handle_fenced).
-    pub fn probe_migration_targets(&mut self, now: Duration, cib: &Document, outcome: &FencingOutcome) {
-        if !outcome.ok || outcome.action == "on" {
+    /// The CIB has changed; without a patch, everything may be new.
+    pub(super) fn follow_migrations(&mut self, cib: &Document, patch: Option<&Document>) {
+        let Migrations { open, orphaned } = &mut self.migrations;
+        if !self.is_dc {
+            *open = None;
             return;
         }
-        for (resource, target) in leaving(cib, &outcome.target) {
-            let remote = (target != self.me.name).then_some(target);
-            if let Some(place) = self.lrm(remote).map(|lrm| lrm.place.clone()) {
-                let resource = Some(resource.to_owned());
-                let deletion = Deletion { resource, place: Some(place), cib_only: false, key: None };
-                self.delete_history(now, self.me.id, deletion);
-            }
-            if self.is_dc {
-                // The next plan waits for this write, but not for that of the target.
-                let xpath = format!("/cib/status/node_state[@uname='{target}']//lrm_resource[@id='{resource}']");
-                self.write(vec![CibWrite::Delete { xpath }], WriteEnd::Nothing);
-                self.abort(now, Abort::restart("Migration source fenced"));
+        if let Some(open) = open {
+            orphaned.extend(open.extract_if(.., |migration| migration.last_on_source(cib).is_none()));
+            open.retain(|migration| migration.last_on_source(cib).is_some_and(|entry| is_migrate_to(cib, entry)));
+        }
+        let begins = |patch: &Document| patch.descendants(patch.root()).any(|entry| is_migrate_to(patch, entry));
+        if open.is_none() || patch.is_none_or(begins) {
+            *open = Some(Migration::all(cib));
+        }
+    }
+
+    /// A node was fenced. What was migrating away from it must not be recovered as planned before.
+    pub(super) fn abort_migrations_from(&mut self, now: Duration, node: &str) {
+        if self.migrations.open.iter().flatten().any(|migration| migration.source == node) {
+            self.abort(now, Abort::restart("Migration source fenced"));
+        }
+    }
+
+    /// Deletes the histories on the targets of orphaned migrations, so that the next plan probes there.
+    pub(super) fn reprobe_migration_targets(&mut self) {
+        for Migration { resource, target, .. } in std::mem::take(&mut self.migrations.orphaned) {
+            // The plan waits for this write, but not for that of the target.
+            let xpath = format!("/cib/status/node_state[@uname='{target}']//lrm_resource[@id='{resource}']");
+            self.write(vec![CibWrite::Delete { xpath }], WriteEnd::Nothing);
+            // A member would bring its history back with its next join.
+            if let Some(id) = self.peers.named(&target).map(|peer| peer.id) {
+                let place = Some(Place { name: target, uuid: id.to_string() });
+                let deletion = Deletion { resource: Some(resource), place, cib_only: false, key: None };
+                self.send(Receiver::Node(id), Message::DeleteHistory(deletion));
             }
         }
     }

@@ -173,6 +173,7 @@ pub struct Controller {
     expectations: SortedSet<NodeId>,
     sequence: u64,
     seen_view: bool,
+    migrations: migration::Migrations,
     /// Nodes that have joined since this partition last had quorum.
     joined_inquorate: SortedSet<NodeId>,
     quorate: bool,
@@ -254,6 +255,7 @@ impl Controller {
             expectations: SortedSet::new(),
             sequence: 0,
             seen_view: false,
+            migrations: migration::Migrations::default(),
             joined_inquorate: SortedSet::new(),
             quorate: false,
             had_quorum: false,

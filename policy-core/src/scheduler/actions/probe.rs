@@ -51,15 +51,14 @@ fn is_never_probed(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
             || (m[node].is_guest() && launches()))
 }
 
-fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
+/// Whether a primitive is probed on the node when its state there is not known.
+pub(crate) fn is_discoverable(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     let inside = m[r].launcher.is_some() && !m[r].is(ResourceFlags::REMOTE_CONNECTION);
-    if is_never_probed(m, r, node)
-        || inside
-        || m[r].is(ResourceFlags::REMOVED)
-        || m[r].known.contains(node)
-        || !discovers(m, r, node)
-        || waits_for_guest(m, r, node)
-    {
+    !is_never_probed(m, r, node) && !inside && !m[r].is(ResourceFlags::REMOVED) && discovers(m, r, node)
+}
+
+fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
+    if m[r].known.contains(node) || !is_discoverable(m, r, node) || waits_for_guest(m, r, node) {
         return false;
     }
     let probe = create_op(m, r, Task::Monitor, Some(node), false);

@@ -1,0 +1,168 @@
+//! What a coordinator changes in a plan before it executes it, for guests that may run without a connection.
+//!
+//! The scheduler makes Pacemaker's plan, which takes such a guest to be down. But its resources keep running, for
+//! example when the cluster software of its host is restarted.
+
+use super::actions::{first, is_discoverable, launcher};
+use super::graph::sequence::Sequence;
+use super::graph::{CompactGraph, ElementKind, Step};
+use super::model::{
+    ActionFlags, ActionIx, ActionKey, Document, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task,
+};
+use crate::Options;
+use sorted_runs::{SortedMap, SortedSet};
+
+/// Additional orderings for a graph, and the actions that must be left out of it.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Safeguards {
+    /// Additional inputs, by action id.
+    inputs: SortedMap<u32, Vec<u32>>,
+    /// Why each blocked action is blocked, by its id.
+    blocked: SortedMap<u32, String>,
+}
+
+fn action_of(step: &Step) -> ActionIx {
+    ActionIx::new(step.action.element.id as usize - 1)
+}
+
+fn is_planned(m: &Model, a: ActionIx) -> bool {
+    m[a].flags.has(ActionFlags::IN_GRAPH)
+}
+
+/// Guests that are offline although their launcher is active.
+fn disconnected_guests(m: &Model) -> impl Iterator<Item = NodeIx> {
+    let runs = |node| launcher(m, node).is_some_and(|launcher| !m[launcher].active.is_empty());
+    m.nodes_in_order().filter(move |&node| m[node].is_guest() && !m[node].online() && runs(node))
+}
+
+impl Model {
+    /// The same as [`Model::decide_compact`], with the safeguards that the execution of the graph needs.
+    pub fn decide_for_execution(&mut self) -> (CompactGraph, Safeguards) {
+        let graph = self.decide_compact();
+        let is_unprobed = |&n: &NodeIx| self[n].histories.is_empty() && self[n].is(NodeFlags::PROBES_ALLOWED);
+        let unprobed: Vec<NodeIx> = disconnected_guests(self).filter(is_unprobed).collect();
+        let mut safeguards = Safeguards::default();
+        for step in &graph.steps {
+            let a = action_of(step);
+            if self[a].task == Task::Stonith {
+                safeguards.fence_after_probes(self, a);
+            } else if step.action.element.kind == ElementKind::Resource {
+                safeguards.require_connection(self, a);
+                unprobed.iter().for_each(|&guest| safeguards.wait_for_guest(self, a, guest));
+            }
+        }
+        (graph, safeguards)
+    }
+}
+
+impl Safeguards {
+    /// Why actions are blocked, in words for an administrator.
+    pub fn reasons(&self) -> impl Iterator<Item = &str> {
+        self.blocked.values().map(String::as_str)
+    }
+
+    /// Adds the orderings to the graph, and removes the blocked actions and all that wait for them.
+    pub fn apply(&self, graph: &mut CompactGraph) {
+        for step in &mut graph.steps {
+            if let Some(more) = self.inputs.get(&step.action.element.id) {
+                step.inputs = step.inputs.iter().chain(more).copied().collect::<SortedSet<_>>().into_iter().collect();
+            }
+        }
+        if self.blocked.is_empty() {
+            return;
+        }
+        let mut removed: SortedSet<u32> = self.blocked.keys().copied().collect();
+        for step in Sequence::of(&*graph).order.into_iter().map(|at| &graph.steps[at]) {
+            if step.inputs.iter().any(|input| removed.contains(input)) {
+                removed.insert(step.action.element.id);
+            }
+        }
+        graph.steps.retain(|step| !removed.contains(&step.action.element.id));
+    }
+
+    fn order(&mut self, first: ActionIx, then: ActionIx) {
+        self.inputs.entry(then.number()).or_default().push(first.number());
+    }
+
+    /// A guest counts as fenced only when the probes of its launcher have not found it elsewhere.
+    fn fence_after_probes(&mut self, m: &Model, fencing: ActionIx) {
+        let Some(launcher) = m[fencing].node.and_then(|node| launcher(m, node)) else { return };
+        for &a in m[launcher].actions.iter().filter(|&&a| is_planned(m, a)) {
+            if m[a].key == ActionKey::of(Task::Monitor) {
+                self.order(a, fencing);
+            }
+        }
+    }
+
+    /// Blocks an operation on a node to which no member is or will be connected.
+    fn require_connection(&mut self, m: &Model, a: ActionIx) {
+        let Some(connection) = m[a].node.and_then(|node| m[node].connection) else { return };
+        let is_open = m[connection].active.iter().any(|&member| m[member].online());
+        let opens = first(m, connection, Task::Start, None).is_some_and(|start| is_planned(m, start));
+        // The coordinator ends these two itself.
+        if !is_open && !opens && !matches!(m[a].task, Task::Notify | Task::Cancel) {
+            let reason = format!("{} is blocked: no node is connected to {}", m.key(a), m.id(connection));
+            self.blocked.insert(a.number(), reason);
+        }
+    }
+
+    /// A start or promotion waits for the stop of a guest that has not been probed, or is blocked if there is none.
+    fn wait_for_guest(&mut self, m: &Model, a: ActionIx, guest: NodeIx) {
+        let Some(r) = m[a].resource.filter(|&r| m[r].is(ResourceFlags::NEEDS_FENCING)) else { return };
+        let may_run_there = |r: ResourceIx| is_discoverable(m, r, guest);
+        let conflicts = match m[a].task {
+            Task::Start => m[r].is(ResourceFlags::UNIQUE) && m[r].active.is_empty() && may_run_there(r),
+            Task::Promote => m.leaves(m.top(r)).into_iter().any(may_run_there),
+            _ => false,
+        };
+        let Some(launcher) = launcher(m, guest).filter(|_| conflicts) else { return };
+        if let Some(stop) = first(m, launcher, Task::Stop, None).filter(|&stop| is_planned(m, stop)) {
+            return self.order(stop, a);
+        }
+        let (key, name) = (m.key(a), m.node_name(guest));
+        let reason = format!("{key} is blocked: the guest {name} runs, but is not connected and cannot be probed");
+        self.blocked.insert(a.number(), reason);
+    }
+}
+
+/// The document from which to plan instead of `prepared`, if running guests only lack their connection; `read` is the
+/// model of `prepared` before any decision.
+///
+/// The scheduler would restart a guest with active resources. Without its history, it connects and probes them. That is
+/// done only if the resulting plan probes each of them.
+#[must_use]
+pub fn reconnect_guests(prepared: &Document, read: &Model, options: &Options) -> Option<Document> {
+    let is_closed = |c: ResourceIx| read[c].active.is_empty() && !read[c].is(ResourceFlags::FAILED);
+    let in_use = disconnected_guests(read).filter(|&node| !read[node].active.is_empty());
+    let mut guests: Vec<NodeIx> = in_use.filter(|&node| read[node].connection.is_some_and(is_closed)).collect();
+    while !guests.is_empty() {
+        let cib = without_histories(prepared, guests.iter().map(|&guest| read.node_name(guest)).collect())?;
+        let graph = Model::read(&cib, options).ok()?.decide_compact();
+        let probes: SortedSet<(&str, &str)> = graph.steps.iter().filter_map(probed).collect();
+        let is_probed = |guest, r| probes.contains(&(read.node_name(guest), read.text(read.history_name(r))));
+        let before = guests.len();
+        guests.retain(|&guest| read[guest].active.iter().all(|&r| is_probed(guest, r)));
+        if guests.len() == before {
+            return Some(cib);
+        }
+    }
+    None
+}
+
+/// The node and the resource of a probe.
+fn probed(step: &Step) -> Option<(&str, &str)> {
+    let action = &step.action;
+    let (place, primitive) = (action.element.node.as_ref()?, action.primitive.as_ref()?);
+    (action.element.operation == "monitor" && action.interval_ms() == 0).then_some((&place.name, &primitive.id))
+}
+
+fn without_histories(prepared: &Document, nodes: SortedSet<&str>) -> Option<Document> {
+    let mut cib = prepared.clone();
+    let states = cib.children(cib.child(cib.root(), "status")?);
+    let states = states.filter(|&state| cib.attr(state, "uname").is_some_and(|name| nodes.contains(name)));
+    for history in states.filter_map(|state| cib.child(state, "lrm")).collect::<Vec<_>>() {
+        cib.remove(history);
+    }
+    Some(cib)
+}
