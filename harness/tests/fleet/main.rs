@@ -9,14 +9,14 @@ use agents::native::{Agent, Context, Progress};
 use agents::standard::ExitStatus;
 use harness::fleet::{self, Bytes, Config, Fleet, Outcome, Placement, Refusal, Snapshot, State, Token};
 use libtest_mimic::{Arguments, Trial};
-use starved::unless_starved;
+use starved::{Answer, deadline, missed, unless_starved};
 use std::io::{BufRead, BufReader};
 use std::net::{TcpListener, UdpSocket};
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitCode, Stdio};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, channel};
+use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
@@ -31,9 +31,14 @@ const SECRET: [u8; 32] = [7; 32];
 /// Tests that run side by side, unless `--test-threads` says otherwise.
 const AT_ONCE: usize = 8;
 
+/// Until it executes its program, a child process has copies of all sockets (fork(2)), so a member of another test
+/// could not bind its port again. Tests that start processes take this for writing, the others for reading.
+static SOCKETS: RwLock<()> = RwLock::new(());
+
 macro_rules! trials {
-    ($($test:path,)*) => {
+    ($access:ident: $($test:path,)*) => {
         vec![$(Trial::test(stringify!($test), || {
+            let _guard = SOCKETS.$access();
             $test();
             Ok(())
         })),*]
@@ -42,7 +47,7 @@ macro_rules! trials {
 
 fn main() -> ExitCode {
     // The longest come first. One that is missing here is reported as dead code.
-    let trials = trials![
+    let mut trials = trials![read:
         two_of_three_begin_although_the_third_is_not_there_yet,
         without_the_others_nothing_changes,
         a_list_changes_from_process_to_process,
@@ -63,11 +68,16 @@ fn main() -> ExitCode {
         the_secret_changes_without_an_interruption,
         after_the_loss_of_a_majority_the_rest_goes_on_when_told,
         a_placed_service_runs_where_the_rules_want_it,
-        the_example_goes_on_in_another_process_when_one_is_killed,
-        the_example_of_the_map_runs_to_its_end,
         production::refusals_name_their_limits,
         production::members_find_each_other_behind_one_name,
+        starved::a_deadline_is_retried_only_on_a_starved_machine,
+        starved::a_safety_failure_is_not_retried,
     ];
+    trials.extend(trials![write:
+        the_example_goes_on_in_another_process_when_one_is_killed,
+        the_example_of_the_map_runs_to_its_end,
+    ]);
+    starved::record_panics();
     let mut arguments = Arguments::from_args();
     arguments.test_threads.get_or_insert(AT_ONCE);
     libtest_mimic::run(&arguments, trials).exit_code()
@@ -117,9 +127,12 @@ async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     timeout(PATIENCE, waits).await.unwrap_or_else(|_| panic!("{what}"));
 }
 
-async fn puts(fleet: &Fleet, value: &str) -> bool {
-    let done = timeout(PATIENCE, fleet.map("test").put("key", value.to_owned())).await;
-    matches!(done, Ok(Outcome::Done { .. }))
+async fn try_put(fleet: &Fleet, value: &str) -> Outcome {
+    timeout(PATIENCE, fleet.map("test").put("key", value.to_owned())).await.expect("an outcome")
+}
+
+async fn put(fleet: &Fleet, value: &str) {
+    try_put(fleet, value).await.in_time().done().unwrap();
 }
 
 fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
@@ -141,13 +154,22 @@ fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
             assert!(last.is_none_or(|last| token > last), "round {round}: {token} after {last:?}");
             last = Some(token);
             // nobody else is, for as long as this one goes on
-            let other = &mut seats[(who + 1) % 3];
-            assert!(timeout(Duration::from_millis(300), other.turn()).await.is_err());
+            let [holder, other] = seats.get_disjoint_mut([who, (who + 1) % 3]).unwrap();
+            let Ok(turn) = timeout(LONG, holder.turn()).await else { missed("the turn was lost") };
+            let turn = turn.unwrap();
+            if let Ok(second) = timeout(Duration::from_millis(300), other.turn()).await {
+                assert!(!turn.is_mine(), "two have the turn");
+                assert!(second.unwrap().token() > token);
+                missed("the turn was lost");
+            }
             match round {
-                0 => seats[who].resign().await,
-                1 => seats[who].turn().await.unwrap().hand_over().await,
+                0 => {
+                    drop(turn);
+                    holder.resign().await;
+                }
+                1 => turn.hand_over().await,
                 // whoever does not wait until the others know has handed over all the same
-                _ => _ = timeout(Duration::ZERO, seats[who].turn().await.unwrap().hand_over()).await,
+                _ => _ = timeout(Duration::ZERO, turn.hand_over()).await,
             }
         }
     });
@@ -161,7 +183,7 @@ fn the_others_confirm_a_turn_while_they_are_there() {
         let turn = timeout(PATIENCE, billing.turn()).await.expect("it is alone").unwrap();
         let start = Instant::now();
         for _ in 0..20 {
-            assert!(timeout(PATIENCE, turn.confirm()).await.expect("an answer"));
+            deadline(timeout(PATIENCE, turn.confirm()).await.expect("an answer"), "the turn was lost");
         }
         println!("one confirmation takes {:?}", start.elapsed() / 20);
         tokio::join!(two.leave(), three.leave());
@@ -235,7 +257,7 @@ fn a_member_that_is_dropped_hands_over_at_once() {
         let begun = Instant::now();
         drop((one, first));
         assert!(timeout(PATIENCE, waits).await.unwrap().unwrap() > token);
-        assert!(begun.elapsed() < LONG, "nobody had to be suspected: {:?}", begun.elapsed());
+        deadline(begun.elapsed() < LONG, "the handover took as long as a failure detection");
     });
 }
 
@@ -244,37 +266,38 @@ fn members_come_and_go_while_it_runs() {
         let port = port();
         let mut members = members(port).to_vec();
         let [one, two, three] = joined(&self::members(port), |config| config).await;
-        assert!(puts(&one, "1").await);
+        put(&one, "1").await;
 
         // one more: told at one member, known to all
         members.push(("n4".to_owned(), format!("127.0.0.1:{}", self::port() + 1)));
-        one.add_member("n4", &members[3].1).await.unwrap();
+        one.add_member("n4", &members[3].1).await.in_time().unwrap();
         let four =
             Fleet::join(Config::new("n4").members(members.clone()).secret(SECRET).suspect_after(LONG)).await.unwrap();
         until("the new member votes", async || two.look(|services| services.voters().len()).await == Some(4)).await;
-        assert_eq!(four.map("test").current().await.unwrap().get("key").await.unwrap().value, "1");
+        four.current().await.in_time().unwrap();
+        assert_eq!(four.map("test").get("key").await.unwrap().value, "1");
 
         // another takes the place of one that is gone
         three.leave().await;
         let address = format!("127.0.0.1:{}", self::port() + 1);
-        two.replace_member("n3", "n5", &address).await.unwrap();
+        two.replace_member("n3", "n5", &address).await.in_time().unwrap();
         members[2] = ("n5".to_owned(), address);
         let five =
             Fleet::join(Config::new("n5").members(members.clone()).secret(SECRET).suspect_after(LONG)).await.unwrap();
         until("all know the names", async || one.view().members == ["n1", "n2", "n4", "n5"]).await;
-        assert!(puts(&five, "2").await);
+        put(&five, "2").await;
 
         // one less, in the middle of its work: its process leaves by itself, and has stopped when that is told
         let mut turns = four.exactly_one("a");
         let turn = timeout(PATIENCE, turns.turn()).await.expect("a free lock").expect("a member");
-        one.remove_member("n4").await.unwrap();
+        one.remove_member("n4").await.in_time().unwrap();
         assert!(!turn.is_mine());
         for name in ["a", "b"] {
             let mut turns = four.exactly_one(name);
             let turn = timeout(PATIENCE, turns.turn()).await.expect("an answer at once");
             assert!(turn.is_none(), "a turn for who is no member");
         }
-        assert!(puts(&two, "3").await);
+        put(&two, "3").await;
         let error = two.remove_member("n9").await.unwrap_err().to_string();
         assert_eq!(error, "'n9' is none of the members n1, n2, n5");
     });
@@ -284,16 +307,17 @@ fn the_secret_changes_without_an_interruption() {
     unless_starved(async || {
         let members = members(port());
         let [one, two, three] = joined(&members, |config| config).await;
-        assert!(puts(&one, "old").await);
+        put(&one, "old").await;
         let other = "another secret of 32 characters.";
         let first = one.clone();
         let first = tokio::spawn(async move { first.change_secret(other).await });
         // as long as not all know it, the old one is in use
-        assert!(puts(&two, "between").await && !first.is_finished());
+        put(&two, "between").await;
+        assert!(!first.is_finished());
         let (second, third) = tokio::join!(two.change_secret(other), three.change_secret(other));
         assert_eq!((second, third), (Ok(()), Ok(())));
         assert_eq!(first.await.unwrap(), Ok(()));
-        assert!(puts(&one, "new").await);
+        put(&one, "new").await;
         three.leave().await;
         let three = Fleet::join(Config::new("n3").members(members).secret(other).suspect_after(LONG)).await.unwrap();
         until("who comes with the new one is let in", async || three.view().members.len() == 3).await;
@@ -304,18 +328,18 @@ fn the_secret_changes_without_an_interruption() {
 #[tokio::main(flavor = "current_thread")]
 async fn after_the_loss_of_a_majority_the_rest_goes_on_when_told() {
     let [one, two, three] = three().await;
-    assert!(puts(&one, "kept").await);
+    put(&one, "kept").await;
     two.leave().await;
     three.leave().await;
     until("it is alone", async || !one.view().can_act).await;
-    assert!(!puts(&one, "refused").await);
+    assert!(try_put(&one, "refused").await.done().is_err());
     one.go_on_without_majority().await;
     until("it goes on", async || one.view().can_act).await;
     assert_eq!(one.map("test").get("key").await.unwrap().value, "kept");
-    assert!(puts(&one, "more").await);
+    put(&one, "more").await;
 }
 
-/// Takes the turn, and fails if it is ever lost.
+/// Takes the turn, and ends if it is ever lost.
 async fn keeps(fleet: &Fleet) -> tokio::task::JoinHandle<()> {
     let mut seat = fleet.exactly_one("billing");
     drop(timeout(PATIENCE, seat.turn()).await.expect("a turn").expect("a member"));
@@ -351,7 +375,7 @@ fn a_process_with_a_wrong_list_fits_in_and_costs_no_turn() {
             three.leave().await;
             until("it has left", async || one.view().members.len() == 2).await;
         }
-        assert!(!kept.is_finished(), "the turn was lost");
+        deadline(!kept.is_finished(), "the turn was lost");
     });
 }
 
@@ -369,7 +393,8 @@ fn who_is_not_listed_stays_out_and_both_sides_say_so() {
         let stranger = join("x3", &other).await.unwrap();
         until("it is told", async || one.view().to_string().contains("is not called n3")).await;
         until("it sees it", async || stranger.view().to_string().contains("n1 is heard, but does not answer")).await;
-        assert!(!stranger.view().can_act && !kept.is_finished());
+        assert!(!stranger.view().can_act);
+        deadline(!kept.is_finished(), "the turn was lost");
         stranger.leave().await;
 
         // whoever lists only itself would be a second one that is the one
@@ -399,7 +424,7 @@ fn a_list_changes_from_process_to_process() {
             until("all are here", async || fleets[n].view().members.len() == 4).await;
         }
         until("the new one votes", async || fleets[0].look(|services| services.voters().len()).await == Some(4)).await;
-        assert!(!kept.is_finished(), "the turn was lost");
+        deadline(!kept.is_finished(), "the turn was lost");
 
         // and back again, while it runs
         kept.abort();
@@ -433,7 +458,7 @@ async fn two_of_three_begin_although_the_third_is_not_there_yet() {
     assert_eq!(refused, Outcome::Refused(Refusal::Unfounded));
     let _three = start(2).await.unwrap();
     until("nobody is awaited", async || one.view().can_act && one.view().awaited.is_empty()).await;
-    assert!(puts(&one, "kept").await);
+    put(&one, "kept").await;
 }
 
 /// Takes longer for each command than a member may be silent.
@@ -462,13 +487,13 @@ fn a_slow_state_costs_no_membership() {
         for fleet in &fleets {
             states.push(fleet.replicated("slow", Slow(silence * 2)).await.unwrap());
         }
-        assert!(puts(&fleets[0], "begin").await);
+        put(&fleets[0], "begin").await;
         let mut views = fleets[0].views();
         views.next().await;
-        let done = timeout(PATIENCE, states[1].command("x")).await.unwrap();
+        let done = timeout(PATIENCE, states[1].command("x")).await.unwrap().in_time();
         assert!(matches!(&done, Outcome::Done { reply, .. } if reply == "x"), "{done:?}");
         let news = timeout(Duration::from_millis(100), views.next()).await;
-        assert!(news.is_err(), "nobody was given up: {news:?}");
+        deadline(news.is_err(), &format!("a member has timed out: {news:?}"));
     });
 }
 
@@ -519,12 +544,16 @@ impl Drop for Example {
     }
 }
 
-fn example(name: &str, arguments: &[&str]) -> Example {
+fn example_path(name: &str) -> PathBuf {
     // Tests are in deps, examples beside it.
     let mut path: PathBuf = std::env::current_exe().unwrap();
     path.pop();
     path.pop();
-    let path = path.join("examples").join(name);
+    path.join("examples").join(name)
+}
+
+fn example(name: &str, arguments: &[&str]) -> Example {
+    let path = example_path(name);
     let mut child = Command::new(&path).args(arguments).stdout(Stdio::piped()).spawn().expect("cargo has built it");
     let lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let (tell, told) = channel();
@@ -555,10 +584,12 @@ fn the_example_goes_on_in_another_process_when_one_is_killed() {
 
 fn the_example_of_the_map_runs_to_its_end() {
     unless_starved(async || {
-        let mut process = example("replicated_map", &[&port().to_string()]);
-        assert!(process.0.wait().unwrap().success());
-        let lines: Vec<String> = process.1.iter().collect();
-        assert!(lines.iter().any(|line| line == "n2 reads 3.20"), "{lines:#?}");
-        assert!(lines.iter().any(|line| line.starts_with("n1 lowers it: Refused")), "{lines:#?}");
+        let output = Command::new(example_path("replicated_map")).arg(port().to_string()).output().unwrap();
+        let (text, error) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        assert!(!error.contains("panicked"), "{error}");
+        deadline(!error.contains("not written") && !error.contains("Error: no majority"), &error);
+        assert!(output.status.success() && text.contains("n2 reads 3.20\n"), "{text}{error}");
+        deadline(!text.contains("n1 lowers it: Unknown"), &text);
+        assert!(text.contains("n1 lowers it: Refused"), "{text}");
     });
 }

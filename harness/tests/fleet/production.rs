@@ -55,12 +55,19 @@ pub(super) fn who_waits_says_who_holds_it() {
     unless_starved(async || {
         let log = Log::default();
         let [one, two, three] = joined(&members(port()), |config| log.of(config)).await;
-        let _kept = keeps(&one).await;
+        let kept = keeps(&one).await;
         let mut seat = two.exactly_one("billing");
         let _waits = tokio::spawn(async move { seat.turn().await.is_some() });
-        log.says("n2 waits: n1 holds 'billing' under token").await;
-        until("the view says it", async || matches!(&two.view().waits[..], [Why::Held { by, .. }] if by == "n1")).await;
+        until("the log and the view say it", async || {
+            deadline(!kept.is_finished(), "the turn was lost");
+            log.text().contains("n2 waits: n1 holds 'billing' under token")
+                && matches!(&two.view().waits[..], [Why::Held { by, .. }] if by == "n1")
+        })
+        .await;
+        two.current().await.in_time().unwrap();
+        three.current().await.in_time().unwrap();
         let late = three.lock_within("billing", Duration::from_millis(200)).await.err().unwrap().to_string();
+        deadline(!kept.is_finished(), "the turn was lost");
         assert!(
             late.starts_with("gave up after 200ms: n1 holds 'billing'") && late.ends_with("next in line: n2"),
             "{late}"
@@ -147,9 +154,9 @@ pub(super) fn a_state_that_takes_its_time_holds_up_nothing_else() {
         let awaiting = two.replicated_async("count", count.clone()).await.unwrap();
         assert!(one.replicated_slow("count", Count::default()).await.is_err());
         for n in 1..=100 {
-            assert_eq!([&slow, &awaiting][n % 2].command(vec![1]).await.done().unwrap(), n.to_string());
+            assert_eq!([&slow, &awaiting][n % 2].command(vec![1]).await.in_time().done().unwrap(), n.to_string());
         }
-        assert_eq!(slow.command("").await, Outcome::Refused(Refusal::State { answer: "empty".into() }));
+        assert_eq!(slow.command("").await.in_time(), Outcome::Refused(Refusal::State { answer: "empty".into() }));
         assert_eq!(one.look(|services| services.usage().states).await.unwrap(), [("count".to_owned(), 8)]);
 
         let (closed, stuck) = (count.1.lock().await, slow.clone());
@@ -158,11 +165,15 @@ pub(super) fn a_state_that_takes_its_time_holds_up_nothing_else() {
         let three = join("n3").await.unwrap();
         let quick = three.replicated("count", Count::default()).await.unwrap();
         until("it has the state", async || quick.read(|count| count.0).await == Some(101)).await;
-        assert_eq!(quick.command(vec![1]).await.done().unwrap(), "102");
-        assert!(puts(&one, "free").await && one.lock("free").await.unwrap().confirm().await && !stuck.is_finished());
+        assert_eq!(quick.command(vec![1]).await.in_time().done().unwrap(), "102");
+        put(&one, "free").await;
+        deadline(one.lock("free").await.unwrap().confirm().await, "the lock was lost");
+        if stuck.is_finished() {
+            panic!("answered before it was applied: {:?}", stuck.await.unwrap().in_time());
+        }
         drop(closed);
-        assert_eq!(stuck.await.unwrap().done().unwrap(), "101");
-        assert_eq!(slow.read_current(|count| count.0).await, Ok(102));
+        assert_eq!(stuck.await.unwrap().in_time().done().unwrap(), "101");
+        assert_eq!(slow.read_current(|count| count.0).await.in_time(), Ok(102));
 
         two.leave().await;
         let back = join("n2").await.unwrap().replicated_async("count", count).await.unwrap();
@@ -215,7 +226,7 @@ pub(super) fn names_are_waited_for_and_followed() {
         names.set("pod-1.set", &[3]);
         let one = join("pod-1").await.unwrap();
         together(&[&zero, &one, &two]).await;
-        assert!(!kept.is_finished(), "the turn was lost:\n{}", log.text());
+        deadline(!kept.is_finished(), &format!("the turn was lost:\n{}", log.text()));
         until("nothing is amiss", async || zero.view().to_string() == "here: pod-0, pod-1, pod-2; they can act").await;
     });
 }
@@ -242,13 +253,13 @@ pub(super) fn a_hundred_watch_and_three_decide() {
         let [one, two, three] = joined(&members, |config| config.watchers(60)).await;
         let config =
             |name: &str| Config::new(name).members(members.clone()).secret(SECRET).suspect_after(LONG).read_only();
-        one.replicated("count", Count::default()).await.unwrap().command(vec![7]).await.done().unwrap();
+        one.replicated("count", Count::default()).await.unwrap().command(vec![7]).await.in_time().done().unwrap();
         let mut watchers = Vec::new();
         for n in 0..100 {
             watchers.push(Fleet::join(config(&format!("w{n}"))).await.unwrap());
         }
         let all_read = async |value: &str| {
-            assert!(puts(&one, value).await);
+            put(&one, value).await;
             for watcher in &watchers {
                 until("it is fed", async || watcher.current().await.is_ok()).await;
                 assert_eq!(watcher.map("test").get("key").await.unwrap().value, value);
@@ -258,7 +269,7 @@ pub(super) fn a_hundred_watch_and_three_decide() {
         let watcher = &watchers[0];
         let (mut changes, mut news) = (watcher.map("test").watch("").await, watcher.subscribe("").await);
         three.leave().await;
-        one.publish("topic", "hello").await.done().unwrap();
+        one.publish("topic", "hello").await.in_time().done().unwrap();
         all_read("2").await;
         for value in ["1", "2"] {
             assert_eq!(changes.next().await.unwrap().entry.unwrap().value, value);
@@ -277,7 +288,7 @@ pub(super) fn a_hundred_watch_and_three_decide() {
         .await;
         // A state of several portions.
         for key in ["a", "b"] {
-            one.map("large").put(key, vec![1; 300_000]).await.done().unwrap();
+            one.map("large").put(key, vec![1; 300_000]).await.in_time().done().unwrap();
         }
         stranger.change_secret(SECRET).await.unwrap();
         until("it has all", async || stranger.map("large").entries("").await.len() == 2).await;

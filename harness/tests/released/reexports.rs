@@ -2,7 +2,7 @@
 //! not see them.
 
 use harness::fleet::{Difference, Limits, Primary};
-use harness::shell::arguments;
+use harness::shell::{arguments, playground::Arguments};
 use harness::sim::{Kind, Line};
 use harness::{Fleet, Simulation};
 use policy_core::scheduler::model::{Document, Element};
