@@ -48,6 +48,8 @@ macro_rules! trials {
 fn main() -> ExitCode {
     // The longest come first. One that is missing here is reported as dead code.
     let mut trials = trials![read:
+        // Before any failure of another test turns retries off.
+        starved::a_deadline_is_retried_only_on_a_starved_machine,
         two_of_three_begin_although_the_third_is_not_there_yet,
         without_the_others_nothing_changes,
         a_list_changes_from_process_to_process,
@@ -70,7 +72,6 @@ fn main() -> ExitCode {
         a_placed_service_runs_where_the_rules_want_it,
         production::refusals_name_their_limits,
         production::members_find_each_other_behind_one_name,
-        starved::a_deadline_is_retried_only_on_a_starved_machine,
         starved::a_safety_failure_is_not_retried,
     ];
     trials.extend(trials![write:
