@@ -461,10 +461,11 @@ impl Controller {
         let xpath = format!("/cib/status/node_state[@id='{}']//lrm_rsc_op[{entry}]", place.uuid);
         self.delete_in_history(&place.uuid, xpath);
         let remote = (place.name != self.me.name).then_some(place.name.as_str());
+        let matches = |r: &Record| {
+            operation.as_ref().is_none_or(|(t, i)| r.operation.task == *t && r.operation.interval_ms == *i)
+        };
+        self.restart_failing(remote, |r| r.operation.resource == *resource && matches(r));
         if let Some(remembered) = self.lrm(remote).and_then(|lrm| lrm.remembered.get_mut(resource)) {
-            let matches = |r: &Record| {
-                operation.as_ref().is_none_or(|(t, i)| r.operation.task == *t && r.operation.interval_ms == *i)
-            };
             remembered.last_failure = remembered.last_failure.take().filter(|r| !matches(r));
         }
         let operation_key = format!("{resource}_clear_failcount_0");

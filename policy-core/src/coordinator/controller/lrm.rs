@@ -94,6 +94,22 @@ impl Controller {
         }
     }
 
+    /// Cancels the recurring operations whose failure was cleared although it lasts, and deletes their entries, so that
+    /// they are scheduled again. An executor reports only changes: the resource would count as healthy for ever.
+    pub(super) fn restart_failing(&mut self, remote: Option<&str>, is_cleared: impl Fn(&Record) -> bool) {
+        let Some(lrm) = self.lrm(remote) else { return };
+        let fails = |r: &&Record| r.operation.interval_ms > 0 && !r.is_pending() && !r.is_awaited() && r.is_failed();
+        let failing: Vec<Record> = lrm.operations.values().filter(fails).filter(|r| is_cleared(r)).cloned().collect();
+        for mut record in failing {
+            self.cancel_same(&record.operation);
+            self.delete_entry(remote, &record.operation.operation_key(), None);
+            record.report.op_status = op_status::CANCELLED;
+            if let Some(remembered) = self.lrm(remote).and_then(|l| l.remembered.get_mut(&record.operation.resource)) {
+                remembered.remember(&record);
+            }
+        }
+    }
+
     pub(super) fn cancel_all_recurring(&mut self) {
         self.cancel_where(None, |o| o.interval_ms > 0);
         for name in self.remote_lrms.keys().cloned().collect::<Vec<_>>() {

@@ -444,6 +444,8 @@ impl Member {
         let ring = self.ring.members();
         match self.lists.others.get(&from) {
             _ if ring.contains(&from) => true,
+            // Recovery needs the messages of the new members, and ignores those of other rings.
+            _ if self.ring.status().state == State::Recovery => true,
             None => ring.len() < 2 || self.lists.others.values().any(|other| other.word.is_none()),
             Some(other) => other.word.is_none() || other.apart.is_none() && self.lists.agree(self.lists.me, from),
         }
