@@ -8,6 +8,10 @@ use cib_core::cib::pairs;
 use cib_core::rules::parse_boolean;
 use cib_core::schema::{self, Invalid, UpgradeError};
 
+/// An option that a coordinator sets in its input. Pacemaker's rules place containers of bundles on guests, but never
+/// probe them there ([AC-9.3]), so that a replica runs twice once the guest's history is deleted.
+pub(super) const PROBE_NESTED: &str = "probe-containers-on-guests";
+
 /// Why a stored document cannot be scheduled.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -92,7 +96,10 @@ pub fn prepare_for(mut stored: Document, request: &ScheduleRequest, now: i64) ->
         stored.set_attr(root, "no-quorum-panic", "1");
     }
     stored.set_attr(root, "execution-date", &now.to_string());
-    force_watchdog(&mut stored, request.have_watchdog);
+    force_option(&mut stored, "have-watchdog", request.have_watchdog);
+    if stored.path(root, &["configuration", "resources", "bundle"]).is_some() {
+        force_option(&mut stored, PROBE_NESTED, true);
+    }
     for &(id, since) in &request.leaving {
         add_transient(&mut stored, &id.to_string(), "shutdown", &since.to_string());
     }
@@ -141,20 +148,19 @@ fn add_transient(doc: &mut Document, id: &str, name: &str, value: &str) {
     pairs::fill(doc, pair, &format!("status-{id}-{name}"), name, value);
 }
 
-fn force_watchdog(doc: &mut Document, value: bool) {
-    const NAME: &str = "have-watchdog";
+fn force_option(doc: &mut Document, name: &str, value: bool) {
     let value = if value { "true" } else { "false" };
     let Some(config) = doc.path(doc.root(), &["configuration", "crm_config"]) else { return };
     let sets: Vec<_> = doc.children_named(config, "cluster_property_set").collect();
     let pairs: Vec<_> = sets
         .iter()
         .flat_map(|&set| doc.children_named(set, "nvpair"))
-        .filter(|&pair| doc.attr(pair, "name") == Some(NAME))
+        .filter(|&pair| doc.attr(pair, "name") == Some(name))
         .collect();
     for &pair in &pairs {
         doc.set_attr(pair, "value", value);
     }
     if let (true, Some(&set)) = (pairs.is_empty(), sets.first()) {
-        pairs::append(doc, set, "cib-bootstrap-options-have-watchdog", NAME, value);
+        pairs::append(doc, set, &format!("cib-bootstrap-options-{name}"), name, value);
     }
 }

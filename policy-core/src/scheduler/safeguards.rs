@@ -130,11 +130,11 @@ impl Safeguards {
 /// model of `prepared` before any decision.
 ///
 /// The scheduler would restart a guest with active resources. Without its history, it connects and probes them. That is
-/// done only if the resulting plan probes each of them.
+/// done only if nothing has failed, and the resulting plan probes each of them.
 #[must_use]
 pub fn reconnect_guests(prepared: &Document, read: &Model, options: &Options) -> Option<Document> {
-    let is_closed = |c: ResourceIx| read[c].active.is_empty() && !read[c].is(ResourceFlags::FAILED);
-    let in_use = disconnected_guests(read).filter(|&node| !read[node].active.is_empty());
+    let is_closed = |c: ResourceIx| read[c].active.is_empty() && read.failed.iter().all(|failed| failed.resource != c);
+    let in_use = disconnected_guests(read).filter(|&node| !read[node].active.is_empty() && !has_failures(read, node));
     let mut guests: Vec<NodeIx> = in_use.filter(|&node| read[node].connection.is_some_and(is_closed)).collect();
     while !guests.is_empty() {
         let cib = without_histories(prepared, guests.iter().map(|&guest| read.node_name(guest)).collect())?;
@@ -148,6 +148,13 @@ pub fn reconnect_guests(prepared: &Document, read: &Model, options: &Options) ->
         }
     }
     None
+}
+
+/// Whether the history of a node has an unexpected result, other than that of a probe.
+fn has_failures(m: &Model, node: NodeIx) -> bool {
+    let entries = m[node].histories.iter().flat_map(|&history| m[history].entries()).map(|entry| &m[entry]);
+    let mut ended = entries.filter(|entry| entry.call_id >= 0);
+    ended.any(|entry| entry.rc != Some(entry.expected) && (entry.task != Some(Task::Monitor) || entry.interval_ms > 0))
 }
 
 /// The node and the resource of a probe.

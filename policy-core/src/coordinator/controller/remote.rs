@@ -75,7 +75,7 @@ impl Controller {
         self.take_report(Some(name), call, report);
     }
 
-    /// Ends all operations over a connection that is gone. Those that `fails` selects are reported as failed ([CT-6.1]).
+    /// Ends all operations over a closed connection. Those that `fails` selects are reported as failed ([CT-6.1]).
     pub(super) fn fail_remote_operations(&mut self, now: Duration, name: &str, fails: fn(&Record) -> bool) {
         let Some(lrm) = self.remote_lrms.get(name) else { return };
         let records: Vec<Record> = lrm.operations.values().cloned().collect();

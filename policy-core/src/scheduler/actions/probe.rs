@@ -6,7 +6,7 @@ use super::remote::{Connection, connection_state};
 use super::unfence;
 use crate::scheduler::collectives;
 use crate::scheduler::model::{
-    ActionFlags, Kind, Kinds, Model, NodeFlags, NodeIx, ProbeMode, ResourceFlags, ResourceIx, Role, Task,
+    ActionFlags, Kind, Kinds, Model, NodeFlags, NodeIx, NodeKind, ProbeMode, ResourceFlags, ResourceIx, Role, Task,
 };
 use crate::scheduler::ordering::order;
 
@@ -48,7 +48,13 @@ fn is_never_probed(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     let launches = || resource.launched.iter().any(|&c| m[c].is(ResourceFlags::REMOTE_CONNECTION));
     m[node].is_remote_type()
         && (resource.flags.any(ResourceFlags::FENCE_DEVICE | ResourceFlags::REMOTE_CONNECTION)
-            || (m[node].is_guest() && launches()))
+            || (m[node].is_guest() && launches() && !may_nest(m, r, node)))
+}
+
+/// Whether it is the container of a bundle that is allowed on this guest, and such containers are to be probed.
+fn may_nest(m: &Model, r: ResourceIx, guest: NodeIx) -> bool {
+    let is_allowed = |bundle: ResourceIx| m[bundle].table.score(guest).is_some_and(|score| !score.is_negative());
+    m.probes_nested && m[guest].kind == NodeKind::Guest && m[r].replica.is_some_and(|(bundle, _)| is_allowed(bundle))
 }
 
 /// Whether a primitive is probed on the node when its state there is not known.

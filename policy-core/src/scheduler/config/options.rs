@@ -76,6 +76,7 @@ pub(super) fn unpack(m: &mut Model) {
     }
     let values = look_up(m, &configured);
     store(m, &values);
+    m.probes_nested = Values(configured).is(m, crate::scheduler::prepare::PROBE_NESTED);
     set_health(m, &values);
     m.options.no_quorum_policy = quorum_policy(m, values.text(m, "no-quorum-policy").to_owned());
     if !m.quorate && m.options.no_quorum_policy != QuorumPolicy::Ignore {

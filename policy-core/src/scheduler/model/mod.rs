@@ -211,6 +211,8 @@ pub struct Model {
     pub unfencing: bool,
     /// Some remote, guest or bundle node exists.
     pub has_remote_nodes: bool,
+    /// Containers of bundles are probed on guests, too.
+    pub(crate) probes_nested: bool,
     /// Nodes in order of creation.
     pub nodes: Vec<Node>,
     /// Nodes in name order [PL-1.4].
@@ -321,6 +323,7 @@ impl Model {
             has_fence_device: false,
             unfencing: false,
             has_remote_nodes: false,
+            probes_nested: false,
             nodes: Vec::new(),
             node_order: Vec::new(),
             nodes_by_name: FxHashMap::default(),
