@@ -13,6 +13,7 @@ const STEP: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Countdown {
+    wait: Duration,
     /// What is left after the present step.
     left: Duration,
     running: bool,
@@ -21,17 +22,26 @@ pub(super) struct Countdown {
 }
 
 impl Fencer {
+    /// Whether the peers are up to date: not while a membership is being formed. No wait for a watchdog ends then,
+    /// because the others may have formed one with its target.
+    pub fn set_peers_settled(&mut self, settled: bool) {
+        self.peers_settled = settled;
+    }
+
     /// The operation succeeds when its target has surely not fed its watchdog for `wait`.
     pub(super) fn await_watchdog(&mut self, now: Duration, id: &OperationId, wait: Duration) {
         let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) else { return };
-        owned.watchdog = Some(Countdown { left: wait, running: false, was_away: false });
+        owned.watchdog = Some(Countdown { wait, left: wait, running: false, was_away: false });
         self.follow_target(now, id);
     }
 
-    /// The peers have changed.
-    pub(super) fn follow_targets(&mut self, now: Duration) {
+    /// The peers have changed. One that has `joined` may have given a target quorum until now.
+    pub(super) fn follow_targets(&mut self, now: Duration, joined: bool) {
         let owned = self.operations.iter().filter(|(_, operation)| operation.owned.is_some());
         for id in owned.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            if let Some(countdown) = self.countdown(&id).filter(|_| joined) {
+                countdown.left = countdown.wait;
+            }
             self.follow_target(now, &id);
         }
     }
@@ -59,7 +69,9 @@ impl Fencer {
 
     pub(super) fn count_down(&mut self, now: Duration, id: &OperationId) {
         self.disarm(id, |timer| matches!(timer, Timer::Watchdog(_)));
+        let least = if self.peers_settled { Duration::ZERO } else { 2 * STEP };
         let Some(countdown) = self.countdown(id) else { return };
+        countdown.left = countdown.left.max(least);
         let step = countdown.left.min(STEP);
         if step.is_zero() {
             return self.watchdog_fired(now, id);

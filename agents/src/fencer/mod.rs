@@ -116,6 +116,7 @@ pub struct Fencer {
     options: Options,
     rng: ChaCha8Rng,
     peers: SortedSet<String>,
+    peers_settled: bool,
     node_ids: SortedMap<u32, String>,
     attributes: BTreeMap<String, BTreeMap<String, String>>,
     watchdog: Option<Duration>,
@@ -152,6 +153,7 @@ impl Fencer {
             node_ids: SortedMap::new(),
             attributes: BTreeMap::new(),
             watchdog: None,
+            peers_settled: true,
             watchdog_nodes: None,
             devices: SortedMap::new(),
             agents: SortedMap::new(),
@@ -180,11 +182,11 @@ impl Fencer {
 
     /// The nodes whose fencers are active; this node counts whether named or not.
     pub fn handle_peers<'a>(&mut self, now: Duration, peers: impl IntoIterator<Item = &'a str>) {
-        self.peers = peers.into_iter().map(str::to_owned).collect();
+        let before = std::mem::replace(&mut self.peers, peers.into_iter().map(str::to_owned).collect());
         self.peers.insert(self.options.node.clone());
         self.relays_lost(now);
         self.owners_lost(now);
-        self.follow_targets(now);
+        self.follow_targets(now, self.peers.iter().any(|peer| !before.contains(peer)));
         let querying: Vec<_> =
             self.operations.iter().filter(|(_, o)| o.is_querying()).map(|(id, _)| id.clone()).collect();
         for id in querying {

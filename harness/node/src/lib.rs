@@ -249,6 +249,7 @@ impl Node {
     pub fn handle_datagram(&mut self, now: Duration, link: usize, from: SocketAddr, datagram: Bytes) {
         self.ring.member.handle_datagram(now, LinkIx(link as u8), from, datagram);
         self.pump_ring(now);
+        self.services.handle_ring_state(now, self.ring.is_settled());
     }
 
     /// An agent's run has ended.
@@ -262,6 +263,7 @@ impl Node {
         if self.ring.member.poll_timeout().is_some_and(|at| at <= now) {
             self.ring.member.handle_timeout(now);
         }
+        self.services.handle_ring_state(now, self.ring.is_settled());
         if !self.services.is_due(now) {
             return self.pump_ring(now);
         }

@@ -145,6 +145,12 @@ impl RingMember {
         self.tell(reports);
     }
 
+    /// Whether it is in a ring whose members have synchronised, so that its quorum is up to date.
+    pub fn is_settled(&self) -> bool {
+        let status = self.member.status();
+        status.ring.state == totem_core::ring::State::Operational && !status.synchronising
+    }
+
     /// How many messages of the services the ring has not taken yet.
     pub fn unsent(&self) -> usize {
         self.unsent.len()

@@ -109,7 +109,7 @@ pub struct Services {
     pub(super) changes: Option<VecDeque<CibNews>>,
     pub(super) alert_sentences: crate::journal::AlertSentences,
     pub(super) stays: fence::Stays,
-    pub(super) watchdogs: watchdog::Reported,
+    pub(super) watchdogs: watchdog::State,
     /// What may be active on this machine.
     pub(super) tracking: Tracking,
     /// What guardians say may be active on theirs.
@@ -189,7 +189,7 @@ impl Services {
             changes: None,
             alert_sentences: Default::default(),
             stays: fence::Stays::of(now),
-            watchdogs: watchdog::Reported::default(),
+            watchdogs: watchdog::State::default(),
             tracking: Tracking::default(),
             notices: Notices::default(),
             releases,

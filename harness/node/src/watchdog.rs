@@ -21,9 +21,13 @@ const STAY_DOWN: u8 = 100;
 /// The option's newer and older name.
 const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
 
-/// What was reported last, so as not to repeat it.
+/// What was reported last, so as not to repeat it, and how the ring was seen last.
 #[derive(Debug, Default)]
-pub(super) struct Reported {
+pub(super) struct State {
+    /// Since when the ring is being formed anew.
+    forming_since: Option<Duration>,
+    /// That has taken so long that the others may have formed one without this node.
+    quorum_expired: bool,
     refusal: Option<String>,
     /// The promise that is being written.
     promise: Option<Option<String>>,
@@ -61,8 +65,44 @@ impl Services {
         Some(self.config.watchdog? * 2)
     }
 
+    /// How long the last quorum counts while a ring is being formed, for a node whose watchdog has this `timeout`.
+    ///
+    /// A node that reaches only some members may never finish, and so never learn that it has no quorum. Those that
+    /// survive a fault have two consensus timeouts, and the time of a quorum device, before they would be reset.
+    fn quorum_lease(&self, timeout: Duration) -> Duration {
+        let consensus = self.config.totem.totem.timers.consensus;
+        let device = self.config.totem.quorum.device.as_ref().map_or(Duration::ZERO, |device| device.sync_timeout);
+        consensus.max((2 * consensus + Duration::from_secs(1)).saturating_sub(timeout)) + device
+    }
+
+    /// How long after a ring was formed without it a node with this promise is surely reset. Forming that ring took a
+    /// consensus timeout, and the node's lease began at most a token timeout into it.
+    fn surely_reset(&self, promise: Duration) -> Duration {
+        let timers = &self.config.totem.totem.timers;
+        timers
+            .token
+            .saturating_sub(timers.consensus)
+            .saturating_add(self.quorum_lease(promise / 2))
+            .saturating_add(promise)
+    }
+
+    /// Takes [`RingMember::is_settled`](super::RingMember::is_settled). With watchdog fencing, a driver that runs the
+    /// two apart calls this before [`handle_timeout`](Self::handle_timeout) and [`may_go_on`](Self::may_go_on).
+    pub fn handle_ring_state(&mut self, now: Duration, settled: bool) {
+        self.fencer.set_peers_settled(settled);
+        let since = (!settled).then(|| self.watchdogs.forming_since.unwrap_or(now));
+        self.watchdogs.forming_since = since;
+        self.watchdogs.quorum_expired =
+            since.zip(self.config.watchdog).is_some_and(|(since, timeout)| now >= since + self.quorum_lease(timeout));
+    }
+
     /// Tells the fencer which nodes count as reset and when, writes this node's own promise, and warns if the setting cannot work.
     pub(super) fn rely_on_watchdogs(&mut self, now: Duration) {
+        // Only the cluster can say that it has stopped relying on them.
+        let relies = self.relies_on_watchdogs();
+        if relies || (self.quorate && self.cib_is_synchronized()) {
+            self.tracking.set_watchdog_fencing(relies);
+        }
         let (setting, text) = self.watchdog_setting();
         let alone = self.config.totem.quorum.two_node;
         let refusal = match (setting, self.own_promise()) {
@@ -94,9 +134,11 @@ impl Services {
             Setting::Automatic => promised.iter().map(|(_, promise)| *promise).max(),
         };
         let within = |promise: Duration| wait.is_some_and(|wait| promise <= wait);
+        let longest = promised.iter().map(|(_, promise)| *promise).filter(|promise| within(*promise)).max();
         let nodes: BTreeSet<String> =
             promised.into_iter().filter(|(_, promise)| within(*promise)).map(|(name, _)| name).collect();
         self.fencer.set_watchdog_nodes(nodes);
+        let wait = wait.max(longest.map(|promise| self.surely_reset(promise)));
         self.fencer.set_watchdog(now, wait);
     }
 
@@ -150,13 +192,15 @@ impl Services {
 
     /// Whether to feed the watchdog of this machine. Not if others may count it as reset while it still runs something of the cluster.
     pub fn may_go_on(&self) -> bool {
-        self.quorate || !self.relies_on_watchdogs() || (self.tracking.is_empty() && !self.executor.may_hold_something())
+        (self.quorate && !self.watchdogs.quorum_expired)
+            || !self.tracking.watchdog_fencing
+            || (self.tracking.is_empty() && !self.executor.may_hold_something())
     }
 
     /// Whether a node that ends with this exit code may stop its watchdog.
     #[doc(hidden)]
     pub fn may_disarm_watchdog(&self, code: u8) -> bool {
-        code == 0 && (!self.relies_on_watchdogs() || (self.may_go_on() && self.farewell(code) == Farewell::Left))
+        code == 0 && (!self.tracking.watchdog_fencing || (self.may_go_on() && self.farewell(code) == Farewell::Left))
     }
 
     /// If the driver only ends the node, its guardian stops the resources, and its watchdog resets the machine.

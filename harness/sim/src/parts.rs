@@ -152,6 +152,7 @@ impl Simulation {
         if ring.member().poll_timeout().is_some_and(|due| due <= local) {
             ring.member().handle_timeout(local);
         }
+        services.handle_ring_state(local, ring.is_settled());
         services.handle_timeout(local);
         self.feed_watchdog(at);
         self.go_on(at);

@@ -145,7 +145,7 @@ impl Simulation {
         let Some(node) = host.node.as_mut().filter(|_| supervisor.guarded || supervisor.watchdog.is_some()) else {
             return;
         };
-        node.parts().1.supervise(std::mem::take(&mut supervisor.told).resources().collect(), true);
+        node.parts().1.supervise(&std::mem::take(&mut supervisor.told), true);
         let others = supervisor.guardians.keys().copied().filter(|guardian| Some(*guardian) != supervisor.connected);
         for guardian in others.collect::<Vec<_>>() {
             self.with_guardian(at, guardian, Guardian::handle_replacement);

@@ -1,4 +1,5 @@
-//! What a node tells its guardian. Both run the same release.
+//! What a node tells its guardian. Both run the same release, but [recorded](Message::is_recorded) messages are a
+//! stored format.
 
 use agents::standard::{AgentName, Parameters, RunId};
 use serde::{Deserialize, Serialize};
@@ -48,6 +49,8 @@ pub enum Message {
     Joined,
     /// The configuration has changed.
     Configured(Configuration),
+    /// Whether the cluster relies on watchdogs. The stored CIB may be too old to tell, if the disk is full.
+    WatchdogFencing(bool),
     /// This resource may be active.
     Active(String, Resource),
     /// This resource is stopped.
@@ -67,11 +70,19 @@ pub enum Message {
     Ends(Farewell),
 }
 
+impl Message {
+    /// Whether the next process of the node needs it.
+    pub fn is_recorded(&self) -> bool {
+        matches!(self, Message::Active(..) | Message::Inactive(_) | Message::WatchdogFencing(_))
+    }
+}
+
 /// The sum of a node's messages.
 #[derive(Clone, Debug, Default)]
 pub struct NodeState {
     pub(super) serving: bool,
     pub(super) joined: bool,
+    pub(super) watchdog_fencing: bool,
     pub(super) configuration: Option<Configuration>,
     pub(super) resources: SortedMap<String, Resource>,
     /// Process id and timeout of each agent.
@@ -84,6 +95,7 @@ impl NodeState {
     pub fn apply(&mut self, message: Message) {
         match message {
             Message::Serving => self.serving = true,
+            Message::WatchdogFencing(on) => self.watchdog_fencing = on,
             Message::Joined => self.joined = true,
             Message::Configured(configuration) => self.configuration = Some(configuration),
             Message::Active(name, resource) => _ = self.resources.insert(name, resource),
@@ -99,6 +111,7 @@ impl NodeState {
         let mut all = Vec::new();
         all.extend(self.serving.then_some(Message::Serving));
         all.extend(self.joined.then_some(Message::Joined));
+        all.extend(self.watchdog_fencing.then_some(Message::WatchdogFencing(true)));
         all.extend(self.configuration.clone().map(Message::Configured));
         all.extend(self.resources().map(|(name, resource)| Message::Active(name, resource)));
         for (&run, &(process, timeout_ms)) in &self.agents {

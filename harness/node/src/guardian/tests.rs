@@ -159,3 +159,9 @@ fn a_replayed_notice_does_not_renew_the_lease() {
     assert!(!received.take(CRASH, sent[0].clone()) && !received.take(CRASH, sent[1].clone()));
     assert_eq!(received.poll_timeout(), lease);
 }
+
+#[test]
+fn notices_name_resources_by_fnv_1a() {
+    let notice = notices(&crash(guarding("", &["a"]), "")).remove(0);
+    assert_eq!(serde_json::to_value(notice).unwrap()["resources"][0], 0xe40c_292c_u32);
+}

@@ -3,7 +3,7 @@
 //! The executor does not know enough for that. It forgets a resource in a cleanup, and all of them when the node's
 //! process ends.
 
-use super::{Configuration, Farewell, Message, Notice, Resource};
+use super::{Configuration, Farewell, Message, NodeState, Notice, Resource};
 use crate::Services;
 use agents::executor::Report;
 use agents::standard::{Call, ExecutionStatus, ExitStatus, Standard};
@@ -41,6 +41,8 @@ pub(crate) struct Tracking {
     /// Set if the driver wants messages.
     messages: Option<VecDeque<Message>>,
     told_joined: bool,
+    /// As last told, perhaps by an earlier process.
+    pub(crate) watchdog_fencing: bool,
     /// Whether the guardian has the present configuration.
     pub(crate) told_configuration: bool,
 }
@@ -48,6 +50,12 @@ pub(crate) struct Tracking {
 impl Tracking {
     pub(crate) fn is_empty(&self) -> bool {
         self.resources.is_empty() && !self.incomplete
+    }
+
+    pub(crate) fn set_watchdog_fencing(&mut self, on: bool) {
+        if std::mem::replace(&mut self.watchdog_fencing, on) != on {
+            self.say(|| Message::WatchdogFencing(on));
+        }
     }
 
     /// An agent is about to run.
@@ -103,12 +111,14 @@ impl Tracking {
 impl Services {
     /// From here on there are [messages](Self::poll_guardian) for a guardian. Call this before any other input.
     ///
-    /// `inherited` are the resources that an earlier process of this node has left since the machine booted. Unless
-    /// that list is `complete`, anything may be active.
-    pub fn supervise(&mut self, inherited: Vec<(String, Resource)>, complete: bool) {
+    /// `inherited` is what an earlier process of this node has left since the machine booted. Unless
+    /// that is `complete`, anything may be active.
+    pub fn supervise(&mut self, inherited: &NodeState, complete: bool) {
         self.tracking.messages = Some(VecDeque::from([Message::Serving]));
         self.tracking.incomplete = !complete;
-        for (name, resource) in inherited {
+        let stored = std::mem::take(&mut self.tracking.watchdog_fencing);
+        self.tracking.set_watchdog_fencing(stored || inherited.watchdog_fencing);
+        for (name, resource) in inherited.resources() {
             self.tracking.set(&name, resource);
             self.tracking.unprobed.insert(name);
         }
