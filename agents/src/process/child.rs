@@ -22,27 +22,33 @@ use tokio::process::{Child, Command};
 /// How long to read output after the end of its process: a leftover child may hold the pipes open for ever.
 const TRAIL: Duration = Duration::from_millis(200);
 /// How long to wait before trying again to start a program for which the machine had no room.
-const PAUSE: Duration = Duration::from_millis(500);
+pub(super) const PAUSE: Duration = Duration::from_millis(500);
 /// The longest string that Linux passes to a program: execve(2), "Limits on size of arguments and environment".
 const LONGEST: usize = 131_072;
 const ENOEXEC: i32 = 8;
 
-pub(super) async fn run(call: &Call, program: &Path, it: Invocation, places: &Arc<Places>, living: &Living) -> Exit {
+pub(super) async fn run(
+    call: &Call,
+    program: &Path,
+    it: Invocation,
+    places: &Arc<Places>,
+    living: &Living,
+    processes: Option<&super::Processes>,
+) -> Exit {
     let it = Arc::new(it);
     let mut child = loop {
         match begin(call, program, &it, places).await {
             Err(exit) => return exit,
             Ok(Ok(child)) => break child,
-            // The shortage will pass; the caller's timeout ends the wait.
-            Ok(Err(error)) if is_short_of_something(&error) && is_awaited(living, call.run) => {
-                tokio::time::sleep(PAUSE).await;
-            }
+            Ok(Err(error)) if may_retry(&error, living, call.run) => tokio::time::sleep(PAUSE).await,
             Ok(Err(error)) => return not_started(call, program, &it, &error),
         }
     };
     // The entry is removed as soon as this task has reaped the process, so a kill hits this run's own group.
     if let Some(pid) = child.id().and_then(|pid| i32::try_from(pid).ok()) {
         born(living, call.run, pid);
+        // An error means that the driver is gone.
+        let _ = processes.map(|processes| processes.send((call.run, pid.unsigned_abs())));
     }
     if let (Some(mut stdin), Some(text)) = (child.stdin.take(), it.stdin.clone()) {
         tokio::spawn(async move {
@@ -135,6 +141,11 @@ fn start(program: &Path, it: &Invocation, places: &Places, user: Option<&User>) 
         }
         result => result,
     }
+}
+
+/// A shortage will pass; the caller's timeout ends the wait.
+pub(super) fn may_retry(error: &io::Error, living: &Living, run: RunId) -> bool {
+    is_short_of_something(error) && is_awaited(living, run)
 }
 
 /// Memory, processes or open files have run out for the moment, or the file is being written.

@@ -51,6 +51,9 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 /// The runs that were started and have not ended.
 type Living = Arc<Mutex<SortedMap<RunId, Life>>>;
 
+/// Takes the process id of each run.
+type Processes = UnboundedSender<(RunId, u32)>;
+
 /// How far a run has got.
 #[derive(Debug, Clone, Copy)]
 enum Life {
@@ -68,6 +71,7 @@ pub struct Runner {
     places: Arc<Places>,
     living: Living,
     ends: UnboundedSender<(RunId, Exit)>,
+    processes: Option<Processes>,
     #[cfg(feature = "systemd")]
     units: Arc<systemd::Units>,
 }
@@ -82,27 +86,34 @@ impl Runner {
             places: Arc::new(places),
             living: Living::default(),
             ends,
+            processes: None,
             #[cfg(feature = "systemd")]
             units,
         };
         (runner, received)
     }
 
+    /// A channel for the process id of each later run that has a process. That process leads a group of its own.
+    #[doc(hidden)]
+    pub fn report_processes(&mut self) -> UnboundedReceiver<(RunId, u32)> {
+        let (processes, received) = unbounded_channel();
+        self.processes = Some(processes);
+        received
+    }
+
     /// Starts a run. Its end comes from the channel, even if it cannot be started.
     pub fn start(&mut self, call: &Call) {
         let (call, places) = (call.clone(), self.places.clone());
-        let (living, ends) = (self.living.clone(), self.ends.clone());
+        let (living, ends, processes) = (self.living.clone(), self.ends.clone(), self.processes.clone());
         lock(&living).insert(call.run, Life::Coming);
         #[cfg(feature = "systemd")]
         let units = self.units.clone();
         tokio::spawn(async move {
             let run = call.run;
-            #[cfg(feature = "systemd")]
-            let asked = call.clone();
-            let here = places.clone();
-            let prepared = apart::apart(move || prepare(call, &here), drop).await;
-            let exit = match prepared.unwrap_or_else(|error| Prepared::Ended(child::refused(&error))) {
-                Prepared::Process(call, program, it) => child::run(&call, &program, it, &places, &living).await,
+            let exit = match prepare_apart(&call, &places, &living).await {
+                Prepared::Process(call, program, it) => {
+                    child::run(&call, &program, it, &places, &living, processes.as_ref()).await
+                }
                 #[cfg(feature = "systemd")]
                 Prepared::Unit(call) => units.perform(&call).await,
                 #[cfg(not(feature = "systemd"))]
@@ -110,9 +121,9 @@ impl Runner {
                 // There may be no init script because the service is a unit, which only the service manager knows.
                 #[cfg(feature = "systemd")]
                 Prepared::Missing(_)
-                    if asked.agent.standard == Standard::Service && units.exists(&asked.agent.type_name).await =>
+                    if call.agent.standard == Standard::Service && units.exists(&call.agent.type_name).await =>
                 {
-                    units.perform(&asked).await
+                    units.perform(&call).await
                 }
                 Prepared::Missing(file) => Exit::missing(file),
                 Prepared::Ended(exit) => exit,
@@ -175,6 +186,18 @@ enum Prepared {
     Ended(Exit),
 }
 
+/// Prepares a call in a thread of its own, as soon as the system has room for one.
+async fn prepare_apart(call: &Call, places: &Arc<Places>, living: &Living) -> Prepared {
+    loop {
+        let (copy, places) = (call.clone(), places.clone());
+        match apart::apart(move || prepare(copy, &places), drop).await {
+            Ok(prepared) => return prepared,
+            Err(error) if child::may_retry(&error, living, call.run) => tokio::time::sleep(child::PAUSE).await,
+            Err(error) => return Prepared::Ended(child::refused(&error)),
+        }
+    }
+}
+
 /// Finds a call's agent, and what it is called with.
 fn prepare(mut call: Call, places: &Places) -> Prepared {
     let program = match places.find(&call.agent) {
@@ -208,7 +231,7 @@ async fn run_program(call: &Call, program: &Path, it: Invocation, places: &Place
     let living = Living::default();
     lock(&living).insert(call.run, Life::Coming);
     let places = Arc::new(places.clone());
-    let running = child::run(call, program, it, &places, &living);
+    let running = child::run(call, program, it, &places, &living, None);
     tokio::pin!(running);
     tokio::select! {
         exit = &mut running => return exit,

@@ -77,7 +77,10 @@ impl Units {
             Some(address) => connection::Builder::address(address.as_str()),
             None => connection::Builder::system(),
         };
-        let bus = Bus::new(bus::within(limit, builder.build()).await?, limit);
+        // A task of its own, because tokio panics if the connection needs a thread and the system gives none.
+        let connecting = tokio::spawn(bus::within(limit, builder.build()));
+        let connection = connecting.await.map_err(|error| zbus::Error::from(std::io::Error::from(error)))??;
+        let bus = Bus::new(connection, limit);
         bus.subscribe().await?;
         *held = Some(bus.connection());
         Ok(bus)

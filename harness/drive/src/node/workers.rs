@@ -2,13 +2,12 @@
 
 use super::Disk;
 use crate::priority;
-use crate::threads;
+use crate::threads::{self, Job};
 use harness_node::{Done, Persist, Work};
 use std::collections::VecDeque;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc;
-use std::thread;
 use tokio::sync::mpsc as to_runtime;
 
 /// The most computations that run at the same time.
@@ -68,16 +67,25 @@ impl Writer {
 
 /// Computations, each in a thread of its own, a few at a time.
 pub(super) struct Workers {
-    waiting: VecDeque<Box<dyn FnOnce() + Send>>,
+    waiting: VecDeque<Job>,
+    /// A thread that takes those for which the system gives no new one.
+    reserve: mpsc::Sender<Job>,
     going: usize,
     ended: to_runtime::UnboundedSender<Option<Done>>,
     ends: to_runtime::UnboundedReceiver<Option<Done>>,
 }
 
 impl Workers {
-    pub(super) fn new() -> Workers {
+    /// # Errors
+    /// The thread cannot be made.
+    pub(super) fn start() -> io::Result<Workers> {
+        let (reserve, jobs) = mpsc::channel::<Job>();
+        threads::spawn("worker", move || {
+            priority::ordinary();
+            jobs.into_iter().for_each(|job| job());
+        })?;
         let (ended, ends) = to_runtime::unbounded_channel();
-        Workers { waiting: VecDeque::new(), going: 0, ended, ends }
+        Ok(Workers { waiting: VecDeque::new(), reserve, going: 0, ended, ends })
     }
 
     /// Starts a computation. [`next`](Workers::next) has the result.
@@ -100,7 +108,7 @@ impl Workers {
         }));
     }
 
-    fn begin(&mut self, act: Box<dyn FnOnce() + Send>) {
+    fn begin(&mut self, act: Job) {
         self.waiting.push_back(act);
         self.go_on();
     }
@@ -110,10 +118,14 @@ impl Workers {
             && let Some(act) = self.waiting.pop_front()
         {
             self.going += 1;
-            thread::spawn(|| {
+            let job = Box::new(|| {
                 priority::ordinary();
                 act();
             });
+            if let Err(job) = threads::try_spawn("worker", job) {
+                // That thread ends only with this value.
+                let _ = self.reserve.send(job);
+            }
         }
     }
 
