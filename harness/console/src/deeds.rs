@@ -105,7 +105,9 @@ fn finish(live: &Live, before: &Document, after: &Document, orders: Vec<Request>
 /// Nothing was changed, and why.
 pub(super) fn make(deed: &Arc<Deed>, draft: Draft, before: Document, live: Live) -> Result<(), NotMade> {
     let (same, after) = (deed.clone(), draft.after.clone());
-    std::thread::spawn(move || same.foreseen.set(foresee(&same.before, &after).unwrap_or_default()));
+    harness_drive::threads::spawn_or_run("forecast", move || {
+        _ = same.foreseen.set(foresee(&same.before, &after).unwrap_or_default())
+    });
     if draft.halts.is_empty() {
         let sent = finish(&live, &before, &draft.after, draft.orders)?;
         deed.sent.get_or_init(|| Ok(sent));
@@ -114,7 +116,7 @@ pub(super) fn make(deed: &Arc<Deed>, draft: Draft, before: Document, live: Live)
     let halted = draft.halted(&before);
     write(&live, &before, &halted)?;
     let deed = deed.clone();
-    std::thread::spawn(move || {
+    harness_drive::threads::spawn_or_run("change", move || {
         let sent = match await_stop(&live, &draft.halts) {
             true => finish(&live, &halted, &draft.after, draft.orders),
             false => write(&live, &halted, &before).and(Err(NotMade::Runs)),

@@ -172,9 +172,9 @@ impl Journal {
             let place = known.places.entry(node.clone()).or_insert(Place { since: now - FIRST, ..Place::default() });
             let (journal, live, node) = (self.clone(), live.clone(), node.clone());
             if !place.older && place.since > from && place.heard.is_some() && place.trouble.is_none() {
-                place.older = true;
                 let (journal, live, node, since) = (journal.clone(), live.clone(), node.clone(), place.since);
-                std::thread::spawn(move || journal.read_older(&live, &node, from, since));
+                let read = move || journal.read_older(&live, &node, from, since);
+                place.older = harness_drive::threads::spawn("journal", read).is_ok();
             }
             if !place.newer && place.heard.is_none_or(|at| at.elapsed() > RHYTHM) {
                 let is_fresh = place.trouble.is_none() && place.heard.is_some_and(|at| at.elapsed() < STALE);
@@ -183,8 +183,8 @@ impl Journal {
                     Some((_, number)) if is_fresh => events.after(number),
                     last => events.between(Some(last.map_or(place.since, |(time, _)| time)), None),
                 };
-                place.newer = true;
-                std::thread::spawn(move || journal.read_newer(&live, &node, question));
+                let read = move || journal.read_newer(&live, &node, question);
+                place.newer = harness_drive::threads::spawn("journal", read).is_ok();
             }
         }
         online

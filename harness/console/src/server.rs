@@ -107,7 +107,7 @@ async fn answer(
     let reply = match read(request).await {
         Ok(asked) => {
             let asked = Asked { peer: Some(peer), ..asked };
-            let answered = tokio::task::spawn_blocking(move || site.answer(&asked)).await;
+            let answered = harness_drive::threads::blocking("page", move || site.answer(&asked)).await;
             answered
                 .unwrap_or_else(|_| Reply::text(500, "This page could not be made. The console's terminal says why.\n"))
         }

@@ -88,7 +88,9 @@ impl Watch {
         };
         let shared = Arc::new(Shared { seen: Mutex::new(seen), turn: Condvar::new() });
         let watch = Watch { shared: shared.clone(), source: source.clone() };
-        std::thread::spawn(move || run(&shared, &*source, after_look));
+        if let Err(error) = harness_drive::threads::spawn("watch", move || run(&shared, &*source, after_look)) {
+            watch.shared.seen().trouble = Some(format!("no thread can be started: {error}. Start the console again"));
+        }
         watch
     }
 

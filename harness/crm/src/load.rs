@@ -163,9 +163,10 @@ pub(super) fn filter(session: &mut Session, arguments: &[String]) -> bool {
     let filtered = child.and_then(|mut child| {
         let mut input = child.stdin.take();
         let given = text.clone();
-        let writer = std::thread::spawn(move || input.as_mut().map(|input| input.write_all(given.as_bytes())));
+        let writer =
+            std::thread::Builder::new().spawn(move || input.as_mut().map(|input| input.write_all(given.as_bytes())));
         let output = child.wait_with_output();
-        let _ = writer.join();
+        let _ = writer?.join();
         output
     });
     match filtered {

@@ -135,7 +135,7 @@ async fn greeted(stream: TcpStream, key: Key) -> Result<(Vec<u8>, Other), Handsh
 /// A text for the administrator.
 pub async fn follow(code: &Code, port: u16, hello: &[u8]) -> Result<Other, String> {
     let host = &code.host;
-    let reached = timeout(PATIENCE, TcpStream::connect((host.as_str(), port))).await;
+    let reached = timeout(PATIENCE, crate::threads::connect(host.clone(), port)).await;
     let stream = reached.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|error| {
         format!("{host}, TCP port {port}: {error}. A code is valid for a few minutes and only once; or a firewall may block the connection")
     })?;

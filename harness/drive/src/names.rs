@@ -20,8 +20,10 @@ fn look_up(host: &mut Host, names: &[String]) {
             (name, 0).to_socket_addrs().map_or_else(|_| Vec::new(), |found| found.map(|found| found.ip()).collect())
         };
         let found: Vec<Vec<IpAddr>> = thread::scope(|scope| {
-            let asked: Vec<_> = some.iter().map(|name| scope.spawn(move || addresses(name))).collect();
-            asked.into_iter().map(|asked| asked.join().unwrap_or_default()).collect()
+            let ask = |name| thread::Builder::new().spawn_scoped(scope, move || addresses(name)).map_err(|_| name);
+            let asked: Vec<_> = some.iter().map(String::as_str).map(ask).collect();
+            // Names for which the system gave no thread are looked up here.
+            asked.into_iter().map(|asked| asked.map_or_else(addresses, |it| it.join().unwrap_or_default())).collect()
         });
         host.resolved.extend(some.iter().cloned().zip(found));
     }

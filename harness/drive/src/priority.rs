@@ -50,7 +50,9 @@ pub fn of_process(config: &Config) -> Option<String> {
         (None, _) => {}
     }
     // The ring's thread starts later and cannot write to the log. So another one tries the same first.
-    let refused = thread::scope(|scope| scope.spawn(|| of_ring(config)).join().unwrap_or_default());
+    let refused = thread::scope(|scope| {
+        thread::Builder::new().spawn_scoped(scope, || of_ring(config)).ok()?.join().unwrap_or_default()
+    });
     let locked =
         settings.round_robin.map(|_| mlockall(MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT));
     match (refused, locked) {

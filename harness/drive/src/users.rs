@@ -84,7 +84,7 @@ pub(super) async fn guest(tool: &UnixStream, ring: &RingUsers) -> io::Result<Gue
     let peer = tool.peer_cred()?;
     let (uid, gid) = (Uid::from_raw(peer.uid()), Gid::from_raw(peer.gid()));
     let ring = ring.clone();
-    Ok(tokio::task::spawn_blocking(move || known(uid, gid, &ring)).await?)
+    crate::threads::blocking("user look-up", move || known(uid, gid, &ring)).await
 }
 
 fn known(uid: Uid, gid: Gid, ring: &RingUsers) -> Guest {

@@ -216,7 +216,7 @@ impl Fleet {
         let name = Arc::from(config.name.as_str());
         // Files are read and sockets opened, which may take a moment.
         let start = move || home.map_or_else(|| watcher::open(&config), |home| open(&config, home));
-        let line = tokio::task::spawn_blocking(start).await.map_err(io::Error::other)??;
+        let line = harness_drive::threads::blocking("fleet-start", start).await??;
         Ok(Fleet { line: Arc::new(line), name })
     }
 

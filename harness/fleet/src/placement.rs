@@ -95,8 +95,8 @@ impl Placement {
         config.ports = plan.ports;
         config.initial_cib = Some(cib.write());
         let log = self.config.log.clone();
-        let node = tokio::task::spawn_blocking(move || Embedded::open(config, directory)).await;
-        let node = node.map_err(io::Error::other)??.agents(self.agents).log(move |line| log(&line.to_string()));
+        let node = harness_drive::threads::blocking("fleet-start", move || Embedded::open(config, directory)).await;
+        let node = node??.agents(self.agents).log(move |line| log(&line.to_string()));
         let handle = node.handle();
         let (stop, stopped) = oneshot::channel::<()>();
         // Dropped, it stops too.

@@ -71,7 +71,8 @@ impl Endpoint {
             return Ok(vec![address]);
         }
         let (resolver, host) = (config.resolver.clone(), self.host.clone());
-        let found = tokio::task::spawn_blocking(move || resolver(&host)).await.map_err(|panic| panic.to_string())?;
+        let found = harness_drive::threads::blocking("name look-up", move || resolver(&host)).await;
+        let found = found.map_err(|error| error.to_string())?;
         let mut found = found.map_err(|error| error.to_string())?;
         found.arrange();
         found.dedup();

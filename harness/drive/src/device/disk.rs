@@ -4,7 +4,6 @@ use std::fs::{File, OpenOptions};
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::thread;
 
 use totem_core::quorum::{DeviceInput, SLOT_BYTES, Slot};
 
@@ -20,7 +19,7 @@ impl Worker {
     pub(super) fn start(path: String, positions: (usize, usize), reporter: Reporter) -> io::Result<Worker> {
         let disk = open(&path).map_err(|e| io::Error::new(e.kind(), format!("{path}: {e}")))?;
         let (slots, received) = sync_channel(1);
-        thread::spawn(move || serve(&disk, positions, &received, &reporter));
+        crate::threads::spawn("quorum disk", move || serve(&disk, positions, &received, &reporter))?;
         Ok(Worker { slots })
     }
 
@@ -32,6 +31,11 @@ impl Worker {
 
 /// Opens the disk without this machine's cache, since other machines read and write it, too.
 fn open(path: &str) -> io::Result<File> {
+    // What a write to a missing device leaves behind. No other node sees it, so each would get the disk's vote.
+    let real = std::fs::canonicalize(path)?;
+    if real.is_file() && real.starts_with("/dev") && !real.starts_with("/dev/shm") {
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "this is an ordinary file, not a shared device"));
+    }
     let direct = nix::libc::O_SYNC | nix::libc::O_DIRECT;
     let mut options = OpenOptions::new();
     options.read(true).write(true);

@@ -22,7 +22,6 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread;
 use std::time::Duration;
 
 use crate::certificates::{self, DAY, OF_NODE, Summary};
@@ -340,10 +339,11 @@ impl DeviceDriver {
                     let reporter = self.reporter.clone();
                     // The device gives up at its timeout, so the result must be there earlier.
                     let patience = timeout.mul_f64(0.9);
-                    thread::spawn(move || {
+                    let started = crate::threads::spawn("quorum ping", move || {
                         let answered = ping::ask(&targets, patience).unwrap_or_default();
                         reporter.tell(News::Device(DeviceInput::Reachable(answered)));
                     });
+                    self.log.extend(started.err().map(|error| format!("cannot ping: {error}")));
                 }
             }
             DeviceOutput::WriteSlot(slot) => {
@@ -358,7 +358,7 @@ impl DeviceDriver {
     fn connect(&self) {
         let DeviceModel::Net(net) = &self.settings.model else { return };
         let (net, reporter, wish) = (net.clone(), self.reporter.clone(), self.tls);
-        thread::spawn(move || {
+        let started = crate::threads::spawn("arbiter", move || {
             priority::ordinary();
             let opened = connect(&net).and_then(|socket| {
                 socket.set_read_timeout(Some(net.connect_timeout))?;
@@ -367,13 +367,17 @@ impl DeviceDriver {
             });
             reporter.tell(News::Connected(opened));
         });
+        if let Err(error) = started {
+            self.reporter.tell(News::Connected(Err(error)));
+        }
     }
 
     /// A connection outlasts its certificates, so only a new one shows which are in force.
     fn review_certificates(&self) {
         let DeviceModel::Net(net) = &self.settings.model else { return };
         let (net, reporter) = (net.clone(), self.reporter.clone());
-        thread::spawn(move || {
+        // Without a thread they are looked at the next time.
+        let _ = crate::threads::spawn("certificates", move || {
             priority::ordinary();
             let folder = Path::new(OF_NODE);
             let found = connect(&net).and_then(|socket| try_arbiter(socket, &net.cluster, folder));
@@ -398,11 +402,15 @@ impl DeviceDriver {
         }
         let limit = if in_round { *sync_timeout } else { *timeout };
         let (commands, reporter) = (commands.clone(), self.reporter.clone());
-        thread::spawn(move || {
+        let started = crate::threads::spawn("heuristics", move || {
             priority::ordinary();
             let passed = checks::run(&commands, limit);
             reporter.tell(News::Device(DeviceInput::Checked(passed)));
         });
+        if let Err(error) = started {
+            self.log.push(format!("cannot run the heuristics: {error}"));
+            self.reporter.tell(News::Device(DeviceInput::Checked(false)));
+        }
     }
 }
 

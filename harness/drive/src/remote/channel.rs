@@ -111,8 +111,8 @@ impl Key {
             Held::Secret(secret) => Ok(*secret),
             Held::File(path) => {
                 let (name, path) = (path.display().to_string(), path.clone());
-                let gone = |_| KeyError::File { path: name, error: io::Error::other("it could not be read") };
-                tokio::task::spawn_blocking(move || read(&path)).await.map_err(gone)?
+                let gone = |error| KeyError::File { path: name, error };
+                crate::threads::blocking("key file", move || read(&path)).await.map_err(gone)?
             }
         }
     }

@@ -12,7 +12,6 @@ use sorted_runs::SortedMap;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::AbortHandle;
 
@@ -160,7 +159,7 @@ async fn life(
         line.tell_why(RemoteEvent::Refused { bad_key: true }, Some(note))
     };
     let Some(key) = key else { return refused("this node has no key for remote hosts").await };
-    let attempt = async { channel::connect(TcpStream::connect((address, port)).await?, &key).await };
+    let attempt = async { channel::connect(crate::threads::connect(address, port).await?, &key).await };
     let (sender, receiver) = match tokio::time::timeout(ATTEMPT, attempt).await {
         Ok(Ok(halves)) => halves,
         Ok(Err(HandshakeError::OtherKey)) => return refused("it has a different key than this node").await,

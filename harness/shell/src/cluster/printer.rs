@@ -2,9 +2,9 @@
 //! reads.
 
 use harness_drive::priority;
+use harness_drive::threads::{self, Job};
 use std::io::{self, Write};
 use std::sync::mpsc::{self, Receiver, SyncSender, TrySendError};
-use std::thread;
 use std::time::Duration;
 
 /// The most lines that wait.
@@ -17,6 +17,8 @@ pub(crate) struct Printer {
     /// How many lines were dropped since the last one that was accepted.
     lost: usize,
     ended: Receiver<()>,
+    /// The work of the thread, as long as the system gives none. Lines wait meanwhile.
+    unstarted: Option<Job>,
 }
 
 impl Printer {
@@ -29,7 +31,7 @@ impl Printer {
     pub(crate) fn to(mut out: impl Write + Send + 'static) -> Printer {
         let (lines, waiting) = mpsc::sync_channel::<String>(WAITING);
         let (end, ended) = mpsc::channel();
-        thread::spawn(move || {
+        let job = Box::new(move || {
             priority::ordinary();
             for line in waiting {
                 // It is no reason to end the node if nobody reads.
@@ -37,11 +39,12 @@ impl Printer {
             }
             drop(end);
         });
-        Printer { lines: Some(lines), lost: 0, ended }
+        Printer { lines: Some(lines), lost: 0, ended, unstarted: threads::try_spawn("log", job).err() }
     }
 
     /// Prints a line. If too many wait, the line is dropped and counted.
     pub(crate) fn print(&mut self, line: &str) {
+        self.unstarted = self.unstarted.take().and_then(|job| threads::try_spawn("log", job).err());
         let Some(lines) = &self.lines else { return };
         let text = match self.lost {
             0 => format!("{line}\n"),
@@ -57,6 +60,7 @@ impl Printer {
 impl Drop for Printer {
     fn drop(&mut self) {
         self.lines = None;
+        self.unstarted.take().into_iter().for_each(|job| job());
         // Waits for the end of the thread.
         let _ = self.ended.recv_timeout(PATIENCE);
     }
@@ -66,6 +70,7 @@ impl Drop for Printer {
 mod tests {
     use super::*;
     use std::sync::{Arc, Mutex};
+    use std::thread;
 
     /// Blocks until its gate is opened.
     struct Slow(Receiver<()>, Arc<Mutex<String>>);

@@ -81,7 +81,7 @@ fn serve(at: SocketAddr, counts: Counts) -> io::Result<()> {
         }
         busy.fetch_add(1, Ordering::Relaxed);
         let (counts, busy) = (counts.clone(), busy.clone());
-        std::thread::spawn(move || {
+        harness_drive::threads::spawn_or_run("metrics", move || {
             // An error means that the client has gone.
             let _ = answer(stream, || counts.lock().unwrap_or_else(PoisonError::into_inner).text());
             busy.fetch_sub(1, Ordering::Relaxed);

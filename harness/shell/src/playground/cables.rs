@@ -26,7 +26,7 @@ impl Cables {
             let far = Arc::new(UdpSocket::bind(plan.ring(other, one))?);
             for (from, to, entry, exit) in [(one, other, near.clone(), far.clone()), (other, one, far, near)] {
                 let (cables, source, target) = (cables.clone(), plan.ring(from, from), plan.ring(to, to));
-                std::thread::spawn(move || {
+                harness_drive::threads::spawn("cable", move || {
                     let mut room = vec![0; LONGEST];
                     loop {
                         // What gets lost is sent again by those who miss it.
@@ -38,7 +38,7 @@ impl Cables {
                             let _ = exit.send_to(&room[..length], target);
                         }
                     }
-                });
+                })?;
             }
         }
         Ok(cables)

@@ -54,16 +54,15 @@ pub(super) fn run(seconds: Option<u64>, open: OpenConsole) -> Result<ExitCode, S
         }
     };
     let (ends, end) = channel();
-    watch_signals(ends.clone());
+    spawn(&ends, watch_signals);
     if let Some(seconds) = seconds {
-        let ends = ends.clone();
-        std::thread::spawn(move || {
+        spawn(&ends, move |ends| {
             std::thread::sleep(Duration::from_secs(seconds));
             ends.send(End::Wanted)
         });
     }
     let shown = place.clone();
-    std::thread::spawn(move || {
+    spawn(&ends, move |ends| {
         let told = present(&shown, begin, &ends, open);
         ends.send(told.map_or_else(End::Failed, |()| End::Lost))
     });
@@ -94,23 +93,29 @@ fn launch(place: &Place) -> io::Result<Child> {
     command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()
 }
 
+/// Runs `work` on a new thread. If the system gives none, the playground ends.
+fn spawn<T>(ends: &Sender<End>, work: impl FnOnce(Sender<End>) -> T + Send + 'static) {
+    let own = ends.clone();
+    if let Err(error) = harness_drive::threads::spawn("playground", move || drop(work(own))) {
+        let _ = ends.send(End::Failed(format!("no thread can be started: {error}")));
+    }
+}
+
 /// Whatever would end this process ends the playground in order.
-fn watch_signals(ends: Sender<End>) {
-    std::thread::spawn(move || -> io::Result<()> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        runtime.block_on(async {
-            let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
-            let mut hangup = signal(SignalKind::hangup())?;
-            loop {
-                tokio::select! {
-                    _ = interrupt.recv() => {}
-                    _ = terminate.recv() => {}
-                    _ = hangup.recv() => {}
-                }
-                let _ = ends.send(End::Wanted);
+fn watch_signals(ends: Sender<End>) -> io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(async {
+        let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let mut hangup = signal(SignalKind::hangup())?;
+        loop {
+            tokio::select! {
+                _ = interrupt.recv() => {}
+                _ = terminate.recv() => {}
+                _ = hangup.recv() => {}
             }
-        })
-    });
+            let _ = ends.send(End::Wanted);
+        }
+    })
 }
 
 /// Gets the cluster ready, says what there is, and then what happens, to the end.
@@ -130,8 +135,8 @@ fn present(place: &Place, begin: Instant, ends: &Sender<End>, open: OpenConsole)
     let console = open(MACHINES.map(|name| place.socket(name)).into());
     println!("{}", welcome(place, &sight, console.as_ref(), seconds));
     if io::stdin().is_terminal() {
-        let (place, ends) = (place.clone(), ends.clone());
-        std::thread::spawn(move || converse(&place, &ends));
+        let place = place.clone();
+        spawn(ends, move |ends| converse(&place, &ends));
     }
     let story = words::follow(place).map_err(|error| error.to_string())?;
     story.for_each(|line| println!("{line}"));

@@ -31,7 +31,7 @@ pub(super) fn boot(place: &Place, name: &str) -> io::Result<()> {
     // Waited for below, with all others.
     let _node = node.spawn()?;
     let (place, lost) = (place.clone(), Arc::new(AtomicBool::new(false)));
-    let power = std::thread::spawn({
+    let power = harness_drive::threads::spawn("power", {
         let lost = lost.clone();
         move || {
             let _ = io::stdin().lock().read_to_end(&mut Vec::new());
@@ -41,7 +41,10 @@ pub(super) fn boot(place: &Place, name: &str) -> io::Result<()> {
             place.remove();
             std::process::exit(0);
         }
-    });
+    })
+    .inspect_err(|_| {
+        processes::end_below(processes::own());
+    })?;
     while !matches!(wait(WaitOptions::empty()), Err(Errno::CHILD)) {}
     if lost.load(Ordering::SeqCst) {
         let _ = power.join();

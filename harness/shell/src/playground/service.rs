@@ -55,7 +55,7 @@ pub(super) fn run(place: &Place, name: &str, machine: &str) -> io::Result<()> {
             continue;
         }
         let (serve, busy) = (serve.clone(), busy.clone());
-        std::thread::spawn(move || {
+        harness_drive::threads::spawn_or_run("client", move || {
             // Whoever asked has gone, then.
             let _ = client.set_read_timeout(Some(PATIENCE)).and_then(|()| serve(client));
             busy.fetch_sub(1, Ordering::Relaxed);
@@ -69,10 +69,10 @@ fn forward(client: &TcpStream, target: SocketAddr) -> io::Result<()> {
     let server = TcpStream::connect_timeout(&target, PATIENCE)?;
     server.set_read_timeout(Some(PATIENCE))?;
     std::thread::scope(|both| {
-        both.spawn(|| {
+        std::thread::Builder::new().spawn_scoped(both, || {
             let _ = io::copy(&mut &*client, &mut &server);
             let _ = server.shutdown(Shutdown::Write);
-        });
+        })?;
         let copied = io::copy(&mut &server, &mut &*client);
         let _ = client.shutdown(Shutdown::Both);
         copied.map(drop)

@@ -72,17 +72,18 @@ pub(super) fn run(place: Place) -> io::Result<()> {
     }
     let (site, listener) = opened?;
     let over = site.clone();
-    std::thread::spawn(move || {
+    harness_drive::threads::spawn("input", move || {
         let _ = io::stdin().lock().read_to_end(&mut Vec::new());
         over.end();
-    });
+    })?;
     for part in [Site::watch_services as fn(&Site), Site::watch_cluster, Site::brake] {
         let site = site.clone();
-        std::thread::spawn(move || part(&site));
+        harness_drive::threads::spawn("site", move || part(&site))?;
     }
     for client in listener.incoming().flatten() {
         let site = site.clone();
-        std::thread::spawn(move || site.answer(client));
+        // Without a thread, the client finds its connection closed.
+        let _ = harness_drive::threads::spawn("client", move || site.answer(client));
     }
     Ok(())
 }
@@ -186,7 +187,7 @@ impl Site {
         let (node, value) = (Some(name.to_owned()), Some(jiff::Zoned::now().strftime("%T%.3f").to_string()));
         let note = Request::SetAttribute { node, name: "filled-at".to_owned(), value, delay_ms: None, permanent: true };
         let live = Live::at(self.place.socket(name).to_str());
-        std::thread::spawn(move || live.order(note));
+        harness_drive::threads::spawn_or_run("order", move || _ = live.order(note));
         Ok(String::new())
     }
 
@@ -197,13 +198,16 @@ impl Site {
 
     fn boot_later(self: &Arc<Site>, machine: usize, switch: &Switch) {
         let (site, switched) = (self.clone(), switch.switched);
-        std::thread::spawn(move || {
+        let started = harness_drive::threads::spawn("boot", move || {
             std::thread::sleep(BOOT);
             let mut switch = lock(&site.switches[machine]);
             if switch.switched == switched {
                 site.boot(machine, &mut switch);
             }
         });
+        if let Err(error) = started {
+            self.tell(&format!("{} does not start: {error}", MACHINES[machine]));
+        }
     }
 
     fn boot(&self, machine: usize, switch: &mut Switch) {

@@ -300,7 +300,7 @@ fn track(asked: &Asked) -> std::io::Result<ExitCode> {
     println!("Type \"q\" to finish");
     let wanted = asked.words.clone();
     let (prefix, binary) = (asked.action == Action::TrackPrefix, asked.binary);
-    std::thread::spawn(move || {
+    harness_drive::threads::spawn("track", move || {
         while let Ok(answer) = watch.next_answer() {
             let Answer::Event(Event::Key { key, old, new }) = answer else { continue };
             if !wanted.iter().any(|w| if prefix { key.starts_with(w) } else { key == *w }) {
@@ -314,7 +314,7 @@ fn track(asked: &Asked) -> std::io::Result<ExitCode> {
             };
             println!("{word}> {}", key_line(&key, value, binary));
         }
-    });
+    })?;
     for line in std::io::stdin().lock().lines() {
         if line?.starts_with('q') {
             break;

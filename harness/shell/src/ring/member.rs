@@ -20,7 +20,6 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::mpsc::{Receiver, TryRecvError, channel};
-use std::thread;
 use std::time::{Duration, Instant};
 use totem_core::config::CsError;
 use totem_core::control::{ControlOutput, CryptoPhase};
@@ -333,12 +332,15 @@ impl Reloads {
 
     fn read(&self) -> Receiver<Result<Rereading, String>> {
         let (tell, told) = channel();
-        let reader = self.reader.clone();
+        let (reader, refuse) = (self.reader.clone(), tell.clone());
         // If the file is read again meanwhile, nobody takes this result.
-        thread::spawn(move || {
+        let started = harness_drive::threads::spawn("reload", move || {
             priority::ordinary();
             drop(tell.send(reader()));
         });
+        if let Err(error) = started {
+            drop(refuse.send(Err(format!("no thread can be started to read it: {error}"))));
+        }
         told
     }
 

@@ -56,7 +56,8 @@ pub fn completions(args: &[String]) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let (tell, told) = mpsc::channel();
-    std::thread::spawn(move || tell.send(answer(arguments.shell, &arguments.typed)));
+    // Without a thread there are no suggestions.
+    let _ = std::thread::Builder::new().spawn(move || tell.send(answer(arguments.shell, &arguments.typed)));
     harness_tool::print(&told.recv_timeout(PATIENCE).unwrap_or_default());
     ExitCode::SUCCESS
 }
