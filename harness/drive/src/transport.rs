@@ -132,6 +132,12 @@ pub fn check_addresses(config: &Config) -> Result<(), RingError> {
     tried.reduce(Result::or).unwrap_or(Ok(())).map_err(RingError::Sockets)
 }
 
+/// The address to bind a socket to that only sends over a link.
+#[cfg(feature = "node")]
+pub(crate) fn source(config: &Config, link: &totem_core::config::Link) -> Result<SocketAddr, RingError> {
+    Ok(Zones::of(config)?.address(link, 0))
+}
+
 fn link_options(config: &Config, own: SocketAddr) -> RingSocketOptions {
     RingSocketOptions { own, group: None, ttl: 1, dscp: config.totem.ip_dscp, interface: 0 }
 }
@@ -161,6 +167,8 @@ pub struct Transport {
     look_at: Duration,
     /// The last wait has found nothing in the sockets.
     empty: bool,
+    /// Takes datagrams with this prefix, which are not for the ring.
+    diverted: Option<(&'static [u8], tokio::sync::mpsc::Sender<Bytes>)>,
     log: Vec<LogLine>,
 }
 
@@ -184,6 +192,7 @@ impl Transport {
             lost,
             look_at,
             empty: false,
+            diverted: None,
             log,
         }
     }
@@ -292,6 +301,14 @@ impl Transport {
     pub fn ports(&self) -> io::Result<Vec<OwnedFd>> {
         let lifelines = self.lifelines.as_ref().and_then(Lifelines::kept);
         self.readable().chain(lifelines).map(|port| port.try_clone_to_owned()).collect()
+    }
+
+    /// From here on, datagrams with this prefix go to the returned queue. They are dropped while it is full.
+    #[cfg(feature = "node")]
+    pub(crate) fn divert(&mut self, prefix: &'static [u8]) -> tokio::sync::mpsc::Receiver<Bytes> {
+        let (sender, receiver) = tokio::sync::mpsc::channel(256);
+        self.diverted = Some((prefix, sender));
+        receiver
     }
 
     /// What to wait on for datagrams.
@@ -445,9 +462,12 @@ impl Transport {
         let mut total = 0;
         let seal = &mut self.seal;
         for (link, sockets) in &mut self.sockets {
-            total += sockets.receive(|from, datagram| match seal {
-                None => hand(*link, from, datagram),
-                Some(seal) => seal.open(from.ip(), &datagram).into_iter().for_each(|clear| hand(*link, from, clear)),
+            total += sockets.receive(|from, datagram| match (&self.diverted, &mut *seal) {
+                (Some((prefix, to)), _) if datagram.starts_with(prefix) => drop(to.try_send(datagram)),
+                (_, None) => hand(*link, from, datagram),
+                (_, Some(seal)) => {
+                    seal.open(from.ip(), &datagram).into_iter().for_each(|clear| hand(*link, from, clear))
+                }
             })?;
         }
         Ok(total)
