@@ -25,6 +25,8 @@ pub struct Watchdog {
     path: PathBuf,
     timeout: Duration,
     next: Duration,
+    /// Whether dropping it leaves its timer running.
+    in_use: bool,
     about: About,
     keeper: Option<LaunchKeeper>,
 }
@@ -39,6 +41,8 @@ enum Device {
     StandIn(File),
 }
 
+/// The environment variable that, set to `1`, lets a file stand in for the device.
+const STAND_IN: &str = "METRONOME_TEST_WATCHDOG";
 /// The device numbers of `/dev/watchdog`, another name of `/dev/watchdog0`.
 const FIRST: (u64, u64) = (10, 130);
 /// `WDIOF_MAGICCLOSE` in the options of a device.
@@ -50,10 +54,24 @@ impl Watchdog {
     /// Starts the watchdog at `path`. It resets the machine when it was not fed for `timeout`, in whole seconds. Some devices choose another time, which
     /// [`Watchdog::timeout`] returns.
     ///
+    /// It must be a character device. Tests can use a file if the environment has `METRONOME_TEST_WATCHDOG=1`.
+    ///
     /// # Errors
     /// It cannot be opened, perhaps because another program feeds it, or it is no watchdog.
     pub fn open(path: &Path, timeout: Duration) -> io::Result<Watchdog> {
+        Watchdog::check(path)?;
         Watchdog::open_with(Path::new("/sys"), path, timeout)
+    }
+
+    /// Refuses what cannot be a watchdog, without opening it.
+    pub(crate) fn check(path: &Path) -> io::Result<()> {
+        let told = |error: io::Error| io::Error::new(error.kind(), format!("watchdog {}: {error}", path.display()));
+        let is_device = std::fs::metadata(path).map_err(told)?.file_type().is_char_device();
+        if is_device || std::env::var_os(STAND_IN).is_some_and(|value| value == "1") {
+            return Ok(());
+        }
+        let text = "this is not a character device, so it resets nothing: remove it, and load the watchdog's driver";
+        Err(told(io::Error::new(ErrorKind::InvalidInput, text)))
     }
 
     fn open_with(sys: &Path, path: &Path, timeout: Duration) -> io::Result<Watchdog> {
@@ -98,9 +116,19 @@ impl Watchdog {
         if now < self.next {
             return Ok(());
         }
-        self.next = now.max(Duration::from_nanos(1)) + (self.timeout / 5).min(Duration::from_secs(1));
+        self.next = now + (self.timeout / 5).min(Duration::from_secs(1));
+        self.in_use = true;
+        if fit { self.feed() } else { Ok(()) }
+    }
+
+    /// Closes the device without stopping its timer.
+    pub(crate) fn abandon(mut self) {
+        self.in_use = true;
+    }
+
+    pub(crate) fn feed(&mut self) -> io::Result<()> {
+        self.in_use = true;
         match &mut self.device {
-            _ if !fit => Ok(()),
             Device::Kernel(device) => Ok(device.keep_alive()?),
             Device::StandIn(file) => file.write_all(b"."),
         }
@@ -112,6 +140,7 @@ impl Watchdog {
     /// # Errors
     /// It cannot be stopped, and will reset the machine.
     pub fn close(mut self) -> io::Result<()> {
+        self.in_use = true;
         self.stop()
     }
 
@@ -141,7 +170,7 @@ impl Watchdog {
 impl Drop for Watchdog {
     fn drop(&mut self) {
         // It was never fed, so the node has not begun to work, and needs no reset.
-        if self.next.is_zero() {
+        if !self.in_use {
             let _ = self.stop();
         }
     }
@@ -150,6 +179,9 @@ impl Drop for Watchdog {
 impl std::fmt::Display for Watchdog {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}", self.path.display())?;
+        if let Device::StandIn(_) = self.device {
+            write!(f, " (a file for tests, which resets nothing: {STAND_IN} is set)")?;
+        }
         if let Device::Kernel(device) = &self.device
             && let Ok(identity) = device.get_driver_identity()
         {
@@ -185,7 +217,8 @@ fn open(sys: &Path, path: &Path, timeout: Duration) -> io::Result<Watchdog> {
         }
     };
     // If this fails, the watchdog is stopped as it is dropped.
-    let watchdog = Watchdog { device, path: path.to_owned(), timeout, next: Duration::ZERO, about, keeper: None };
+    let watchdog =
+        Watchdog { device, path: path.to_owned(), timeout, next: Duration::ZERO, in_use: false, about, keeper: None };
     if timeout.is_zero() {
         return Err(io::Error::new(ErrorKind::InvalidData, "it does not report its timeout"));
     }
@@ -257,7 +290,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let seconds = Duration::from_secs;
         let eaten = || std::fs::read_to_string(file.path()).unwrap();
-        let mut dog = Watchdog::open(file.path(), seconds(5)).unwrap();
+        let mut dog = Watchdog::open_with(Path::new("/sys"), file.path(), seconds(5)).unwrap();
         for tenth in 0..50 {
             dog.turn(Duration::from_millis(tenth * 100), true).unwrap();
         }
@@ -267,17 +300,18 @@ mod tests {
         assert_eq!(eaten(), "......", "nothing from a node that is not fit");
         dog.close().unwrap();
         assert_eq!(eaten(), "......V");
-        let mut dog = Watchdog::open(file.path(), seconds(5)).unwrap();
+        let mut dog = Watchdog::open_with(Path::new("/sys"), file.path(), seconds(5)).unwrap();
         dog.turn(seconds(0), true).unwrap();
         drop(dog);
         assert_eq!(eaten(), "......V.", "a node that ends otherwise leaves it running");
-        drop(Watchdog::open(file.path(), seconds(5)).unwrap());
+        drop(Watchdog::open_with(Path::new("/sys"), file.path(), seconds(5)).unwrap());
         assert_eq!(eaten(), "......V.V", "a node that could not start resets nothing");
     }
 
     #[test]
     fn other_devices_are_refused() {
-        for path in ["/dev/null", "/nonexistent/watchdog"] {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for path in ["/dev/null", file.path().to_str().unwrap(), "/nonexistent/watchdog"] {
             let error = Watchdog::open(Path::new(path), Duration::from_secs(5)).err().unwrap().to_string();
             assert!(error.contains(path), "{error}");
         }

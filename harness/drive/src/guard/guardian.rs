@@ -1,23 +1,25 @@
 //! The guardian's process.
 
-use super::watch::{Step, Watch};
-use super::{Service, Word};
-use crate::ports;
-use agents::process::{Places, run_once};
-use agents::standard::RunId;
-use agents::standard::outcome::outcome;
+use super::notices::Peers;
+use super::{Line, record};
+use crate::node::Clock;
+use crate::{ports, transport};
+use agents::process::{Places, Runner};
+use harness_node::guardian::{Guardian, Output};
+use rustix::process::{Pid, Signal, kill_process_group};
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream as StdStream;
-use std::process::ExitStatus;
-use std::time::{Duration, Instant};
+use std::path::Path;
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::net::UnixStream;
 use tokio::process::Child;
-use tokio::task::JoinSet;
 
 /// The longest time that a starting node needs until it has the ring's ports.
 const HANDOVER: Duration = Duration::from_secs(2);
+/// How often to look at processes that are no children of this one.
+const POLL: Duration = Duration::from_millis(100);
 
 /// Starts the node again, with a connection to this guardian as its standard input.
 pub(super) type Relaunch<'a> = &'a dyn Fn(StdStream) -> io::Result<Child>;
@@ -54,161 +56,177 @@ impl Connection {
     }
 }
 
-/// Guards the node at the other end of `node` until there is nothing left to guard. `log` takes lines for the administrator.
+/// Guards the node at the other end of `node` until there is nothing left to guard. `socket` is that node's control
+/// socket; `log` takes lines for the administrator.
 ///
 /// # Errors
 /// The connection cannot be used.
 pub async fn guardian(
     node: StdStream,
-    places: &Places,
+    socket: &Path,
+    places: Places,
     relaunch: Relaunch<'_>,
-    mut log: impl FnMut(String),
+    log: &mut dyn FnMut(String),
 ) -> io::Result<()> {
-    let origin = Instant::now();
-    let mut watch = Watch::default();
-    let mut words = Some(Connection::new(node)?);
-    let mut held = Vec::new();
-    // The node that this guardian started, to reap it when it ends.
-    let mut child: Option<Child> = None;
+    let (clock, (runner, mut exits)) = (Clock::default(), Runner::new(places));
+    let id = u64::from_le_bytes(transport::random()?[..8].try_into().expect("eight bytes"));
+    let machine = Guardian::new(id, clock.epoch(), clock.now());
+    let (connection, ports) = (Some(Connection::new(node)?), Vec::new());
+    let mut it =
+        Driver { machine, clock, runner, relaunch, log, connection, ports, process: None, child: None, peers: None };
     loop {
-        while let Some(step) = watch.poll_step() {
-            match step {
-                Step::Start => {
-                    let (ours, theirs) = StdStream::pair()?;
-                    ports::share(&held);
-                    match relaunch(theirs) {
-                        Ok(started) => {
-                            child = Some(started);
-                            words = Some(Connection::new(ours)?);
-                        }
-                        Err(error) => {
-                            log(format!("cannot start this node again: {error}"));
-                            watch.handle_end(origin.elapsed());
-                        }
-                    }
-                }
-                Step::Stop(services) => {
-                    if stop_all(&services, places, &mut log).await {
-                        // This tells the other nodes that nothing runs here any more.
-                        held.clear();
-                    }
-                }
-                Step::End => return Ok(()),
-                Step::EndLater => {
-                    ports::share(&held);
-                    tokio::time::sleep(HANDOVER).await;
-                    return Ok(());
-                }
+        while let Some(output) = it.machine.poll_output() {
+            if output == Output::End {
+                return Ok(());
+            }
+            it.carry_out(output).await;
+        }
+        let poll = (it.connection.is_none() || !it.machine.orphans().is_empty()).then(|| clock.now() + POLL);
+        let due = it.machine.poll_timeout().into_iter().chain(poll).min();
+        tokio::select! {
+            line = next(&mut it.connection, &mut it.ports) => match line {
+                Some(line) => it.read(&line),
+                None => it.node_ended().await,
+            },
+            Some((run, exit)) = exits.recv() => it.machine.handle_exit(clock.now(), run, exit),
+            () = tokio::time::sleep_until(clock.instant(due.unwrap_or_default())), if due.is_some() => {
+                it.look_at_processes(socket);
+                it.machine.handle_timeout(clock.now());
             }
         }
-        let due = watch.poll_timeout().map(|at| tokio::time::Instant::from_std(origin + at));
-        tokio::select! {
-            line = next(&mut words, &mut held) => match line {
-                Some(line) => {
-                    // Both ends run the same release, so a line that cannot be read was cut short when the node ended.
-                    if let Ok(word) = serde_json::from_slice::<Word>(line.as_bytes()) {
-                        watch.handle_word(origin.elapsed(), word);
-                    }
-                }
-                None => {
-                    words = None;
-                    let status = match child.take() {
-                        Some(mut child) => Some(child.wait().await?),
-                        None => None,
-                    };
-                    watch.handle_end(origin.elapsed());
-                    if watch.poll_timeout().is_some() {
-                        log(format!("the node's process has ended{}: it is started again", how(status)));
-                    }
-                }
-            },
-            () = async { tokio::time::sleep_until(due.expect("checked")).await }, if due.is_some() => {}
-        }
-        watch.handle_timeout(origin.elapsed());
     }
 }
 
-async fn next(words: &mut Option<Connection>, held: &mut Vec<OwnedFd>) -> Option<String> {
-    match words {
-        Some(words) => words.next(held).await,
+async fn next(connection: &mut Option<Connection>, ports: &mut Vec<OwnedFd>) -> Option<String> {
+    match connection {
+        Some(connection) => connection.next(ports).await,
         None => std::future::pending().await,
     }
 }
 
-fn how(status: Option<ExitStatus>) -> String {
-    status.map_or_else(String::new, |status| format!(" ({status})"))
+struct Driver<'a> {
+    machine: Guardian,
+    clock: Clock,
+    runner: Runner,
+    relaunch: Relaunch<'a>,
+    log: &'a mut dyn FnMut(String),
+    connection: Option<Connection>,
+    ports: Vec<OwnedFd>,
+    /// The process id of the last node.
+    process: Option<u32>,
+    /// The node, if this guardian has started it.
+    child: Option<Child>,
+    peers: Option<Peers>,
 }
 
-/// Stops all services at the same time, each within its own timeout. Returns whether all have stopped.
-async fn stop_all(services: &[Service], places: &Places, log: &mut impl FnMut(String)) -> bool {
-    log("stopping the resources that still run here, because other nodes may start them".to_owned());
-    let mut stops = JoinSet::new();
-    for (run, service) in (1..).zip(services) {
-        let ((call, timeout), places) = (service.stop(RunId(run)), places.clone());
-        stops.spawn(async move {
-            let exit = run_once(&call, &places, timeout).await;
-            (call.resource.clone(), outcome(&call, exit))
-        });
-    }
-    let mut stopped = 0;
-    while let Some(Ok((resource, outcome))) = stops.join_next().await {
-        if outcome.is_ok() {
-            stopped += 1;
-            log(format!("{resource} stopped"));
-        } else {
-            let why = outcome.reason.unwrap_or_else(|| outcome.rc.text().to_owned());
-            log(format!("{resource} could not be stopped: {why}"));
+impl Driver<'_> {
+    async fn carry_out(&mut self, output: Output) {
+        match output {
+            Output::StartNode => {
+                if let Err(error) = self.start_node() {
+                    (self.log)(format!("cannot start this node again: {error}"));
+                    self.machine.handle_node_end(self.clock.now());
+                }
+            }
+            Output::Run(call) => self.runner.start(&call),
+            Output::Kill(run, scope) => self.runner.kill(run, scope),
+            Output::KillOrphan(process) => {
+                if let Some(group) = i32::try_from(process).ok().and_then(Pid::from_raw) {
+                    // It may have ended just now.
+                    let _ = kill_process_group(group, Signal::KILL);
+                }
+            }
+            Output::Send(notice) => self.peers.iter().for_each(|peers| peers.send(&notice)),
+            Output::ClosePorts => self.ports.clear(),
+            Output::HandOverPorts => tokio::time::sleep(HANDOVER).await,
+            Output::Log(text) => (self.log)(text),
+            _ => {}
         }
     }
-    stopped == services.len()
+
+    fn start_node(&mut self) -> io::Result<()> {
+        let (ours, theirs) = StdStream::pair()?;
+        let connection = Connection::new(ours)?;
+        self.child = Some((self.relaunch)(theirs)?);
+        self.connection = Some(connection);
+        Ok(())
+    }
+
+    fn read(&mut self, line: &str) {
+        match serde_json::from_slice(line.as_bytes()) {
+            Ok(Line::Process(process)) => self.process = Some(process),
+            Ok(Line::Peers(peers)) => self.peers = Some(peers),
+            Ok(Line::Message(message)) => self.machine.handle_message(self.clock.now(), message),
+            // It was cut short when the node ended.
+            Err(_) => {}
+        }
+    }
+
+    async fn node_ended(&mut self) {
+        self.connection = None;
+        ports::share(&self.ports);
+        if let Some(mut child) = self.child.take()
+            && let Ok(status) = child.wait().await
+            && !status.success()
+        {
+            (self.log)(format!("the restarted node has failed ({status})"));
+        }
+        self.machine.handle_node_end(self.clock.now());
+    }
+
+    fn look_at_processes(&mut self, socket: &Path) {
+        let is_another = |owner| Some(owner) != self.process && is_alive(owner);
+        if self.connection.is_none() && record::owner(socket).is_some_and(is_another) {
+            self.machine.handle_replacement(self.clock.now());
+        }
+        for orphan in self.machine.orphans().into_iter().filter(|orphan| !is_alive(*orphan)) {
+            self.machine.handle_orphan_end(self.clock.now(), orphan);
+        }
+    }
+}
+
+/// Whether a process exists and is no zombie. Its state follows its name in parentheses (proc(5)).
+fn is_alive(process: u32) -> bool {
+    let stat = std::fs::read(format!("/proc/{process}/stat")).unwrap_or_default();
+    String::from_utf8_lossy(&stat).rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with(['Z', 'X']))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use agents::standard::AgentName;
+    use serde_json::json;
     use std::io::Write;
-    use std::time::Duration;
+    use std::os::unix::fs::PermissionsExt;
 
-    /// An agent that writes down its arguments.
-    fn agent(folder: &std::path::Path) -> Places {
-        use std::os::unix::fs::PermissionsExt;
-        let provider = folder.join("resource.d/test");
-        std::fs::create_dir_all(&provider).unwrap();
-        let script = format!("#!/bin/sh\necho \"$1 $OCF_RESKEY_ip\" >>{}/calls\n", folder.display());
+    #[tokio::test]
+    async fn a_resource_is_stopped_after_the_agent_that_its_node_has_left() {
+        let folder = tempfile::tempdir().unwrap();
+        let (provider, calls) = (folder.path().join("test"), folder.path().join("calls"));
+        std::fs::create_dir(&provider).unwrap();
+        let script = format!("#!/bin/sh\necho \"$1 $OCF_RESKEY_ip\" >>{}\n", calls.display());
         std::fs::write(provider.join("address"), script).unwrap();
         std::fs::set_permissions(provider.join("address"), std::fs::Permissions::from_mode(0o755)).unwrap();
-        Places { ocf_root: folder.to_owned(), ocf_path: vec![folder.join("resource.d")], ..Places::default() }
-    }
-
-    #[tokio::test]
-    async fn the_services_of_a_node_that_cannot_be_started_again_are_stopped() {
-        let folder = tempfile::tempdir().unwrap();
-        let places = agent(folder.path());
+        let start = format!("sleep 0.5; echo start >>{}", calls.display());
+        let mut orphan = std::process::Command::new("sh").args(["-c", &start]).spawn().unwrap();
+        let mut cib = harness_node::empty_cib();
+        cib.remove(cib.child(cib.root(), "status").unwrap());
+        let (cib, agent) = (cib.write(), agents::standard::AgentName::ocf("test", "address"));
         let (mut node, ours) = StdStream::pair().unwrap();
         ports::give(&node, &[] as &[OwnedFd]).unwrap();
-        let parameters = [("ip".to_owned(), "10.0.0.9".to_owned())].into();
-        let service = Service { resource: "vip".into(), agent: AgentName::ocf("test", "address"), parameters };
-        for word in [Word::Serving, Word::Runs(service)] {
-            writeln!(node, "{}", serde_json::to_string(&word).unwrap()).unwrap();
+        for message in [
+            json!({"Configured": {"id": 1, "name": "n1", "cib": cib, "utc_offset": 0, "beside_pacemaker": false}}),
+            json!({"Active": ["vip", {"agent": agent, "parameters": {"ip": "10.0.0.9"}, "promoted": false}]}),
+            json!({"AgentStarted": {"run": 1, "process": orphan.id(), "timeout_ms": 60_000}}),
+            json!({"Ends": "StaysDown"}),
+        ] {
+            writeln!(node, "{}", json!({"Message": message})).unwrap();
         }
         drop(node);
-        let mut said = Vec::new();
-        let refused = |_| Err(io::Error::from(io::ErrorKind::NotFound));
-        let guard = guardian(ours, &places, &refused, |line| said.push(line));
-        assert!(tokio::time::timeout(Duration::from_secs(4), guard).await.is_err(), "it goes on trying");
-        let calls = std::fs::read_to_string(folder.path().join("calls")).unwrap();
-        assert_eq!(calls, "stop 10.0.0.9\n");
-        assert!(said.iter().any(|line| line == "vip stopped"), "{said:?}");
-    }
-
-    #[tokio::test]
-    async fn nobody_is_called_back_who_has_left() {
-        let (mut node, ours) = StdStream::pair().unwrap();
-        ports::give(&node, &[] as &[OwnedFd]).unwrap();
-        writeln!(node, "{}", serde_json::to_string(&Word::Left).unwrap()).unwrap();
-        drop(node);
-        let never = |_| panic!("started again");
-        guardian(ours, &Places::default(), &never, |line| panic!("{line}")).await.unwrap();
+        let places = Places { ocf_path: vec![folder.path().to_owned()], ..Places::default() };
+        let (socket, never, mut log) = (folder.path().join("socket"), |_| panic!("started again"), drop);
+        let guarding = guardian(ours, &socket, places, &never, &mut log);
+        tokio::time::timeout(Duration::from_secs(50), guarding).await.unwrap().unwrap();
+        assert!(orphan.wait().unwrap().success());
+        assert_eq!(std::fs::read_to_string(calls).unwrap(), "start\nstop 10.0.0.9\n");
     }
 }

@@ -1,11 +1,11 @@
-//! The node's side: tells the guardian which services run here, and starts another guardian if it ends.
+//! The node's side: passes its messages to the guardian and the record, and starts another guardian if that ends.
 
-use super::{Service, Word};
-use crate::ports;
-use crate::watchdog::Watchdog;
-use agents::standard::outcome::outcome;
-use agents::standard::{Call, Exit, ExitStatus, RunId, Standard};
-use sorted_runs::SortedMap;
+use super::notices::Peers;
+use super::{Feeding, Line, Record, json_line};
+use crate::ring::RingError;
+use crate::{ports, threads};
+use harness_node::Services;
+use harness_node::guardian::{Farewell, Message, NodeState, Notice};
 use std::io::{self, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream as StdStream;
@@ -15,176 +15,170 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
+use totem_core::config::Config;
 
-/// Runs with higher numbers are for meta-data and fencing, and leave no service running.
-const OPERATIONS: u64 = 1 << 62;
-/// How long to wait after a guardian could not be started.
-const AGAIN: Duration = Duration::from_secs(10);
+/// The least time between two starts of a guardian.
+const AGAIN: Duration = Duration::from_millis(500);
 /// How long to wait for the guardian to read the last message.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Starts a guardian process, and returns the node's end of the connection to it.
 pub(super) type Launch = Arc<dyn Fn() -> io::Result<StdStream> + Send + Sync>;
 
-/// The node's connection to its guardian.
+/// What makes a node's end safe. The default only receives the notices of other nodes' guardians.
 #[derive(Default)]
 pub struct Guard {
-    line: Option<(UnboundedSender<Word>, JoinHandle<()>)>,
-    running: SortedMap<RunId, Call>,
+    line: Option<(UnboundedSender<Line>, JoinHandle<()>)>,
+    record: Option<Record>,
+    peers: Option<Peers>,
+    left: bool,
+    /// Whether the node has ended in a way that allows it to stop its watchdog.
+    pub(crate) may_disarm: bool,
     /// Resets this machine if the node hangs.
-    pub watchdog: Option<Watchdog>,
+    pub watchdog: Option<Feeding>,
 }
 
 impl Guard {
-    /// Connects a starting node to the guardian that has started it, or else to a new one. The guardian keeps `ports` open for as long as services may
-    /// run here. Needs a tokio runtime.
-    pub fn open(started_by: Option<StdStream>, ports: Vec<OwnedFd>, launch: Launch) -> Guard {
-        let (words, received) = unbounded_channel();
-        let task = tokio::spawn(talk(received, started_by, ports, launch));
-        Guard { line: Some((words, task)), running: SortedMap::new(), watchdog: None }
+    /// Connects a starting node to the guardian that has started it, or else to a new one. The guardian keeps `ports`
+    /// open for as long as services may run here. Needs a tokio runtime.
+    pub fn open(started_by: Option<StdStream>, ports: Vec<OwnedFd>, record: Record, launch: Launch) -> Guard {
+        let (sender, lines) = unbounded_channel();
+        let talk = Talk { lines, state: NodeState::default(), peers: None };
+        let task = tokio::spawn(talk.run(started_by, ports, launch));
+        Guard { line: Some((sender, task)), record: Some(record), ..Guard::default() }
     }
 
-    fn say(&self, word: Word) {
-        if let Some((words, _)) = &self.line {
+    /// The node begins to serve, and takes over what its last process has left.
+    pub(crate) fn begin(&mut self, node: &mut Services) -> io::Result<()> {
+        let Some(record) = &mut self.record else { return Ok(()) };
+        node.supervise(record.state(), record.is_complete());
+        record.claim(self.watchdog.as_ref().and_then(|watchdog| watchdog.armed.clone()))
+    }
+
+    /// The ring has this configuration from here on.
+    pub(crate) fn configure(&mut self, config: &Config) -> Result<(), RingError> {
+        let peers = Peers::of(config)?;
+        self.say(Line::Peers(peers.clone()));
+        self.peers = Some(peers);
+        Ok(())
+    }
+
+    pub(crate) fn notice_in(&self, datagram: &[u8]) -> Option<Notice> {
+        self.peers.as_ref()?.open(datagram)
+    }
+
+    /// Passes a message on. An error is about the record.
+    pub(crate) fn tell(&mut self, node: &Services, message: Message) -> io::Result<()> {
+        self.left |= message == Message::Ends(Farewell::Left);
+        if let (Message::Ends(Farewell::StaysDown), Some(peers)) = (&message, &self.peers) {
+            node.last_notice().iter().for_each(|notice| peers.send(notice));
+        }
+        let noted = self.record.as_mut().map_or(Ok(()), |record| record.note(&message));
+        self.say(Line::Message(message));
+        noted
+    }
+
+    fn say(&self, line: Line) {
+        if let Some((lines, _)) = &self.line {
             // The task that receives this ends only with the process.
-            let _ = words.send(word);
+            let _ = lines.send(line);
         }
     }
 
-    /// An agent is about to start.
-    pub(crate) fn begins(&mut self, call: &Call) {
-        if self.line.is_none() || call.run.0 > OPERATIONS || call.agent.standard == Standard::Stonith {
-            return;
-        }
-        if matches!(call.action.as_str(), "start" | "promote" | "migrate_from") {
-            self.say(Word::Runs(Service::of(call)));
-        }
-        self.running.insert(call.run, call.clone());
-    }
-
-    /// An agent has ended.
-    pub(crate) fn ended(&mut self, run: RunId, exit: &Exit) {
-        let Some(call) = self.running.remove(&run) else { return };
-        let rc = outcome(&call, exit.clone()).rc;
-        match (call.action.as_str(), rc) {
-            ("stop" | "migrate_to", ExitStatus::OK) | ("monitor" | "status", ExitStatus::NOT_RUNNING) => {
-                self.say(Word::Stopped(call.resource));
-            }
-            ("monitor" | "status", ExitStatus::OK | ExitStatus::RUNNING_PROMOTED) if call.interval_ms == 0 => {
-                self.say(Word::Runs(Service::of(&call)));
-            }
-            _ => {}
-        }
-    }
-
-    /// Another process of this node takes over.
+    /// Another process of this node takes over, and finds the watchdog running.
     pub async fn make_room(&mut self) {
-        self.close_watchdog();
-        self.say(Word::Followed);
-        self.hang_up().await;
+        self.watchdog.iter_mut().for_each(Feeding::abandon);
+        self.say(Line::Message(Message::Ends(Farewell::Replaced)));
+        self.close().await;
     }
 
-    fn close_watchdog(&mut self) {
-        if let Some(watchdog) = self.watchdog.take()
-            && let Err(error) = watchdog.close()
-        {
-            eprintln!("node: the watchdog cannot be stopped and will reset this machine: {error}");
+    /// The node has ended.
+    pub async fn close(&mut self) {
+        if self.may_disarm {
+            // First, because a record must never name a watchdog that is stopped.
+            match self.record.take() {
+                Some(record) if self.left => record.remove(),
+                Some(mut record) => _ = record.claim(None),
+                None => {}
+            }
+            if let Some(Err(error)) = self.watchdog.take().map(Feeding::disarm) {
+                eprintln!("node: the watchdog cannot be stopped and will reset this machine: {error}");
+            }
         }
-    }
-
-    /// The node ends because it has decided to. With `down`, it leaves services that it could not stop.
-    pub async fn farewell(&mut self, down: bool) {
-        if !down {
-            self.close_watchdog();
-        }
-        self.say(if down { Word::StaysDown } else { Word::Left });
-        self.hang_up().await;
-    }
-
-    async fn hang_up(&mut self) {
-        if let Some((words, task)) = self.line.take() {
-            drop(words);
+        if let Some((lines, task)) = self.line.take() {
+            drop(lines);
             let _ = tokio::time::timeout(PATIENCE, task).await;
         }
     }
 }
 
-/// Tells the guardian which started this process that another process of this node was faster. That one finds the services, and has a guardian of
-/// its own.
+/// Tells the guardian which started this process that another process of this node was faster. That one finds the
+/// services, and has a guardian of its own.
 ///
 /// # Errors
 /// It does not read.
 pub fn step_aside(mut guardian: &StdStream) -> io::Result<()> {
-    let mut line = serde_json::to_vec(&Word::Followed)?;
-    line.push(b'\n');
     ports::give(guardian, &[] as &[OwnedFd])?;
-    guardian.write_all(&line)
+    guardian.write_all(&json_line(&Line::Message(Message::Ends(Farewell::Replaced)))?)
 }
 
-/// Passes messages to a guardian until the node ends, and starts a new one if needed.
-async fn talk(mut words: UnboundedReceiver<Word>, started_by: Option<StdStream>, ports: Vec<OwnedFd>, launch: Launch) {
-    let mut services = SortedMap::new();
-    let mut next = started_by;
-    loop {
-        let stream = match next.take() {
-            Some(stream) => Ok(stream),
-            None => {
-                let launch = launch.clone();
-                tokio::task::spawn_blocking(move || launch()).await.unwrap_or_else(|e| Err(io::Error::other(e)))
+/// The task that writes to the guardian, with all that a new one has to be told.
+struct Talk {
+    lines: UnboundedReceiver<Line>,
+    state: NodeState,
+    peers: Option<Peers>,
+}
+
+impl Talk {
+    async fn run(mut self, mut started_by: Option<StdStream>, ports: Vec<OwnedFd>, launch: Launch) {
+        loop {
+            let (again, launch) = (Instant::now() + AGAIN, launch.clone());
+            let stream = match started_by.take() {
+                Some(stream) => Ok(stream),
+                None => threads::blocking("guardian start", move || launch()).await.and_then(|stream| stream),
+            };
+            if let Ok(stream) = stream
+                && self.inform(stream, &ports).await.is_ok()
+            {
+                return;
             }
-        };
-        let stream = stream.and_then(|stream| {
-            ports::give(&stream, &ports)?;
-            stream.set_nonblocking(true)?;
-            UnixStream::from_std(stream)
-        });
-        match stream {
-            Ok(stream) => {
-                if keep_informed(&mut words, &mut services, stream).await {
-                    return;
-                }
-            }
-            Err(_) => {
-                // Messages wait in the queue meanwhile.
-                tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep_until(again).await;
+            while let Ok(line) = self.lines.try_recv() {
+                self.remember(line);
             }
         }
     }
-}
 
-/// Sends everything to one guardian. Returns true when there is nothing more to send, false if the guardian has gone.
-async fn keep_informed(
-    words: &mut UnboundedReceiver<Word>,
-    services: &mut SortedMap<String, Service>,
-    mut stream: UnixStream,
-) -> bool {
-    let known = services.values().cloned().map(Word::Runs).collect::<Vec<_>>();
-    for word in std::iter::once(Word::Serving).chain(known) {
-        if write(&mut stream, &word).await.is_err() {
-            return false;
+    /// Sends everything to one guardian, until the node ends. An error means that the guardian has gone.
+    async fn inform(&mut self, stream: StdStream, ports: &[OwnedFd]) -> io::Result<()> {
+        ports::give(&stream, ports)?;
+        stream.set_nonblocking(true)?;
+        let mut stream = UnixStream::from_std(stream)?;
+        let mut first = vec![Line::Process(std::process::id())];
+        first.extend(self.peers.clone().map(Line::Peers));
+        first.extend(self.state.replay().into_iter().map(Line::Message));
+        for line in first {
+            stream.write_all(&json_line(&line)?).await?;
+        }
+        loop {
+            let line = tokio::select! {
+                line = self.lines.recv() => line,
+                // A guardian never sends anything.
+                _ = stream.read_u8() => return Err(io::ErrorKind::BrokenPipe.into()),
+            };
+            let Some(line) = line else { return Ok(()) };
+            let text = json_line(&line)?;
+            self.remember(line);
+            stream.write_all(&text).await?;
         }
     }
-    let mut nothing = [0; 1];
-    loop {
-        let word = tokio::select! {
-            word = words.recv() => word,
-            // A guardian never sends anything, so this means that it has ended.
-            _ = stream.read(&mut nothing) => return false,
-        };
-        let Some(word) = word else { return true };
-        match &word {
-            Word::Runs(service) => drop(services.insert(service.resource.clone(), service.clone())),
-            Word::Stopped(resource) => drop(services.remove(resource)),
-            _ => {}
-        }
-        if write(&mut stream, &word).await.is_err() {
-            return false;
+
+    fn remember(&mut self, line: Line) {
+        match line {
+            Line::Message(message) => self.state.apply(message),
+            Line::Peers(peers) => self.peers = Some(peers),
+            Line::Process(_) => {}
         }
     }
-}
-
-async fn write(stream: &mut UnixStream, word: &Word) -> io::Result<()> {
-    let mut line = serde_json::to_vec(word)?;
-    line.push(b'\n');
-    stream.write_all(&line).await
 }

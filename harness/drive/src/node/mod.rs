@@ -19,6 +19,7 @@ mod rereading;
 mod ring_loop;
 mod server;
 mod services;
+mod supervision;
 mod workers;
 
 #[doc(hidden)]
@@ -46,17 +47,18 @@ pub use services::{kind_of, line_of};
 
 use super::calendar::Calendar;
 use super::desk::Desk;
-use super::guard::Guard;
+use super::guard::{Feeding, Guard, notices};
 use super::notify::Manager;
 use super::remote::{Connections, Key};
 use super::traced::{self, About};
 use super::transport::Transport;
-use super::watchdog::Watchdog;
 use agents::native::Registry;
 use agents::process::{Places, Runner};
 use agents::standard::{Exit, RunId};
 use answers::{Answers, Parts};
+use bytes::Bytes;
 use embedded::Look;
+use harness_node::guardian::{Message, changes_resource};
 use harness_node::timeline::{Kind, Line, headline};
 use harness_node::{Event, Node, Output, SavedInput, Series, Services};
 use policy_core::coordinator::controller::Load;
@@ -69,7 +71,7 @@ use std::pin::Pin;
 use std::time::{Duration, Instant};
 use thiserror::Error;
 use tokio::signal::unix::Signal;
-use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
 use totem_core::config::Config;
 use totem_core::member;
 use totem_core::quorum::{Level, LogLine};
@@ -260,10 +262,12 @@ fn was_decided(end: &Result<(), DriveError>) -> bool {
     matches!(end, Ok(()) | Err(DriveError::Ended { .. } | DriveError::Reset))
 }
 
-/// An agent that runs, for the log.
+/// An agent that runs, for the log and the guardian.
 struct Running {
     resource: String,
     action: String,
+    timeout_ms: u64,
+    changes_resource: bool,
 }
 
 struct Driver<'g> {
@@ -289,8 +293,10 @@ struct Driver<'g> {
     reading: Reading,
     /// When to measure the machine's load next.
     next_load: Duration,
-    /// Number of turns of the ring's loop when the watchdog was last fed.
-    ring_turns: u64,
+    /// The process id of each agent.
+    processes: UnboundedReceiver<(RunId, u32)>,
+    /// Datagrams of guardians.
+    notices: Receiver<Bytes>,
     calendar: Calendar,
     end: Option<Result<(), DriveError>>,
 }
@@ -329,15 +335,17 @@ impl<'g> Driver<'g> {
         let directory = io.disk.path().display().to_string();
         let (member, services) = node.into_parts();
         let counter = Counter::open(io.control).map_err(DriveError::Sockets)?;
+        let (notices, config) = (io.transport.divert(notices::PREFIX), io.desk.config().clone());
         let ring = Ring::start(member, io.clock, io.transport, io.desk, counter.events(), beside.local_sockets).await;
-        let (runner, ends) = Runner::new(io.places);
+        let (mut runner, ends) = Runner::new(io.places);
+        let processes = runner.report_processes();
         let mut driver = Driver {
             node: services,
             guard,
             ring: ring.map_err(DriveError::Device)?,
             clock: io.clock,
             disk: Writer::start(io.disk).map_err(DriveError::Sockets)?,
-            workers: Workers::new(),
+            workers: Workers::start().map_err(DriveError::Sockets)?,
             log: io.log,
             reread: io.reread,
             rereading: rereading::Rereading::new(beside.reader.take()),
@@ -353,7 +361,8 @@ impl<'g> Driver<'g> {
             answers: Answers::default(),
             reading: Reading::default(),
             next_load: Duration::ZERO,
-            ring_turns: 0,
+            processes,
+            notices,
             calendar: Calendar::default(),
             end: None,
         };
@@ -366,6 +375,7 @@ impl<'g> Driver<'g> {
             driver.node.tell_news();
         }
         driver.note(Kind::Fault, "boots".to_owned());
+        driver.begin_supervision(&config);
         for output in first {
             driver.carry_out(output);
         }
@@ -378,7 +388,7 @@ impl<'g> Driver<'g> {
     async fn run(mut self) -> Result<(), DriveError> {
         self.drain();
         while self.end.is_none() {
-            let hungry = self.guard.watchdog.as_ref().map(Watchdog::due);
+            let hungry = self.guard.watchdog.as_ref().map(Feeding::due);
             let unheard = self.beside.manager.as_ref().and_then(Manager::due);
             let native = self.beside.native.poll_timeout();
             let due = [self.node.poll_timeout(), hungry, unheard, native].into_iter().flatten();
@@ -387,6 +397,8 @@ impl<'g> Driver<'g> {
             tokio::select! {
                 said = self.ring.next() => self.ring_said(said),
                 Some((run, exit)) = self.ends.recv() => self.agent_ended(run, exit),
+                Some((run, process)) = self.processes.recv() => self.agent_started(run, process),
+                Some(datagram) = self.notices.recv() => self.hear_notice(&datagram),
                 Some(ask) = self.counter.next() => self.answer(ask),
                 (remote, event) = self.remotes.next() => {
                     self.remotes.take_notes().into_iter().for_each(|note| self.note(Kind::Fault, note));
@@ -409,6 +421,7 @@ impl<'g> Driver<'g> {
                     self.feed(|node, now| node.shutdown(now));
                 }
             }
+            self.node.handle_ring_state(self.clock.now(), self.ring.is_settled());
             if self.node.poll_timeout().is_some_and(|at| at <= self.clock.now()) {
                 self.feed(|node, now| node.handle_timeout(now));
             }
@@ -469,17 +482,6 @@ impl<'g> Driver<'g> {
         result
     }
 
-    /// Feeds the watchdog if the ring's loop has turned since the last time. So it is not fed any more when either loop hangs.
-    fn feed_watchdog(&mut self) {
-        let now = self.clock.now();
-        let Some(watchdog) = self.guard.watchdog.as_mut().filter(|watchdog| watchdog.due() <= now) else { return };
-        let turns = self.ring.turns();
-        let fit = std::mem::replace(&mut self.ring_turns, turns) != turns && self.node.may_go_on();
-        if let Err(error) = watchdog.turn(now, fit) {
-            self.note(Kind::Fault, format!("the watchdog cannot be updated and will reset this machine: {error}"));
-        }
-    }
-
     /// Tells the node the load of its machine, at intervals. If it cannot be read, the machine counts as idle.
     fn measure_load(&mut self) {
         let now = self.clock.now();
@@ -502,7 +504,9 @@ impl<'g> Driver<'g> {
 
     fn drain(&mut self) {
         while self.end.is_none() {
-            if let Some(wish) = self.node.poll_wish() {
+            if let Some(message) = self.node.poll_guardian() {
+                self.tell_guardian(message);
+            } else if let Some(wish) = self.node.poll_wish() {
                 self.ring.wish(wish);
             } else if let Some(input) = self.node.poll_input() {
                 // Keeps the input before its plan is carried out.
@@ -528,11 +532,14 @@ impl<'g> Driver<'g> {
     fn carry_out(&mut self, output: Output) {
         match output {
             Output::Run(call) => {
-                let running = Running { resource: call.resource.clone(), action: call.action.clone() };
+                let running = Running {
+                    resource: call.resource.clone(),
+                    action: call.action.clone(),
+                    timeout_ms: call.timeout_ms,
+                    changes_resource: changes_resource(&call),
+                };
                 self.running.insert(call.run, running);
-                // A native agent and its service end with this process, so there is nothing to guard.
                 if !self.beside.native.begin(self.clock.now(), &call) {
-                    self.guard.begins(&call);
                     self.runner.start(&call);
                 }
             }
@@ -548,6 +555,7 @@ impl<'g> Driver<'g> {
             Output::Member(output) => self.member_said(output),
             Output::Reply { number, reply } => self.answers.end(number, reply),
             Output::Exit { code } => {
+                self.guard.may_disarm = self.node.may_disarm_watchdog(code);
                 self.end = Some(if code == 0 { Ok(()) } else { Err(DriveError::Ended { code }) });
             }
             Output::Reset => self.reset(),
@@ -634,8 +642,10 @@ impl<'g> Driver<'g> {
     // --- agents ------------------------------------------------------------------------------------------------------
 
     fn agent_ended(&mut self, run: RunId, exit: Exit) {
-        self.guard.ended(run, &exit);
-        if let Some(Running { resource, action }) = self.running.remove(&run)
+        if self.running.get(&run).is_some_and(|running| running.changes_resource) {
+            self.tell_guardian(Message::AgentEnded(run));
+        }
+        if let Some(Running { resource, action, .. }) = self.running.remove(&run)
             && succeeded(&exit)
         {
             let news = match action.as_str() {

@@ -216,6 +216,7 @@ impl Driver<'_> {
     pub(super) fn reloaded(&mut self, config: &Config) {
         self.note(Kind::Fault, "has read the configuration again".to_owned());
         self.node.reconfigure(config);
+        self.configure_guard(config);
         if let Err(error) = self.counter.admit(config) {
             self.note(Kind::Fault, format!("users of uidgid {{}} cannot get access: {error}"));
         }

@@ -27,7 +27,7 @@ use std::io;
 use std::ops::ControlFlow;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::TryRecvError;
 use std::thread;
 use std::time::Duration;
@@ -92,6 +92,8 @@ struct Shared {
     longest: AtomicU64,
     /// Number of turns of the ring's loop.
     turns: AtomicU64,
+    /// [`RingMember::is_settled`] after the last of them.
+    settled: AtomicBool,
 }
 
 /// The end of threads that may wait for the loop's answer.
@@ -217,6 +219,10 @@ impl Ring {
     /// Number of turns of the ring's loop. The token alone causes several in a second.
     pub(super) fn turns(&self) -> u64 {
         self.shared.turns.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_settled(&self) -> bool {
+        self.shared.settled.load(Ordering::Relaxed)
     }
 
     /// Notes the length of a turn of the services' loop.
@@ -377,6 +383,7 @@ impl Driver for RingLoop {
     }
 
     fn turned(&mut self) {
+        self.shared.settled.store(self.member.is_settled(), Ordering::Relaxed);
         if let Some(pause) = self.pauses.end(self.clock.now()) {
             self.desk.note_pause(self.clock.epoch() + pause.at, pause.span);
             self.tell(Said::Late(pause));

@@ -11,7 +11,7 @@ use clap::{Parser, ValueEnum};
 use harness_drive::control::socket_path;
 use harness_drive::desk::Desk;
 use harness_drive::guard::room::{self, Room};
-use harness_drive::guard::{Guard, guardian, step_aside};
+use harness_drive::guard::{Feeding, Guard, Record, guardian, step_aside};
 use harness_drive::keys;
 use harness_drive::node::{
     Adapters, Beside, Clock, Disk, DiskError, DriveError, Inputs, Journal, Listener, OnReset, Shelf, drive_guarded,
@@ -21,7 +21,6 @@ use harness_drive::priority;
 use harness_drive::remote::Key;
 use harness_drive::ring::RingError;
 use harness_drive::transport::{Transport, random};
-use harness_drive::watchdog::Watchdog;
 use harness_node::timeline::{Kind, Line};
 use harness_node::{Node, NodeConfig, RECORDS, empty_cib};
 use std::cell::RefCell;
@@ -209,8 +208,10 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         disk.mirror_in(&folder, |text| eprintln!("node: {text}"))?;
     }
     let name = arguments.name.clone().or_else(|| nix::unistd::gethostname().ok()?.into_string().ok());
-    let watchdog = watchdog(arguments, &config, &mut book)?;
-    if let Some(watchdog) = &watchdog {
+    let socket = arguments.socket.clone().unwrap_or_else(socket_path);
+    let record = Record::read(&socket, arguments.guard == Some(Role::Returned));
+    let watchdog = watchdog(arguments, &config, &record, &mut book)?;
+    if let Some(watchdog) = watchdog.as_ref().and_then(Feeding::device) {
         println!("the watchdog {watchdog} resets this machine {} s after the node hangs", watchdog.timeout().as_secs());
         if !watchdog.outlives_node() {
             book.warn(&format!(
@@ -220,7 +221,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         }
     }
     let node_config = NodeConfig {
-        watchdog: watchdog.as_ref().filter(|watchdog| watchdog.outlives_node()).map(Watchdog::timeout),
+        watchdog: watchdog.as_ref().and_then(Feeding::reliable_timeout),
         seed: u64::from_le_bytes(random()?[..8].try_into().expect("eight bytes")),
         life,
         initial_cib: Some(empty_cib().write()),
@@ -233,7 +234,6 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     };
     let node = Node::new(node_config, disk.stored()?, clock.now())?;
     let own_name = node.name().to_owned();
-    let socket = arguments.socket.clone().unwrap_or_else(socket_path);
     let places = places(arguments, &socket)?;
     priority::of_process(&config).iter().for_each(|refused| book.warn(refused));
     let file = conf::file(&arguments.config, arguments.name.clone(), conf.clone());
@@ -286,7 +286,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         None => (None, Room::none(&arguments.state_dir)),
     };
     Ok(runtime.block_on(async {
-        let mut guard = Guard::open(started_by, ports, Arc::new(launch_guardian));
+        let mut guard = Guard::open(started_by, ports, record, Arc::new(launch_guardian));
         guard.watchdog = watchdog;
         let end = tokio::select! {
             end = drive_guarded(node, adapters, &mut guard, beside) => end,
@@ -296,14 +296,9 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
                 return Ok(());
             }
         };
-        match &end {
-            Ok(()) => {
-                guard.farewell(false).await;
-                book.borrow_mut().note(Level::Notice, "Corosync Cluster Engine exiting normally");
-            }
-            Err(DriveError::Ended { .. } | DriveError::Reset) => guard.farewell(true).await,
-            // The cause may be gone after a restart. The guardian starts the node again, so the services are not left alone.
-            Err(_) => {}
+        guard.close().await;
+        if end.is_ok() {
+            book.borrow_mut().note(Level::Notice, "Corosync Cluster Engine exiting normally");
         }
         end
     }))
@@ -345,14 +340,24 @@ fn to_log<T: ?Sized + 'static>(book: &Rc<RefCell<Logbook>>, take: fn(&mut Logboo
 }
 
 /// Opens the watchdog from the command line, or else from `resources {}` in `corosync.conf`. As with Corosync, the device of the latter may be missing.
-fn watchdog(arguments: &Arguments, config: &Config, book: &mut Logbook) -> io::Result<Option<Watchdog>> {
+fn watchdog(
+    arguments: &Arguments,
+    config: &Config,
+    record: &Record,
+    book: &mut Logbook,
+) -> io::Result<Option<Feeding>> {
+    let open = |path: &Path, timeout| {
+        // One that is running keeps the timeout on which the other nodes rely.
+        let timeout = record.running_watchdog(path).unwrap_or(timeout);
+        let (device, state) = (path.to_owned(), arguments.state_dir.clone());
+        Feeding::new(path, record, Box::new(move || keeper::open(&device, timeout, &state)))
+    };
     if let Some(path) = &arguments.watchdog {
-        let timeout = Duration::from_secs(arguments.watchdog_timeout);
-        return keeper::open(path, timeout, &arguments.state_dir).map(Some);
+        return open(path, Duration::from_secs(arguments.watchdog_timeout)).map(Some);
     }
     let settings = ProcessSettings::of(config);
     let Some(path) = settings.watchdog else { return Ok(None) };
-    match keeper::open(Path::new(&path), settings.watchdog_timeout, &arguments.state_dir) {
+    match open(Path::new(&path), settings.watchdog_timeout) {
         Ok(watchdog) => Ok(Some(watchdog)),
         Err(error) => {
             book.warn(&format!("resources.watchdog_device: this machine has no active watchdog: {error}"));
@@ -445,9 +450,9 @@ fn stand_guard(arguments: &Arguments) -> Result<(), Problem> {
     signals::hold()?;
     let mut log = log(true);
     let name = arguments.name.clone().or_else(|| nix::unistd::gethostname().ok()?.into_string().ok());
-    let say = |text| log(&Line { time: Duration::ZERO, node: name.clone(), kind: Kind::Fault, text });
+    let mut say = |text| log(&Line { time: Duration::ZERO, node: name.clone(), kind: Kind::Fault, text });
     let relaunch = |connection| other_role("returned", connection).spawn();
-    Ok(runtime.block_on(guardian(other_process()?, &places, &relaunch, say))?)
+    Ok(runtime.block_on(guardian(other_process()?, &socket, places, &relaunch, &mut say))?)
 }
 
 pub(super) fn listener(path: PathBuf) -> Result<Listener, Problem> {

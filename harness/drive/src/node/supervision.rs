@@ -1,0 +1,53 @@
+//! Connects the node's loop to its guardian and its watchdog.
+
+use super::Driver;
+use agents::standard::RunId;
+use harness_node::guardian::Message;
+use harness_node::timeline::Kind;
+use std::io;
+use totem_core::config::Config;
+
+impl Driver<'_> {
+    pub(super) fn begin_supervision(&mut self, config: &Config) {
+        self.configure_guard(config);
+        let recorded = self.guard.begin(&mut self.node);
+        self.note_unrecorded(recorded);
+    }
+
+    pub(super) fn configure_guard(&mut self, config: &Config) {
+        if let Err(error) = self.guard.configure(config) {
+            self.note(Kind::Fault, format!("notices of guardians cannot be sent or checked: {error}"));
+        }
+    }
+
+    pub(super) fn tell_guardian(&mut self, message: Message) {
+        let recorded = self.guard.tell(&self.node, message);
+        self.note_unrecorded(recorded);
+    }
+
+    fn note_unrecorded(&mut self, recorded: io::Result<()>) {
+        if let Err(error) = recorded {
+            self.note(Kind::Fault, format!("cannot record which resources are active: {error}"));
+        }
+    }
+
+    pub(super) fn agent_started(&mut self, run: RunId, process: u32) {
+        if let Some(running) = self.running.get(&run).filter(|running| running.changes_resource) {
+            self.tell_guardian(Message::AgentStarted { run, process, timeout_ms: running.timeout_ms });
+        }
+    }
+
+    pub(super) fn hear_notice(&mut self, datagram: &[u8]) {
+        if let Some(notice) = self.guard.notice_in(datagram) {
+            self.feed(|node, now| node.handle_notice(now, notice));
+        }
+    }
+
+    pub(super) fn feed_watchdog(&mut self) {
+        let now = self.clock.now();
+        let Some(watchdog) = self.guard.watchdog.as_mut().filter(|watchdog| watchdog.due() <= now) else { return };
+        if let Some(error) = watchdog.turn(now, self.ring.turns(), self.node.may_go_on()) {
+            self.note(Kind::Fault, format!("the watchdog cannot be updated and will reset this machine: {error}"));
+        }
+    }
+}
