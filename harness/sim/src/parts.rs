@@ -155,6 +155,7 @@ impl Simulation {
         if ring.member().poll_timeout().is_some_and(|due| due <= local) {
             ring.member().handle_timeout(local);
         }
+        services.handle_ring_state(local, ring.is_settled());
         if self.bug != Some(Bug::IgnoreTimers) {
             services.handle_timeout(local);
         }
