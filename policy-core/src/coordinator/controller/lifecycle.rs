@@ -210,7 +210,13 @@ impl Controller {
         }
         let taking_down = self.transition.takes_down(&xml_id).map(|a| (a.element.id, a.element.operation.clone()));
         match taking_down {
-            Some((_, task)) if task == "stonith" => {}
+            // It may be back before the result of its fencing, and then has to join like any other node.
+            Some((_, task)) if task == "stonith" && !appeared => {
+                if let Some(peer) = self.peers.get_mut(id) {
+                    peer.set_phase(JoinPhase::None);
+                }
+                self.join_check();
+            }
             Some((action, task)) if task == "do_shutdown" && !appeared => {
                 if let Some(peer) = self.peers.get_mut(id) {
                     peer.set_phase(JoinPhase::None);
