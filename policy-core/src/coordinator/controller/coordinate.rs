@@ -170,7 +170,7 @@ impl Controller {
         self.schedule.source = source;
         self.drop_action_timers();
         self.transition = Transition::of(graph);
-        self.transition.promote_after_probes();
+        self.transition.add_orderings();
         self.pass_wanted = true;
     }
 

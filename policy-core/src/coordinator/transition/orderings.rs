@@ -12,35 +12,58 @@ fn is_dispensable(first: &Action, then: &Action) -> bool {
     (fences_guest && then.connects()) || (first.is_probe() && takes_down && first.element.node != then.element.node)
 }
 
+/// The primitive of an action, without the number that instances of a unique clone have in their id.
+fn primitive(action: &Action) -> Option<&str> {
+    action.primitive.as_ref()?.id.split(':').next()
+}
+
+fn unique_clone(action: &Action) -> Option<&str> {
+    Some(action.primitive.as_ref()?.id.split_once(':')?.0)
+}
+
+fn instance(action: &Action) -> Option<(&str, &str)> {
+    Some((&action.primitive.as_ref()?.id, &action.element.node.as_ref()?.name))
+}
+
 impl Transition {
-    /// Makes each promotion wait for all probes of its resource, except those that themselves wait for it. Call this
-    /// before the first pass.
-    ///
-    /// The scheduler orders only the start of a clone after its probes. But an instance that has not been probed may
-    /// be promoted already, as on a remote node whose history was deleted when its connection moved.
-    pub(in crate::coordinator) fn promote_after_probes(&mut self) {
-        let mut probes = SortedMap::<&str, Vec<usize>>::new();
-        let mut promotions = Vec::new();
-        for (at, step) in self.synapses.iter().enumerate() {
-            // Instances of a unique clone have their number in their id.
-            let Some(resource) = step.action.primitive.as_ref().and_then(|p| p.id.split(':').next()) else { continue };
-            if step.action.is_probe() {
-                probes.entry(resource).or_default().push(at);
-            } else if step.action.element.operation == "promote" {
-                promotions.push((at, resource));
-            }
-        }
-        for (promotion, resource) in promotions {
-            let Some(probes) = probes.get(resource) else { continue };
-            let later = self.waiting_for(promotion);
-            for &probe in probes.iter().filter(|probe| !later.contains(*probe)) {
-                self.followers[probe].push(promotion as u32);
-                self.states[promotion].waiting += 1;
-                if std::mem::replace(&mut self.states[promotion].stage, Stage::Waiting) == Stage::Ready {
-                    self.queue.withdraw(promotion);
+    /// Adds orderings that the scheduler lacks, except those that would close a cycle. Call this before the first pass.
+    pub(in crate::coordinator) fn add_orderings(&mut self) {
+        let does = |task: &'static str| move |action: &Action| action.element.operation == task;
+        let monitors = |action: &Action| does("monitor")(action) && !action.is_probe();
+        let added = [
+            // Only the start of a clone is ordered after its probes. But an instance that has not been probed may be
+            // promoted already, as on a remote node whose history was deleted when its connection moved.
+            self.pairs(primitive, Action::is_probe, does("promote")),
+            // An instance beyond a lowered `clone-max` is stopped as an orphan, apart from its clone.
+            self.pairs(unique_clone, does("stop"), does("start")),
+            // With `on-fail=demote` an unpromoted instance may be demoted again, which would cancel its new monitor.
+            self.pairs(instance, does("demote"), monitors),
+        ];
+        for (firsts, then) in added.into_iter().flatten() {
+            let later = self.waiting_for(then);
+            for first in firsts.into_iter().filter(|first| !later.contains(first)) {
+                self.followers[first].push(then as u32);
+                self.states[then].waiting += 1;
+                if std::mem::replace(&mut self.states[then].stage, Stage::Waiting) == Stage::Ready {
+                    self.queue.withdraw(then);
                 }
             }
         }
+    }
+
+    /// Each synapse that `is_then` selects, after those with the same key that `is_first` selects.
+    fn pairs<'t, K: Ord>(
+        &'t self,
+        key: fn(&'t Action) -> Option<K>,
+        is_first: impl Fn(&Action) -> bool,
+        is_then: impl Fn(&Action) -> bool,
+    ) -> Vec<(Vec<usize>, usize)> {
+        let actions = || self.synapses.iter().map(|step| &step.action).enumerate();
+        let mut firsts = SortedMap::<K, Vec<usize>>::new();
+        for (at, key) in actions().filter(|(_, a)| is_first(a)).filter_map(|(at, a)| Some((at, key(a)?))) {
+            firsts.entry(key).or_default().push(at);
+        }
+        actions().filter(|(_, a)| is_then(a)).filter_map(|(at, a)| Some((firsts.get(&key(a)?)?.clone(), at))).collect()
     }
 
     /// Lets a graph go on whose remaining actions wait for each other, by dropping one dispensable ordering of a cycle.
