@@ -362,6 +362,7 @@ impl Controller {
         let operation = &record.operation;
         let remote = operation.remote.as_deref();
         self.delete_entry(remote, &operation.operation_key(), None);
+        self.forget_recurring(operation);
         let failed_last = self.lrm(remote).is_some_and(|lrm| {
             let failure = lrm.remembered.get(&operation.resource).and_then(|r| r.last_failure.as_ref());
             failure.is_some_and(|f| f.operation.operation_key() == operation.operation_key())

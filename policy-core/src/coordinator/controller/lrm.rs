@@ -100,13 +100,18 @@ impl Controller {
         let Some(lrm) = self.lrm(remote) else { return };
         let fails = |r: &&Record| r.operation.interval_ms > 0 && !r.is_pending() && !r.is_awaited() && r.is_failed();
         let failing: Vec<Record> = lrm.operations.values().filter(fails).filter(|r| is_cleared(r)).cloned().collect();
-        for mut record in failing {
+        for record in failing {
             self.cancel_same(&record.operation);
             self.delete_entry(remote, &record.operation.operation_key(), None);
-            record.report.op_status = op_status::CANCELLED;
-            if let Some(remembered) = self.lrm(remote).and_then(|l| l.remembered.get_mut(&record.operation.resource)) {
-                remembered.remember(&record);
-            }
+            self.forget_recurring(&record.operation);
+        }
+    }
+
+    /// Keeps a cancelled operation out of the history that this node reports when it joins.
+    pub(super) fn forget_recurring(&mut self, operation: &Operation) {
+        let lrm = self.lrm(operation.remote.as_deref());
+        if let Some(remembered) = lrm.and_then(|lrm| lrm.remembered.get_mut(&operation.resource)) {
+            remembered.forget_recurring(operation);
         }
     }
 
@@ -162,6 +167,7 @@ impl Controller {
             if let Some(lrm) = self.lrm(remote.as_deref()) {
                 lrm.operations.remove(&operation.call);
             }
+            self.forget_recurring(operation);
         } else if remote.is_some() {
             // The node that had the connection before may have started it.
             self.ask_cancel(&Operation { task: task.to_owned(), interval_ms: interval, ..asked.clone() });

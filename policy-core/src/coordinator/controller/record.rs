@@ -357,10 +357,8 @@ impl Remembered {
         }
         self.container = operation.meta("container").map(str::to_owned).or_else(|| self.container.take());
         self.last_call = record.call_id;
-        let same = |r: &Record| r.operation.task == operation.task && r.operation.interval_ms == operation.interval_ms;
         if operation.interval_ms > 0 && record.report.op_status == op_status::CANCELLED {
-            self.recurring.retain(|r| !same(r));
-            return;
+            return self.forget_recurring(operation);
         }
         if record.is_failed() {
             self.last_failure = Some(Box::new(record.clone()));
@@ -372,11 +370,16 @@ impl Remembered {
             self.last = Some(Box::new(record.clone()));
         }
         if operation.interval_ms > 0 {
-            self.recurring.retain(|r| !same(r));
+            self.forget_recurring(operation);
             self.recurring.insert(0, record.clone());
         } else if operation.task != "monitor" {
             self.recurring.clear();
         }
+    }
+
+    pub(crate) fn forget_recurring(&mut self, operation: &Operation) {
+        self.recurring
+            .retain(|r| r.operation.task != operation.task || r.operation.interval_ms != operation.interval_ms);
     }
 
     /// Appends the `lrm_resource` element, without entries.
