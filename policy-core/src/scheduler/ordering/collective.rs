@@ -285,7 +285,7 @@ pub(super) fn interleaved_rules(
     for instance in instances(pass.m, then) {
         let Some(partner) = pass.partners(first, current).of(pass.m, instance) else {
             if !current && kind.any(Kinds::BLOCKS | Kinds::FIRST_IMPLIES_THEN) && unassign_fully(pass.m, instance) {
-                pass.touch_everything();
+                pass.unassigned(instance);
                 changed.then = true;
             }
             continue;

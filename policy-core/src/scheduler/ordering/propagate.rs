@@ -170,10 +170,16 @@ impl<'m> Propagation<'m> {
         known.1.clone()
     }
 
-    /// Records that assignments have changed, on which everything may depend.
-    pub(super) fn touch_everything(&mut self) {
+    /// Records that an instance has lost its node, on which everything may depend, and that flags of its actions have changed.
+    pub(super) fn unassigned(&mut self, instance: ResourceIx) {
         self.clock.now += 1;
         self.clock.epoch = self.clock.now;
+        let mut tallies: HashMap<_, Tally, rustc_hash::FxBuildHasher> = HashMap::default();
+        let of_members = self.m[instance].children.iter().flat_map(|&member| &self.m[member].actions);
+        for &a in of_members.filter(|a| self.clock.counted[a.index()]) {
+            tallies.entry((instance, self.m[a].task)).or_default().add(self.m[a].flags);
+        }
+        self.clock.tallies.extend(tallies);
     }
 
     pub(super) fn set_flags(&mut self, a: ActionIx, flags: ActionFlags) {
