@@ -287,10 +287,10 @@ impl Services {
         }
         let changed = self.quorate != quorate;
         self.quorate = quorate;
+        self.quorum_of_cib(now);
         if changed {
             self.rely_on_watchdogs(now);
         }
-        self.quorum_of_cib(now);
         if self.shown == self.ring {
             // The same ring has gained or lost quorum: votes have changed, or a quorum device.
             self.shown = None;

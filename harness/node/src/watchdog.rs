@@ -29,8 +29,8 @@ pub(super) struct State {
     /// That has taken so long that the others may have formed one without this node.
     quorum_expired: bool,
     refusal: Option<String>,
-    /// The promise that is being written.
-    promise: Option<Option<String>>,
+    /// The promise that is being written, and the epoch then. A write may be lost, so it is repeated in the next epoch.
+    promise: Option<(i64, Option<String>)>,
 }
 
 /// What the option says.
@@ -180,12 +180,13 @@ impl Services {
             return;
         }
         let attributes = super::fence::node_attributes(self.cib()).remove(&self.config.name).unwrap_or_default();
+        let (_, epoch, _) = self.cib_version();
         if attributes.get(PROMISE) == promise.as_ref() {
             self.watchdogs.promise = None;
-        } else if self.watchdogs.promise.as_ref() != Some(&promise) {
+        } else if self.watchdogs.promise != Some((epoch, promise.clone())) {
             let (id, name) = (self.config.id.to_string(), self.config.name.clone());
             let write = super::request::node_attribute(&id, &name, false, PROMISE, promise.as_deref());
-            self.watchdogs.promise = Some(promise);
+            self.watchdogs.promise = Some((epoch, promise));
             self.write_cib(now, Writer::Client(0), &[write]);
         }
     }
