@@ -38,8 +38,8 @@ struct Seen {
 pub(super) struct Marks {
     acknowledged: SortedMap<u64, Mark>,
     seen: Vec<Seen>,
-    /// The version that each node had last.
-    epochs: SortedMap<u32, Epoch>,
+    /// The version and the group that each node had last.
+    last: SortedMap<u32, (Epoch, Vec<u32>)>,
 }
 
 impl Marks {
@@ -55,9 +55,11 @@ impl Marks {
     /// Call this after every input to a node.
     pub(super) fn look(&mut self, id: u32, node: &Node) {
         let epoch = epoch(node);
-        if self.epochs.insert(id, epoch) != Some(epoch)
-            && self.seen.last().is_none_or(|last| last.epoch != epoch || last.group != node.group())
-        {
+        if self.last.get(&id).is_some_and(|(known, group)| *known == epoch && group == node.group()) {
+            return;
+        }
+        self.last.insert(id, (epoch, node.group().to_vec()));
+        if self.seen.last().is_none_or(|last| last.epoch != epoch || last.group != node.group()) {
             let mut group = node.group().to_vec();
             group.extend(group.is_empty().then_some(id));
             self.seen.push(Seen { epoch, group, marks: marks_in(node.cib()) });

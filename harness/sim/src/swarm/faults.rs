@@ -29,6 +29,8 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
     }
     for remote in cluster.remotes.clone() {
         cluster.at(REPAIR, format!("boot {remote}"));
+        // Its connection may time out after that, and fencing may leave it off.
+        cluster.at(REPAIR + Duration::from_secs(90), format!("boot {remote}"));
     }
 }
 
@@ -63,7 +65,13 @@ fn gray_failures(draw: &mut Draw, cluster: &mut Cluster) {
     leave_out(draw, [unreachable, old_list, firewall, full_disk, notify, standstill]);
     let day = kinds.day(draw.0.random(), &cluster.members, &cluster.primitives);
     cluster.events.extend(day.steps.iter().map(|step| (step.time, step.what.to_string())));
-    cluster.events.extend(day.events.iter().map(|event| (event.time, describe(&event.what))));
+    for event in &day.events {
+        cluster.at(event.time, describe(&event.what));
+        // The repair of an old node list needs a restart, and other faults may keep a node from stopping.
+        if let Event::Stop(node) = &event.what {
+            cluster.at(event.time + Duration::from_secs(8), format!("crash {node}"));
+        }
+    }
 }
 
 /// An agent fails in one of the actions that the standard mix spares.

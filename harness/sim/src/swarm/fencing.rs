@@ -7,6 +7,10 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
     cluster.has_two_quorums |= policy == "ignore";
     let members = cluster.members.join(" ");
     let mut options = draw.some_of(12, OPTIONS);
+    // With both, a cluster without quorum switches off every node that comes back.
+    if policy != "suicide" {
+        options += &draw.some_of(12, &["stonith-action=off"]);
+    }
     cluster.has_guardians = draw.chance(30);
     if cluster.has_guardians {
         cluster.state(format!("guardian {members}"));
@@ -24,6 +28,10 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
     if cluster.has_utilization {
         options += &format!(" placement-strategy={}", draw.one_of(&["utilization", "balanced", "minimal"]));
     }
+    // Where resources compete for places, the result of one plan may call for another, which only the timer starts.
+    if cluster.has_utilization || cluster.configuration.iter().filter(|line| line.contains("clone-max")).count() > 1 {
+        options += " cluster-recheck-interval=20s";
+    }
     cluster.configure(format!("property no-quorum-policy={policy}{options}"));
 }
 
@@ -34,7 +42,6 @@ const OPTIONS: &[&str] = &[
     "migration-limit=1",
     "priority-fencing-delay=10s",
     "shutdown-lock=true",
-    "stonith-action=off",
 ];
 
 fn devices(draw: &mut Draw, cluster: &mut Cluster) {

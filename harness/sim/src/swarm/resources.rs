@@ -156,7 +156,10 @@ fn constraints(draw: &mut Draw, cluster: &mut Cluster, Resource { id, kind, .. }
     let Resource { id: other, kind: other_kind, .. } = draw.one_of(&cluster.resources);
     let (role, action) = if other_kind == Kind::Promotable { (":Promoted", "promote") } else { ("", "start") };
     if *kind != Kind::Bundle && draw.chance(80) {
-        let score = draw.one_of(&["inf", "inf", "inf", "100", "-inf"]);
+        let is_single = |kind| matches!(kind, Kind::Primitive | Kind::Group);
+        // The scheduler, like Pacemaker's, may move a clone for ever that has to avoid another one.
+        let apart = if is_single(*kind) || is_single(other_kind) { "-inf" } else { "inf" };
+        let score = draw.one_of(&["inf", "inf", "inf", "100", apart]);
         cluster.configure(format!("colocation with-{id} {score}: {id} {other}{role}"));
     }
     if draw.chance(80) {
