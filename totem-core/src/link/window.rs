@@ -62,6 +62,8 @@ pub(super) struct Window {
     delivered: Bits,
     started: Bits,
     last_timed: Option<u16>,
+    /// The number in the last timed ping on each link since the last reset.
+    pinged: [Option<u16>; 8],
     /// Links on which data came since the last reset, a bit each.
     carried: u8,
     last_forced: Option<u16>,
@@ -89,6 +91,7 @@ impl Window {
             delivered: Bits::new(),
             started: Bits::new(),
             last_timed: None,
+            pinged: [None; 8],
             carried: 0,
             last_forced: None,
             data_since_forced: false,
@@ -102,6 +105,7 @@ impl Window {
         self.started.clear();
         self.top = top;
         self.carried = 0;
+        self.pinged = [None; 8];
         self.buffers.clear();
     }
 
@@ -203,11 +207,14 @@ impl Window {
     }
 
     /// Takes the sequence number in a ping [LK-6.5]. A sender without one has just started. If data came over the same link before, this is a new start, even
-    /// if the last one ended before it sent a ping with a number.
+    /// if the last one ended before it sent a ping with a number. Numbers that go back on one link also mean a new start, whose first pings were lost: its data
+    /// would count as duplicates until it has reached the old numbers.
     pub(super) fn ping(&mut self, link: u8, s: u16, timed: bool) {
         if timed {
             let differs = self.last_timed.replace(s) != Some(s);
-            if s == 0 && (differs || self.carried & bit(link) != 0) {
+            let before = self.pinged[usize::from(link % 8)].replace(s);
+            let went_back = before.is_some_and(|before| (1..WINDOW).contains(&before.wrapping_sub(s)));
+            if went_back || (s == 0 && (differs || self.carried & bit(link) != 0)) {
                 self.reset(0);
             }
             return;
