@@ -3,6 +3,7 @@
 use super::services::{Services, Writer};
 use super::trouble::Trouble;
 use super::{Persist, stored};
+use cib_core::cib::Code;
 use cib_core::replica;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -287,6 +288,20 @@ impl Services {
             replica::Output::Reply { .. } => elsewhere || (failed && held.until.is_some_and(|at| at <= now)),
             _ => true,
         });
+    }
+
+    /// Fails the changes that are on no disk yet. Call this before nodes join: their CIB may replace this one, and then neither their disks nor the next
+    /// write would have those changes.
+    pub(super) fn fail_unstored(&mut self, now: Duration) {
+        if self.others_store() {
+            return;
+        }
+        for held in &mut self.durable.held {
+            if let replica::Output::Reply { result, .. } = &mut held.output {
+                *result = Err(Code::Ecomm);
+            }
+        }
+        self.let_go(now, |held| matches!(held.output, replica::Output::Reply { .. }));
     }
 
     fn let_go(&mut self, now: Duration, may: impl Fn(&Held) -> bool) {

@@ -371,6 +371,9 @@ impl Services {
     }
 
     fn regroup(&mut self, now: Duration, members: Vec<NodeId>, joined: &[NodeId], left: &[NodeId]) {
+        if !joined.is_empty() {
+            self.fail_unstored(now);
+        }
         self.in_group = members;
         self.in_group.arrange();
         if !joined.is_empty() {
