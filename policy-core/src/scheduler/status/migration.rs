@@ -26,9 +26,9 @@ fn ends(m: &mut Model, case: &Case, here: fn(&Model, &Case) -> Option<Symbol>) -
     Some((source, target))
 }
 
-/// The histories of the resource on the node of this name.
+/// The histories of the resource on the node of this name. Instances of an anonymous clone have no number there.
 fn histories<'m>(m: &'m Model, case: &Case, node: Symbol) -> &'m [HistoryIx] {
-    m.histories_of.get(&(node, m[case.r].id)).map_or(&[], |all| all)
+    m.histories_of.get(&(node, m.history_name(case.r))).map_or(&[], |all| all)
 }
 
 /// Further conditions besides the operation.
