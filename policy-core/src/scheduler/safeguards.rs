@@ -1,13 +1,15 @@
-//! What a coordinator changes in a plan before it executes it, for guests that may run without a connection.
+//! What a coordinator changes in a plan before it executes it, where it is unknown what runs.
 //!
-//! The scheduler makes Pacemaker's plan, which takes such a guest to be down. But its resources keep running, for
-//! example when the cluster software of its host is restarted.
+//! The scheduler makes Pacemaker's plan, which takes a guest without a connection to be down. But its resources keep
+//! running, for example when the cluster software of its host is restarted. And it takes a resource whose probe has
+//! failed to be active, which lets a partition without quorum start it.
 
 use super::actions::{first, is_discoverable, launcher};
 use super::graph::sequence::Sequence;
 use super::graph::{CompactGraph, ElementKind, Step};
 use super::model::{
-    ActionFlags, ActionIx, ActionKey, Document, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task,
+    ActionFlags, ActionIx, ActionKey, Document, EntryIx, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags,
+    ResourceIx, Task,
 };
 use crate::Options;
 use sorted_runs::{SortedMap, SortedSet};
@@ -36,12 +38,20 @@ fn disconnected_guests(m: &Model) -> impl Iterator<Item = NodeIx> {
     m.nodes_in_order().filter(move |&node| m[node].is_guest() && !m[node].online() && runs(node))
 }
 
+/// The resources whose probe has failed, if the lack of quorum allows only the recovery of active resources.
+fn with_failed_probes(m: &Model) -> SortedSet<ResourceIx> {
+    let only_recovers = !m.quorate && matches!(m.options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote);
+    let is_probe = |entry: EntryIx| m[entry].task == Some(Task::Monitor) && m[entry].interval_ms == 0;
+    m.failed.iter().filter(|failed| only_recovers && is_probe(failed.entry)).map(|failed| failed.resource).collect()
+}
+
 impl Model {
     /// The same as [`Model::decide_compact`], with the safeguards that the execution of the graph needs.
     pub fn decide_for_execution(&mut self) -> (CompactGraph, Safeguards) {
         let graph = self.decide_compact();
         let is_unprobed = |&n: &NodeIx| self[n].histories.is_empty() && self[n].is(NodeFlags::PROBES_ALLOWED);
         let unprobed: Vec<NodeIx> = disconnected_guests(self).filter(is_unprobed).collect();
+        let uncertain = with_failed_probes(self);
         let mut safeguards = Safeguards::default();
         for step in &graph.steps {
             let a = action_of(step);
@@ -49,6 +59,7 @@ impl Model {
                 safeguards.fence_after_probes(self, a);
             } else if step.action.element.kind == ElementKind::Resource {
                 safeguards.require_connection(self, a);
+                safeguards.require_quorum(self, a, &uncertain);
                 unprobed.iter().for_each(|&guest| safeguards.wait_for_guest(self, a, guest));
             }
         }
@@ -103,6 +114,14 @@ impl Safeguards {
         // The coordinator ends these two itself.
         if !is_open && !opens && !matches!(m[a].task, Task::Notify | Task::Cancel) {
             let reason = format!("{} is blocked: no node is connected to {}", m.key(a), m.id(connection));
+            self.blocked.insert(a.number(), reason);
+        }
+    }
+
+    /// Blocks the recovery of a resource that may never have run in this partition, and may run in the one with quorum.
+    fn require_quorum(&mut self, m: &Model, a: ActionIx, uncertain: &SortedSet<ResourceIx>) {
+        if m[a].needs != Needs::Nothing && m[a].resource.is_some_and(|r| uncertain.contains(&r)) {
+            let reason = format!("{} is blocked: a probe has failed, and there is no quorum", m.key(a));
             self.blocked.insert(a.number(), reason);
         }
     }
