@@ -29,8 +29,8 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
         options += &format!(" placement-strategy={}", draw.one_of(&["utilization", "balanced", "minimal"]));
     }
     // Where resources compete for places, the result of one plan may call for another, which only the timer starts.
-    if cluster.has_utilization || cluster.configuration.iter().filter(|line| line.contains("clone-max")).count() > 1 {
-        options += " cluster-recheck-interval=20s";
+    if cluster.has_utilization {
+        options += " cluster-recheck-interval=47s";
     }
     cluster.configure(format!("property no-quorum-policy={policy}{options}"));
 }

@@ -82,18 +82,20 @@ pub(super) fn resource(draw: &mut Draw, cluster: &mut Cluster, number: usize) ->
     let meta = draw.some_of(35, &["notify=true", "interleave=true", "ordered=true"]);
     let clone = |of: &str, limits: String| format!("clone {id} {of} meta {limits}{meta}");
     let clone_max = format!("clone-max={}", draw.number(count.min(2)..=count + 1));
+    // Clones need no capacity. The scheduler, like Pacemaker's, may let them displace other resources in turn for ever.
+    let needs_capacity = cluster.has_utilization;
     let (kind, lines) = match draw.number(1..=20) {
-        1..=6 => (Kind::Primitive, vec![primitive(draw, cluster, &id)]),
-        7..=9 => (Kind::Group, group(draw, cluster, &id, [&a, &b])),
-        10 | 11 => (Kind::Clone, vec![primitive(draw, cluster, &a), clone(&a, clone_max)]),
+        1..=6 => (Kind::Primitive, vec![primitive(draw, needs_capacity, &id)]),
+        7..=9 => (Kind::Group, group(draw, needs_capacity, &id, [&a, &b])),
+        10 | 11 => (Kind::Clone, vec![primitive(draw, false, &a), clone(&a, clone_max)]),
         12 => {
             let inner = format!("group{number}");
-            (Kind::Clone, [group(draw, cluster, &inner, [&a, &b]), vec![clone(&inner, clone_max)]].concat())
+            (Kind::Clone, [group(draw, false, &inner, [&a, &b]), vec![clone(&inner, clone_max)]].concat())
         }
         13 => {
             cluster.primitives.push(format!("{a}:0"));
             let limits = format!("globally-unique=true clone-max=3 clone-node-max={}", draw.number(1..=2));
-            (Kind::Clone, vec![primitive(draw, cluster, &a), clone(&a, limits)])
+            (Kind::Clone, vec![primitive(draw, false, &a), clone(&a, limits)])
         }
         14..=18 => {
             let limits = format!("promotable=true promoted-max={}", draw.one_of(&[1, 1, 1, 2]));
@@ -106,11 +108,10 @@ pub(super) fn resource(draw: &mut Draw, cluster: &mut Cluster, number: usize) ->
     resource
 }
 
-fn primitive(draw: &mut Draw, cluster: &Cluster, id: &str) -> String {
+fn primitive(draw: &mut Draw, needs_capacity: bool, id: &str) -> String {
     let meta = draw.some_of(25, &["allow-migrate=true", "migration-threshold=2", "failure-timeout=60s", "priority=10"]);
     let meta = if meta.is_empty() { meta } else { format!(" meta{meta}") };
-    let needs =
-        if cluster.has_utilization { format!(" utilization cpu={}", draw.number(1..=2)) } else { String::new() };
+    let needs = if needs_capacity { format!(" utilization cpu={}", draw.number(1..=2)) } else { String::new() };
     let on_fail = draw.one_of(&["fence", "stop", "standby", "block"]);
     let on_fail = draw.some_of(35, &[&format!("on-fail={on_fail}")]);
     // Slow agents leave more time for faults in the middle of a transition.
@@ -119,8 +120,8 @@ fn primitive(draw: &mut Draw, cluster: &Cluster, id: &str) -> String {
     format!("primitive {id} ocf:pacemaker:Dummy{params}{meta}{needs} op monitor interval={interval}s{on_fail}")
 }
 
-fn group(draw: &mut Draw, cluster: &Cluster, id: &str, [a, b]: [&str; 2]) -> Vec<String> {
-    vec![primitive(draw, cluster, a), primitive(draw, cluster, b), format!("group {id} {a} {b}")]
+fn group(draw: &mut Draw, needs_capacity: bool, id: &str, [a, b]: [&str; 2]) -> Vec<String> {
+    vec![primitive(draw, needs_capacity, a), primitive(draw, needs_capacity, b), format!("group {id} {a} {b}")]
 }
 
 fn stateful(draw: &mut Draw, id: &str) -> String {
