@@ -1,4 +1,4 @@
-//! What a coordinator changes in a plan before it executes it, where it is unknown what runs.
+//! What a coordinator changes in a plan before it executes it, so that nothing runs twice.
 //!
 //! The scheduler makes Pacemaker's plan, which takes a guest without a connection to be down. But its resources keep
 //! running, for example when the cluster software of its host is restarted. And it takes a resource whose probe has
@@ -59,6 +59,7 @@ impl Model {
                 safeguards.fence_after_probes(self, a);
             } else if step.action.element.kind == ElementKind::Resource {
                 safeguards.require_connection(self, a);
+                safeguards.require_demotions(self, a);
                 safeguards.require_quorum(self, a, &uncertain);
                 unprobed.iter().for_each(|&guest| safeguards.wait_for_guest(self, a, guest));
             }
@@ -123,6 +124,21 @@ impl Safeguards {
         if m[a].needs != Needs::Nothing && m[a].resource.is_some_and(|r| uncertain.contains(&r)) {
             let reason = format!("{} is blocked: a probe has failed, and there is no quorum", m.key(a));
             self.blocked.insert(a.number(), reason);
+        }
+    }
+
+    /// Blocks a promotion while another instance has to be demoted and cannot be, as on a node that is pending. The
+    /// scheduler lets a clone go on if any of its demotions is runnable, even one that is not needed.
+    fn require_demotions(&mut self, m: &Model, a: ActionIx) {
+        let Some(r) = m[a].resource.filter(|_| m[a].task == Task::Promote) else { return };
+        let others = m.leaves(m.top(r)).into_iter().filter(|&other| other != r && m[other].is(ResourceFlags::MANAGED));
+        let is_stuck = |&&d: &&ActionIx| {
+            m[d].task == Task::Demote
+                && !m[d].flags.has(ActionFlags::OPTIONAL)
+                && !m[d].flags.has(ActionFlags::RUNNABLE)
+        };
+        if let Some(&demotion) = others.flat_map(|other| &m[other].actions).find(is_stuck) {
+            self.blocked.insert(a.number(), format!("{} is blocked: {} cannot run", m.key(a), m.key(demotion)));
         }
     }
 
