@@ -8,7 +8,7 @@ use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::display::report::{Display, Report};
-use policy_core::scheduler::graph::CompactGraph;
+use policy_core::scheduler::graph::{CompactGraph, ElementKind};
 use policy_core::scheduler::model::{Level, Model};
 use policy_core::scheduler::{Safeguards, exclude_newcomers, reconnect_guests};
 use policy_core::{Options, prepare, prepare_for};
@@ -229,8 +229,11 @@ impl Snapshot {
         };
         safeguards.apply(&mut graph);
         let elements = graph.steps.iter().map(|s| &s.action.element);
-        let real =
-            elements.filter(|e| e.kind != policy_core::scheduler::graph::ElementKind::Pseudo && !is_over(&input, e));
+        let real = elements.filter(|e| e.kind != ElementKind::Pseudo && !is_over(&input, e));
+        // The notifications of a blocked stop are in every plan, and change nothing.
+        if real.clone().all(|e| e.operation == "notify") {
+            return Vec::new();
+        }
         let place = |e: &policy_core::scheduler::graph::Element| {
             e.node.as_ref().map_or(String::new(), |n| format!(" on {}", n.name))
         };
