@@ -15,7 +15,10 @@ pub(super) fn active_by_history(cib: &Document) -> SortedMap<(String, String), b
 /// Whether a resource is active after the last operation of a history; `None` if that failed.
 pub(super) fn last_state(entries: &[Entry<'_>]) -> Option<bool> {
     let done = entries.iter().filter(|e| e.call_id > 0 && ACTS.contains(&e.operation));
-    done.reduce(|kept, next| if next.is_after(kept) { next } else { kept })?.leaves_active()
+    let last = done.reduce(|kept, next| if next.is_after(kept) { next } else { kept })?;
+    // Of a cancelled monitor only its last failure is left, whatever it found afterwards.
+    let is_cancelled = last.interval > 0 && entries.iter().all(|e| e.is_failure || e.interval != last.interval);
+    last.leaves_active().filter(|_| !is_cancelled)
 }
 
 /// The histories of all resources but fence devices, by resource and node.
@@ -47,6 +50,7 @@ pub(super) struct Entry<'a> {
     last_change: i64,
     interval: i64,
     rc: i64,
+    is_failure: bool,
 }
 
 impl<'a> Entry<'a> {
@@ -59,6 +63,7 @@ impl<'a> Entry<'a> {
             last_change: number("last-rc-change").unwrap_or(-1),
             interval: number("interval").unwrap_or(0),
             rc: number("rc-code").unwrap_or(-1),
+            is_failure: cib.id(n).is_some_and(|id| id.ends_with("_last_failure_0")),
         }
     }
 
@@ -114,6 +119,13 @@ mod tests {
             assert_eq!(is_active(&[START, &failed, &good]), active);
         }
         assert_eq!(is_active(&[START, &monitor(0, 640), &monitor(7, 840)]), Some(false));
+    }
+
+    #[test]
+    fn the_failure_of_a_monitor_counts_until_it_is_cancelled() {
+        let failure = format!(r#"id="r_last_failure_0" {}"#, monitor(7, 840));
+        assert_eq!(is_active(&[START, &monitor(0, 640), &failure]), Some(false));
+        assert_eq!(is_active(&[START, &failure]), None);
     }
 
     #[test]
