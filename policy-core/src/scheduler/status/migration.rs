@@ -26,9 +26,9 @@ fn ends(m: &mut Model, case: &Case, here: fn(&Model, &Case) -> Option<Symbol>) -
     Some((source, target))
 }
 
-/// The histories of the resource on the node of this name. Instances of an anonymous clone have no number there.
+/// The histories of the resource on the node of this name.
 fn histories<'m>(m: &'m Model, case: &Case, node: Symbol) -> &'m [HistoryIx] {
-    m.histories_of.get(&(node, m.history_name(case.r))).map_or(&[], |all| all)
+    m.histories_of.get(&(node, m[case.r].id)).map_or(&[], |all| all)
 }
 
 /// Further conditions besides the operation.
@@ -53,7 +53,18 @@ fn one(m: &Model, case: &Case, task: Task, node: Symbol, wanted: Wanted) -> Opti
 }
 
 fn non_monitor_after(m: &Model, case: &Case, node: Symbol, entry: EntryIx) -> bool {
-    let [history] = histories(m, case, node) else { return false };
+    has_newer_change(m, histories(m, case, node), entry)
+}
+
+/// Whether an instance of an anonymous clone was stopped or started after this entry. Its history has no number, so the
+/// other rules do not find it, and would take a finished migration to a remote node for a failed one.
+fn is_superseded(m: &Model, case: &Case, node: Symbol) -> bool {
+    let name = m.history_name(case.r);
+    name != m[case.r].id && m.histories_of.get(&(node, name)).is_some_and(|all| has_newer_change(m, all, case.entry))
+}
+
+fn has_newer_change(m: &Model, histories: &[HistoryIx], entry: EntryIx) -> bool {
+    let [history] = histories else { return false };
     m[*history].entries().any(|e| {
         let task = m[e].task;
         let counts = matches!(task, Some(Task::Start | Task::Stop | Task::MigrateTo | Task::MigrateFrom));
@@ -95,7 +106,7 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     let Some((source, target)) = ends(m, case, |m, c| m[c.entry].migrate_source) else { return };
     let source_newer = non_monitor_after(m, case, source, case.entry);
     let from = one(m, case, Task::MigrateFrom, target, Wanted { source: Some(source), ..Wanted::default() });
-    if from.is_some() && source_newer {
+    if (from.is_some() && source_newer) || is_superseded(m, case, source) {
         return;
     }
     let rc = from.and_then(|f| m[f].rc).unwrap_or(0);
