@@ -109,6 +109,11 @@ fn with_status(configuration: &Configuration, resources: &SortedMap<String, Reso
     let mut cib = Document::parse_with(&configuration.cib, &Limits::file()).ok()?;
     let (root, id) = (cib.root(), configuration.id.to_string());
     let identity = [("id", &*id), ("uname", &*configuration.name)];
+    // `have-watchdog` needs a set. Without it and without a fence device, nothing would be managed.
+    let options = cib.path(root, &["configuration", "crm_config"])?;
+    if cib.child(options, "cluster_property_set").is_none() {
+        append(&mut cib, options, "cluster_property_set", &[("id", "cib-bootstrap-options")]);
+    }
     let nodes = cib.path(root, &["configuration", "nodes"])?;
     if !cib.children(nodes).any(|node| cib.id(node) == Some(&id)) {
         append(&mut cib, nodes, "node", &identity);
