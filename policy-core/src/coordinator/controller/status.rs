@@ -198,12 +198,12 @@ impl Controller {
         doc.set_attr(element, "crm-debug-origin", origin);
     }
 
-    /// The expected state to write for a node. If it was lost before this node became coordinator, nothing is known here, and it counts as
-    /// down ([CT-4.3]), unless the synchronised CIB has an expected state: a node that was lost together with its coordinator is a missing
-    /// member, and must be fenced ([CT-7.7]).
+    /// The expected state to write for a node. If it was lost before this node became coordinator, only the synchronised CIB may know
+    /// ([CT-7.7]). If that has nothing either, the node is a missing member, and not down as in [CT-4.3]: it was never probed, and with
+    /// `two_node` it has quorum, too.
     fn expectation(&self, peer: &Peer) -> Option<Expected> {
         let unknown = peer.state == Some(Membership::Lost) && !self.expectations.contains(&peer.id);
-        peer.expected.or((unknown && self.cib_consistent()).then_some(Expected::Down))
+        peer.expected.or((unknown && self.cib_consistent()).then_some(Expected::Member))
     }
 
     pub(super) fn node_state_write(&self, nodes: &[NodeId], fields: Fields, origin: &str) -> CibWrite {
