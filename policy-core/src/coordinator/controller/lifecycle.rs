@@ -350,6 +350,8 @@ impl Controller {
             Message::ShutdownRequest => self.shutdown_requested(now, from),
             Message::DoShutdown => self.do_shutdown(from),
             Message::Invoke { action, key, feature_set } => self.take_order(now, action, key, feature_set),
+            // The answer to a deletion goes to the node that asked, which may have given up its transition since.
+            Message::Result { .. } if !self.is_dc => {}
             Message::Result { key, report, .. } if gives_back(&report) => self.take_back(&key),
             Message::Result { place, resource, key, operation_key, report } => {
                 // Nodes of the first release pass on what the agent has answered.
