@@ -59,6 +59,7 @@ impl Model {
                 safeguards.fence_after_probes(self, a);
             } else if step.action.element.kind == ElementKind::Resource {
                 safeguards.require_connection(self, a);
+                safeguards.require_start(self, a, step.action.interval_ms());
                 safeguards.require_demotions(self, a);
                 safeguards.require_quorum(self, a, &uncertain);
                 unprobed.iter().for_each(|&guest| safeguards.wait_for_guest(self, a, guest));
@@ -139,6 +140,15 @@ impl Safeguards {
         };
         if let Some(&demotion) = others.flat_map(|other| &m[other].actions).find(is_stuck) {
             self.blocked.insert(a.number(), format!("{} is blocked: {} cannot run", m.key(a), m.key(demotion)));
+        }
+    }
+
+    /// Blocks the monitor of a stopped resource whose start is blocked by a colocation. It could only fail.
+    fn require_start(&mut self, m: &Model, a: ActionIx, interval_ms: u64) {
+        let Some(r) = m[a].resource.filter(|_| m[a].task == Task::Monitor && interval_ms > 0) else { return };
+        let is_stuck = |start: ActionIx| m[start].node == m[a].node && !m[start].flags.has(ActionFlags::RUNNABLE);
+        if m[r].active.is_empty() && first(m, r, Task::Start, None).is_some_and(is_stuck) {
+            self.blocked.insert(a.number(), format!("{} is blocked: {} cannot start", m.key(a), m.id(r)));
         }
     }
 
