@@ -9,9 +9,10 @@ use super::graph::sequence::Sequence;
 use super::graph::{CompactGraph, ElementKind, Step};
 use super::model::{
     ActionFlags, ActionIx, ActionKey, Document, EntryIx, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags,
-    ResourceIx, Task,
+    ResourceIx, Task, sym,
 };
 use crate::Options;
+use cib_core::rules::is_true;
 use sorted_runs::{SortedMap, SortedSet};
 
 /// Additional orderings for a graph, and the actions that must be left out of it.
@@ -59,6 +60,7 @@ impl Model {
                 safeguards.fence_after_probes(self, a);
             } else if step.action.element.kind == ElementKind::Resource {
                 safeguards.require_connection(self, a);
+                safeguards.respect_standby(self, a);
                 safeguards.require_start(self, a, step.action.interval_ms());
                 safeguards.require_demotions(self, a);
                 safeguards.require_quorum(self, a, &uncertain);
@@ -149,6 +151,15 @@ impl Safeguards {
         let is_stuck = |start: ActionIx| m[start].node == m[a].node && !m[start].flags.has(ActionFlags::RUNNABLE);
         if m[r].active.is_empty() && first(m, r, Task::Start, None).is_some_and(is_stuck) {
             self.blocked.insert(a.number(), format!("{} is blocked: {} cannot start", m.key(a), m.id(r)));
+        }
+    }
+
+    /// Blocks a start on a remote node or guest in standby. The scheduler reads that attribute only once it is connected.
+    fn respect_standby(&mut self, m: &Model, a: ActionIx) {
+        let Some(r) = m[a].resource.filter(|_| matches!(m[a].task, Task::Start | Task::MigrateTo)) else { return };
+        let in_standby = |&node: &NodeIx| m[node].is_remote_type() && is_true(m.attribute(node, sym::STANDBY));
+        if let Some(node) = m[r].assigned.map(|assigned| assigned.node).filter(in_standby) {
+            self.blocked.insert(a.number(), format!("{} is blocked: {} is in standby", m.key(a), m.node_name(node)));
         }
     }
 
