@@ -131,7 +131,18 @@ fn with_status(configuration: &Configuration, resources: &SortedMap<String, Reso
     for (id, name) in others.collect::<Vec<_>>() {
         append(&mut cib, status, "node_state", &[&[("id", &*id), ("uname", &*name)][..], &offline].concat());
     }
+    grant_tickets(&mut cib, status);
     Some(cib)
+}
+
+/// Without its ticket, a resource would be frozen or wait for fencing instead of being stopped.
+fn grant_tickets(cib: &mut Document, status: XmlNode) {
+    let constraints = cib.descendants(cib.root()).filter(|&element| cib.name(element) == "rsc_ticket");
+    let names: SortedSet<String> = constraints.filter_map(|it| Some(cib.attr(it, "ticket")?.to_owned())).collect();
+    let tickets = cib.append(status, "tickets");
+    for name in names {
+        append(cib, tickets, "ticket_state", &[("id", &name), ("granted", "true")]);
+    }
 }
 
 fn append_history(cib: &mut Document, histories: XmlNode, name: &str, resource: &Resource) {
