@@ -176,6 +176,8 @@ pub struct Controller {
     migrations: migration::Migrations,
     /// Nodes that have joined since this partition last had quorum.
     joined_inquorate: SortedSet<NodeId>,
+    /// Nodes whose controller has ever been in the group.
+    arrived: SortedSet<NodeId>,
     quorate: bool,
     had_quorum: bool,
     panic_armed: bool,
@@ -257,6 +259,7 @@ impl Controller {
             seen_view: false,
             migrations: migration::Migrations::default(),
             joined_inquorate: SortedSet::new(),
+            arrived: SortedSet::new(),
             quorate: false,
             had_quorum: false,
             panic_armed: false,

@@ -9,6 +9,7 @@ impl Controller {
     /// A controller has joined the group.
     pub(super) fn note_arrival(&mut self, id: NodeId) {
         self.forget_shutdown(id);
+        self.arrived.insert(id);
         if !self.quorate {
             self.joined_inquorate.insert(id);
         }

@@ -199,11 +199,12 @@ impl Controller {
     }
 
     /// The expected state to write for a node. If it was lost before this node became coordinator, only the synchronised CIB may know
-    /// ([CT-7.7]). If that has nothing either, the node is a missing member, and not down as in [CT-4.3]: it was never probed, and with
-    /// `two_node` it has quorum, too.
+    /// ([CT-7.7]). If that has nothing either, the node is down ([CT-4.3]), unless its controller was seen: then it may run
+    /// resources, and with `two_node` it has quorum, too.
     fn expectation(&self, peer: &Peer) -> Option<Expected> {
         let unknown = peer.state == Some(Membership::Lost) && !self.expectations.contains(&peer.id);
-        peer.expected.or((unknown && self.cib_consistent()).then_some(Expected::Member))
+        let assumed = if self.arrived.contains(&peer.id) { Expected::Member } else { Expected::Down };
+        peer.expected.or((unknown && self.cib_consistent()).then_some(assumed))
     }
 
     pub(super) fn node_state_write(&self, nodes: &[NodeId], fields: Fields, origin: &str) -> CibWrite {
