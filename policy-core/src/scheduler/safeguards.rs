@@ -4,7 +4,7 @@
 //! running, for example when the cluster software of its host is restarted. And it takes a resource whose probe has
 //! failed to be active, which lets a partition without quorum start it.
 
-use super::actions::{first, is_discoverable, launcher};
+use super::actions::{first, is_discoverable, launcher, mark_for_fencing};
 use super::graph::sequence::Sequence;
 use super::graph::{CompactGraph, ElementKind, Step};
 use super::model::{
@@ -46,9 +46,22 @@ fn with_failed_probes(m: &Model) -> SortedSet<ResourceIx> {
     m.failed.iter().filter(|failed| only_recovers && is_probe(failed.entry)).map(|failed| failed.resource).collect()
 }
 
+/// Fences the members that were lost during a stop. The pending stop has replaced the start in the history, so the
+/// resource may not count as active, and a node that had asked to shut down is not fenced for being lost.
+fn fence_unfinished_stops(m: &mut Model) {
+    let is_lost =
+        |&n: &NodeIx| m.options.fencing_enabled && !m[n].is_remote_type() && !m[n].online() && !m[n].unclean();
+    let is_pending_stop = |e: EntryIx| m[e].task == Some(Task::Stop) && m[e].call_id < 0;
+    let was_stopping = |&n: &NodeIx| m[n].histories.iter().flat_map(|&h| m[h].entries()).any(is_pending_stop);
+    for node in m.nodes_in_order().filter(is_lost).filter(was_stopping).collect::<Vec<_>>() {
+        mark_for_fencing(m, node, "peer was lost during a stop", false);
+    }
+}
+
 impl Model {
     /// The same as [`Model::decide_compact`], with the safeguards that the execution of the graph needs.
     pub fn decide_for_execution(&mut self) -> (CompactGraph, Safeguards) {
+        fence_unfinished_stops(self);
         let graph = self.decide_compact();
         let is_unprobed = |&n: &NodeIx| self[n].histories.is_empty() && self[n].is(NodeFlags::PROBES_ALLOWED);
         let unprobed: Vec<NodeIx> = disconnected_guests(self).filter(is_unprobed).collect();
@@ -60,6 +73,7 @@ impl Model {
                 safeguards.fence_after_probes(self, a);
             } else if step.action.element.kind == ElementKind::Resource {
                 safeguards.require_connection(self, a);
+                safeguards.require_migrate_to(self, a);
                 safeguards.respect_standby(self, a);
                 safeguards.require_start(self, a, step.action.interval_ms());
                 safeguards.require_demotions(self, a);
@@ -161,6 +175,16 @@ impl Safeguards {
         if let Some(node) = m[r].assigned.map(|assigned| assigned.node).filter(in_standby) {
             self.blocked.insert(a.number(), format!("{} is blocked: {} is in standby", m.key(a), m.node_name(node)));
         }
+    }
+
+    /// The second half of a migration waits for the first, or is blocked if that is not in the plan.
+    fn require_migrate_to(&mut self, m: &Model, a: ActionIx) {
+        let Some(r) = m[a].resource.filter(|_| m[a].task == Task::MigrateFrom) else { return };
+        let Some(migrate_to) = first(m, r, Task::MigrateTo, None) else { return };
+        if is_planned(m, migrate_to) {
+            return self.order(migrate_to, a);
+        }
+        self.blocked.insert(a.number(), format!("{} is blocked: {} cannot run", m.key(a), m.key(migrate_to)));
     }
 
     /// A start or promotion waits for the stop of a guest that has not been probed, or is blocked if there is none.
