@@ -195,6 +195,9 @@ impl Node {
         let files = stored.cib_files(config.initial_cib.as_deref())?;
         let ring = RingMember::new(config.member(&stored, now)?, stored.usable_sequence(), config.observed);
         let mut node = Node { ring, services: Services::new(config, &files, releases, now) };
+        if node.services.config.lacks_member_of(node.services.cib()) {
+            node.ring.member().with_votes(totem_core::quorum::VoteQuorum::doubt_node_list);
+        }
         node.pump(now);
         Ok(node)
     }

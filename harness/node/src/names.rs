@@ -22,6 +22,13 @@ pub(super) fn listed(totem: &Config, node: &Node) -> Option<String> {
 }
 
 impl NodeConfig {
+    /// Whether a CIB has a cluster node that the node list does not.
+    pub(super) fn lacks_member_of(&self, cib: &cib_core::xml::Document) -> bool {
+        let entries = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
+        let mut ids = entries.filter_map(|entry| cib.id(entry)?.parse().ok());
+        !self.totem.nodes.is_empty() && ids.any(|id| self.totem.node(id).is_none())
+    }
+
     fn names_node(&self, id: u32) -> bool {
         self.totem.node(id).is_some_and(|node| listed(&self.totem, node).is_some())
     }

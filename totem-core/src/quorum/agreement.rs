@@ -30,6 +30,8 @@ pub(super) struct Agreement {
     loses_tie: bool,
     /// Whether an administrator has set the expected votes in this ring, directly or with a reload.
     overridden: bool,
+    /// Whether this node's list may lack members.
+    list_in_doubt: bool,
 }
 
 impl VoteQuorum {
@@ -37,10 +39,16 @@ impl VoteQuorum {
     /// before the first ring.
     ///
     /// - The votes of a member do not count towards the quorum of a smaller cluster than it is configured for.
-    /// - A tie is won only if the tie breakers of all members say so.
+    /// - A tie is won only with exactly half of the votes, and if the tie breakers of all members say so.
     /// - The device's vote for one member counts for all.
     pub fn require_agreement(&mut self) {
         self.agreement.get_or_insert_default();
+    }
+
+    /// This node has stored data about a member that its list lacks, so its half of the list may be less than half of
+    /// the cluster. It wins no tie until it has been in a majority. Call it after [`Self::require_agreement`].
+    pub fn doubt_node_list(&mut self) {
+        self.agreement.iter_mut().for_each(|agreement| agreement.list_in_doubt = true);
     }
 
     /// The flags that this node sends in addition to Corosync's.
@@ -75,7 +83,8 @@ impl VoteQuorum {
         let (breaker, members) = (&self.options.tie_breaker, &self.current);
         let lost = self.history.previous.len().saturating_sub(members.len());
         let wins = !self.waiting && lost < self.threshold as usize && breaker.wins(&self.history, members, members);
-        (agreement.loses_tie, agreement.overridden) = (!wins, false);
+        agreement.list_in_doubt &= self.history.lowest.is_none();
+        (agreement.loses_tie, agreement.overridden) = (!wins || agreement.list_in_doubt, false);
         agreement.nodes.values_mut().for_each(|node| node.loses_tie = false);
     }
 
@@ -104,10 +113,12 @@ impl VoteQuorum {
         }
     }
 
-    /// Whether a member's tie breaker does not choose this ring.
+    /// Whether a member's tie breaker does not choose this ring, or the absent nodes are a majority.
     pub(super) fn is_tie_disputed(&self) -> bool {
-        self.agreement.as_ref().is_some_and(|agreement| !agreement.overridden)
-            && self.records.members().any(|member| self.announced(member.node).loses_tie)
+        let Some(agreement) = &self.agreement else { return false };
+        // Corosync rounds half of an odd number down.
+        !self.own_record().expected.is_multiple_of(2)
+            || (!agreement.overridden && self.records.members().any(|member| self.announced(member.node).loses_tie))
     }
 
     /// Whether the members that are configured for `size` votes at most have more than half of that.
