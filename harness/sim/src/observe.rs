@@ -83,7 +83,8 @@ impl Simulation {
         let fails =
             |name: &str| failures.and_then(|of| of.get(&name.to_lowercase())).is_some_and(|v| v.value.is_some());
         let storing = self.hosts.iter().filter(|host| node.group().contains(&host.config.id) && !fails(&host.name));
-        let stored_by: Vec<u32> = storing.map(|host| host.config.id).collect();
+        // The attribute follows the refusal of the first write.
+        let stored_by: Vec<u32> = storing.filter(|host| !host.disk.full).map(|host| host.config.id).collect();
         let in_every_quorum = stored_by.len() * 2 > self.hosts.len() && !self.minority_may_write(node.cib());
         self.check.marks.acknowledged(number, Mark { epoch: marks::epoch(node), stored_by, in_every_quorum });
     }

@@ -50,7 +50,10 @@ fn devices(draw: &mut Draw, cluster: &mut Cluster) {
         1 => {
             for target in &targets {
                 device(cluster, &format!("ipmi-{target}"), target);
-                cluster.configure(format!("location not-on-{target} ipmi-{target} -inf: {target}"));
+                // Nobody else could use the device of a single member.
+                if cluster.members != [target.as_str()] {
+                    cluster.configure(format!("location not-on-{target} ipmi-{target} -inf: {target}"));
+                }
             }
         }
         2..=4 => {
