@@ -195,15 +195,7 @@ impl Services {
 
     /// The data that [`Services::wanted`] needs, to compute it elsewhere.
     pub fn snapshot(&self, now: Duration) -> Snapshot {
-        let request = ScheduleRequest {
-            reference: 0,
-            transition: 0,
-            dc_uuid: self.config.id.to_string(),
-            have_quorum: self.quorate,
-            have_watchdog: false,
-            no_quorum_panic: false,
-            leaving: Vec::new(),
-        };
+        let request = self.controller.schedule_request();
         let newcomers = self.controller.joined_without_quorum().collect();
         Snapshot { stored: self.replica.snapshot(), request, newcomers, options: self.scheduling(now) }
     }

@@ -7,7 +7,6 @@ use cib_core::cib::screen::Screened;
 use cib_core::cib::{Code, Operation, Request};
 use cib_core::replica::{self, RequestId};
 use cib_core::xml::{Document, XmlNode};
-use policy_core::coordinator::controller::ScheduleRequest;
 use sorted_runs::SortedSet;
 use std::time::Duration;
 
@@ -60,15 +59,7 @@ impl Services {
             return false;
         }
         let histories: SortedSet<(&str, &str)> = histories.iter().map(|(n, r)| (n.as_str(), r.as_str())).collect();
-        let request = ScheduleRequest {
-            reference: 0,
-            transition: 0,
-            dc_uuid: self.config.id.to_string(),
-            have_quorum: self.quorate,
-            have_watchdog: false,
-            no_quorum_panic: false,
-            leaving: Vec::new(),
-        };
+        let request = self.controller.schedule_request();
         let cib = without(self.replica.trusted(), &histories);
         let Ok(plan) = schedule::plan(cib, &request, &[], &self.scheduling(now)) else { return false };
         let mut any = false;

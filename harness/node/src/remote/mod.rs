@@ -5,6 +5,7 @@
 //! connection stands.
 
 mod message;
+mod surplus;
 
 pub use message::{FORMAT, Introduction};
 pub(super) use message::{FromRemote, Later, ToRemote, Unread, decode, encode};
@@ -137,6 +138,7 @@ pub struct RemoteExecutor {
     serving: Option<ConnectionId>,
     next_call: u32,
     operations: SortedMap<u32, Operation>,
+    instances: surplus::Instances,
     outputs: VecDeque<RemoteHostOutput>,
     /// The introduction of the node that is served.
     node: Option<Introduction>,
@@ -157,6 +159,7 @@ impl RemoteExecutor {
             serving: None,
             next_call: 1,
             operations: SortedMap::new(),
+            instances: surplus::Instances::default(),
             outputs: VecDeque::new(),
             node: None,
             notices: VecDeque::new(),
@@ -254,6 +257,9 @@ impl RemoteExecutor {
 
     fn execute(&mut self, now: Duration, operation: Operation) {
         self.cancel_replaced(now, &operation);
+        for (start, report) in self.instances.surplus(&operation).unwrap_or_default() {
+            self.send(&FromRemote::Report { operation: Box::new(start), report });
+        }
         let request = translate::operation(&operation);
         self.next_call = self.next_call.max(operation.call.saturating_add(1));
         match self.executor.request(now, request) {
@@ -344,6 +350,7 @@ impl RemoteExecutor {
         let Entry::Occupied(known) = self.operations.entry(call) else { return };
         let is_cancelled = report.op_status == policy_core::coordinator::controller::op_status::CANCELLED;
         let operation = if known.get().interval_ms == 0 || is_cancelled { known.remove() } else { known.get().clone() };
+        self.instances.note_result(&operation, &report);
         self.send(&FromRemote::Report { operation: Box::new(operation), report });
     }
 }

@@ -249,8 +249,14 @@ impl Controller {
     }
 
     fn connected(&mut self, now: Duration, name: &str, uptime: Duration, next_call: u32, standby: Option<bool>) {
+        let started = self.epoch_seconds(now).saturating_sub(uptime.as_secs());
+        let has_restarted = next_call <= 1 && self.remotes.get(name).is_some_and(|r| r.member && r.since + 1 < started);
         let Some(connection) = self.connections.get_mut(name) else { return };
         let Some(going) = connection.going.clone() else { return };
+        // The node that hands the connection over has not noticed yet that it is broken, and the history void.
+        if has_restarted && going.task == "migrate_from" {
+            return self.give_up(now, name, going.call, 1, op_status::ERROR, "Remote executor has restarted");
+        }
         (connection.attempt, connection.trying, connection.up) = (None, false, true);
         let mut lrm = super::lrm::Lrm::new(name, name);
         lrm.next_call = next_call.max(1);

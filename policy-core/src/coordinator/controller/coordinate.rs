@@ -88,16 +88,21 @@ impl Controller {
         self.start_timer(Timer::SchedulerReply, now, SCHEDULER_PATIENCE);
         self.schedule.last += 1;
         self.schedule.expected = Some(self.schedule.last);
-        self.outputs.push_back(Output::Schedule(ScheduleRequest {
+        self.outputs.push_back(Output::Schedule(self.schedule_request()));
+        self.schedule.runs += 1;
+    }
+
+    /// What this node would tell the scheduler now, apart from the CIB.
+    pub fn schedule_request(&self) -> ScheduleRequest {
+        ScheduleRequest {
             reference: self.schedule.last,
             transition: self.schedule.runs,
             dc_uuid: self.me.id.to_string(),
             have_quorum: self.quorate,
             have_watchdog: self.me.watchdog,
-            no_quorum_panic: self.had_quorum && !self.quorate,
+            no_quorum_panic: self.joined_with_quorum && !self.quorate,
             leaving: self.leaving.iter().map(|(&id, &epoch)| (id, epoch)).collect(),
-        }));
-        self.schedule.runs += 1;
+        }
     }
 
     /// A write has ended.

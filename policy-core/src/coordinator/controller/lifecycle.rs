@@ -268,6 +268,7 @@ impl Controller {
     pub(super) fn handle_quorum(&mut self, now: Duration, forced: bool) {
         if self.quorate {
             self.had_quorum = true;
+            self.joined_with_quorum |= self.joined_before;
         } else if self.had_quorum && self.panic_armed {
             self.outputs.push_back(Output::Panic);
         }

@@ -290,7 +290,7 @@ impl Controller {
     }
 
     /// Appends the state of a node with an empty history, and returns its `lrm_resources`.
-    fn append_history(&self, doc: &mut Document, status: XmlNode, place: &Place) -> XmlNode {
+    pub(super) fn append_history(&self, doc: &mut Document, status: XmlNode, place: &Place) -> XmlNode {
         let state = doc.append(status, "node_state");
         doc.set_attr(state, "id", &place.uuid);
         doc.set_attr(state, "uname", &place.name);

@@ -62,6 +62,7 @@ mod queue;
 mod record;
 mod rejoin;
 mod remote;
+mod remote_history;
 mod repetition;
 mod roll_call;
 mod routing;
@@ -180,6 +181,9 @@ pub struct Controller {
     arrived: SortedSet<NodeId>,
     quorate: bool,
     had_quorum: bool,
+    /// Whether this node has had quorum as a joined member. Otherwise it does not fence itself for losing it: two nodes
+    /// would do so for ever, each booting just before the other's power is cut.
+    joined_with_quorum: bool,
     panic_armed: bool,
     join: join::Round,
     joined_before: bool,
@@ -262,6 +266,7 @@ impl Controller {
             arrived: SortedSet::new(),
             quorate: false,
             had_quorum: false,
+            joined_with_quorum: false,
             panic_armed: false,
             join: join::Round::default(),
             joined_before: false,

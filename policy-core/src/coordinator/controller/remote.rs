@@ -59,7 +59,11 @@ impl Controller {
         let Some(lrm) = self.remote_lrms.get_mut(name) else { return };
         let call = operation.call;
         if !lrm.operations.contains_key(&call) {
-            if operation.interval_ms == 0 {
+            // An executor reports the starts of instances beyond `clone-max` again, since nobody probes for those.
+            let is_surplus = operation.task == "start"
+                && operation.resource.contains(':')
+                && !lrm.remembered.contains_key(&operation.resource);
+            if operation.interval_ms == 0 && !is_surplus {
                 return; // nobody waits for it any more
             }
             lrm.next_call = lrm.next_call.max(call.saturating_add(1));

@@ -1,0 +1,51 @@
+//! Keeps the history of a remote node true when partitions merge.
+//!
+//! A member reports its own history in every join. That of a remote node is only in the CIB, and the copy that wins may
+//! lack what was done over this node's connections meanwhile.
+
+use super::confirmed::REFRESH;
+use super::lrm::Lrm;
+use super::record::Remembered;
+use super::{CibWrite, Controller, WriteEnd};
+use cib_core::xml::{Document, XmlNode};
+use sorted_runs::SortedMap;
+
+/// Whether a history in the CIB has the last result, or a later one.
+fn is_current(cib: &Document, history: XmlNode, remembered: &Remembered) -> bool {
+    let last = [&remembered.last, &remembered.last_failure].into_iter().flatten().map(|record| record.call_id).max();
+    cib.children(history).filter_map(|entry| cib.attr(entry, "call-id")?.parse().ok()).max() >= last
+}
+
+impl Controller {
+    /// The whole CIB was replaced.
+    pub(super) fn renew_remote_histories(&mut self, cib: &Document) {
+        let mut writes = Vec::new();
+        for state in cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status)) {
+            let Some(lrm) = cib.id(state).and_then(|id| self.remote_lrms.get(id)) else { continue };
+            let all = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
+            let histories: SortedMap<&str, XmlNode> = all.filter_map(|one| Some((cib.id(one)?, one))).collect();
+            for (resource, remembered) in &lrm.remembered {
+                // Without a history, it is probed.
+                if histories.get(resource.as_str()).is_some_and(|&history| !is_current(cib, history, remembered)) {
+                    writes.push(self.renewal(lrm, resource, remembered));
+                }
+            }
+        }
+        if !writes.is_empty() {
+            self.write(writes, WriteEnd::Nothing);
+        }
+    }
+
+    /// A stop is not written again, but probed: the other partition may have taken the connection and undone it.
+    fn renewal(&self, lrm: &Lrm, resource: &str, remembered: &Remembered) -> CibWrite {
+        let last = remembered.last.as_ref().filter(|last| last.call_id == remembered.last_call);
+        if last.is_some_and(|last| last.operation.task == "stop" || last.operation.is_probe()) {
+            let xpath = format!("/cib/status/node_state[@id='{}']//lrm_resource[@id='{resource}']", lrm.place.uuid);
+            return CibWrite::Delete { xpath };
+        }
+        CibWrite::merge("status", |doc, root| {
+            let resources = self.append_history(doc, root, &lrm.place);
+            remembered.write(resource, None, doc, resources, &self.me.name, REFRESH);
+        })
+    }
+}
