@@ -113,6 +113,14 @@ impl VoteQuorum {
         }
     }
 
+    /// The expected votes. Members that wait for all wait for the same number, although `last_man_standing` may have
+    /// lowered it for some.
+    pub(super) fn awaited_votes(&self) -> u32 {
+        let waits = self.options.wait_for_all && self.waiting && self.options.last_man_standing;
+        let others = self.records.members().filter(|_| waits && self.agreement.is_some());
+        others.map(|member| member.expected).fold(self.own_record().expected, u32::max)
+    }
+
     /// Whether a member's tie breaker does not choose this ring, or the absent nodes are a majority.
     pub(super) fn is_tie_disputed(&self) -> bool {
         let Some(agreement) = &self.agreement else { return false };

@@ -61,7 +61,7 @@ impl VoteQuorum {
         let claims = Flags::MASTER_WINS | Flags::CAST_VOTE;
         let decision = decide(&Situation {
             threshold: result,
-            expected: self.own_record().expected,
+            expected: self.awaited_votes(),
             waiting: self.options.wait_for_all.then_some(self.waiting),
             tie_breaker: if self.is_tie_disputed() { &TieBreaker::Off } else { &self.options.tie_breaker },
             history: &self.history,
@@ -71,7 +71,7 @@ impl VoteQuorum {
         });
         match decision {
             Decision::Waiting => {
-                let expected = self.own_record().expected;
+                let expected = self.awaited_votes();
                 let text = format!(
                     "Waiting for all cluster members. Current votes: {} expected_votes: {expected}",
                     result.votes
@@ -95,7 +95,7 @@ impl VoteQuorum {
     }
 
     pub(super) fn waiting_blocks(&self, votes: u32) -> bool {
-        self.options.wait_for_all && self.waiting && votes != self.own_record().expected
+        self.options.wait_for_all && self.waiting && votes != self.awaited_votes()
     }
 
     pub(super) fn remember_ends(&mut self, members: &[NodeId]) {
