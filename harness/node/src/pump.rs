@@ -511,7 +511,11 @@ impl Services {
         let is_foreign =
             matches!(changed.cause, replica::Cause::Synchronization { owner } if owner.0 != self.config.id);
         if is_foreign && !(self.is_beside_pacemaker() && self.controller.status().confirmed.is_empty()) {
+            self.controller.renew_remote_histories(doc);
             self.controller.handle_foreign_copy(now);
+        }
+        if is_foreign && !self.is_beside_pacemaker() {
+            self.attributes.handle_foreign_copy(doc);
         }
         self.note_change(&changed, trusted);
         if changed.configuration {

@@ -83,6 +83,7 @@ pub struct Attributes {
     repeated: Vec<Update>,
     writer: Option<NodeId>,
     shutting_down: bool,
+    has_taken_copy: bool,
     calls: u64,
     /// The latest write that has ended.
     completed: u64,
@@ -117,6 +118,7 @@ impl Attributes {
             repeated: Vec::new(),
             writer: None,
             shutting_down: false,
+            has_taken_copy: false,
             calls: 0,
             completed: 0,
             writing: SortedMap::new(),

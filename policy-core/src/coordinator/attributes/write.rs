@@ -3,6 +3,7 @@
 use super::{Attribute, Attributes, Message, Output, Request, Value};
 use crate::coordinator::controller::{CibWrite, ElectionState};
 use cib_core::cib::pairs;
+use cib_core::xml::Document;
 use std::time::Duration;
 
 /// How long to wait after a failed write of an undampened attribute.
@@ -154,7 +155,27 @@ impl Attributes {
         self.outputs.push_back(Output::Write { call, writes: vec![erasure(node)] });
     }
 
-    /// Another node has joined the group.
+    /// This node has taken the CIB of another one. If that is the first, it may have attributes of this node from before
+    /// its restart, which no request could change any more.
+    pub fn handle_foreign_copy(&mut self, cib: &Document) {
+        if std::mem::replace(&mut self.has_taken_copy, true) {
+            return;
+        }
+        let mut states = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
+        let own = states.find(|&state| cib.attr(state, "uname") == Some(&self.name));
+        let Some(sets) = own.and_then(|state| cib.child(state, "transient_attributes")) else { return };
+        let is_known =
+            |name: &str| self.table.get(name).is_some_and(|a| a.values.contains_key(&self.name.to_lowercase()));
+        // Every join writes the feature set again.
+        let mut names = cib.descendants(sets).filter_map(|pair| cib.attr(pair, "name"));
+        if names.any(|name| name != "#feature-set" && !is_known(name)) {
+            let me = self.name.clone();
+            self.erase_from_cib(&me);
+            self.note_return(&me);
+        }
+    }
+
+    /// A node has joined the group.
     pub(super) fn note_return(&mut self, node: &str) {
         for erasure in self.erasing.values_mut() {
             erasure.outdated |= erasure.node.eq_ignore_ascii_case(node);

@@ -115,9 +115,8 @@ impl Controller {
             self.repair_status(now);
         }
         self.renew_history(changes, patch);
-        match patch {
-            Some(patch) => self.note_counts(changes, patch),
-            None => self.renew_remote_histories(doc),
+        if let Some(patch) = patch {
+            self.note_counts(changes, patch);
         }
         let relevant = !self.transition.is_complete()
             || matches!(self.state, State::Idle | State::TransitionEngine | State::PolicyEngine);

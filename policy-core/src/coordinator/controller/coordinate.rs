@@ -100,7 +100,7 @@ impl Controller {
             dc_uuid: self.me.id.to_string(),
             have_quorum: self.quorate,
             have_watchdog: self.me.watchdog,
-            no_quorum_panic: self.joined_with_quorum && !self.quorate,
+            no_quorum_panic: self.last_quorum.counts && !self.quorate,
             leaving: self.leaving.iter().map(|(&id, &epoch)| (id, epoch)).collect(),
         }
     }
@@ -172,6 +172,7 @@ impl Controller {
         if self.repetitions.must_wait(now, &graph) {
             return self.append(Input::TeSuccess);
         }
+        self.last_quorum.counts |= self.quorate;
         self.schedule.source = source;
         self.drop_action_timers();
         self.transition = Transition::of(graph);

@@ -368,7 +368,6 @@ impl Controller {
         let node_state = self.my_node_state();
         self.join.confirmed = self.join.asked;
         self.send(Receiver::Node(*from), Message::JoinConfirm { join: *join, node_state });
-        self.joined_with_quorum |= self.quorate;
         self.since_confirmed.begin(!self.is_dc);
         if !std::mem::replace(&mut self.joined_before, true) && !self.shutting_down {
             self.apply_start_state();

@@ -48,6 +48,9 @@ impl Controller {
         self.seen_view = true;
         let quorum_changed = view.quorate != self.quorate;
         self.quorate = view.quorate;
+        if quorum_changed {
+            self.last_quorum.note_change(now, self.quorate);
+        }
         if quorum_changed && self.quorate {
             self.note_quorum_gained();
         }
@@ -268,7 +271,6 @@ impl Controller {
     pub(super) fn handle_quorum(&mut self, now: Duration, forced: bool) {
         if self.quorate {
             self.had_quorum = true;
-            self.joined_with_quorum |= self.joined_before;
         } else if self.had_quorum && self.panic_armed {
             self.outputs.push_back(Output::Panic);
         }

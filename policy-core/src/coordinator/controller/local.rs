@@ -100,6 +100,7 @@ impl Controller {
 
     /// Gives an operation its number, cancels the one that it replaces, records it as pending and has it executed.
     fn begin(&mut self, now: Duration, mut operation: Operation) {
+        self.last_quorum.counts |= self.quorate;
         let remote = operation.remote.clone();
         let Some(lrm) = self.lrm(remote.as_deref()) else { return };
         operation.call = lrm.next_call;

@@ -112,6 +112,12 @@ impl Controller {
             return self.abort(now, Abort::restart("Unknown event"));
         };
         if self.transition.has_ended(id) {
+            // A monitor may fail while the transition that has started it is still running.
+            let is_watched = action.interval_ms() > 0 && action.meta("on_fail") != Some("ignore");
+            if countable && is_watched && self.transition.note_later_failure(id) {
+                self.abort(now, Abort::restart("Change in recurring result"));
+                self.count_failure(now, place, operation_key, true, false);
+            }
             return;
         }
         let ignored = action.meta("on_fail") == Some("ignore");

@@ -32,9 +32,13 @@ fn histories(cib: &Document) -> impl Iterator<Item = (&str, XmlNode)> {
     states.filter_map(|state| Some((cib.attr(state, "uname")?, cib.path(state, &["lrm", "lrm_resources"])?)))
 }
 
-/// The last entry of a resource's history that is not a monitor. A pending one has no call number.
+/// The last entry of a resource's history that is neither a monitor nor a pending stop, which may never end. A pending
+/// one has no call number.
 fn last_action(cib: &Document, history: XmlNode) -> Option<XmlNode> {
-    let actions = cib.children(history).filter(|&entry| cib.attr(entry, "operation") != Some("monitor"));
+    let actions = cib.children(history).filter(|&entry| {
+        let (task, call) = (cib.attr(entry, "operation"), cib.attr(entry, "call-id"));
+        task != Some("monitor") && (task, call) != (Some("stop"), Some("-1"))
+    });
     actions.max_by_key(|&entry| cib.attr(entry, "call-id").and_then(|id| id.parse().ok()).unwrap_or(u32::MAX))
 }
 

@@ -181,9 +181,7 @@ pub struct Controller {
     arrived: SortedSet<NodeId>,
     quorate: bool,
     had_quorum: bool,
-    /// Whether this node has had quorum as a joined member. Otherwise it does not fence itself for losing it: two nodes
-    /// would do so for ever, each booting just before the other's power is cut.
-    joined_with_quorum: bool,
+    last_quorum: rejoin::LastQuorum,
     panic_armed: bool,
     join: join::Round,
     joined_before: bool,
@@ -266,7 +264,7 @@ impl Controller {
             arrived: SortedSet::new(),
             quorate: false,
             had_quorum: false,
-            joined_with_quorum: false,
+            last_quorum: rejoin::LastQuorum::default(),
             panic_armed: false,
             join: join::Round::default(),
             joined_before: false,

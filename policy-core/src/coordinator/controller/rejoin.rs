@@ -4,6 +4,29 @@
 //! any present or future coordinator expects that.
 
 use super::{Controller, Expected, NodeId};
+use std::time::Duration;
+
+/// Quorum that lasts this long is not just the wait for a power switch: the default of `stonith-timeout`.
+const LASTING: Duration = Duration::from_secs(60);
+
+/// The present or last period with quorum.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LastQuorum {
+    since: Duration,
+    /// Whether it has lasted, or this node has acted in it. Only then does `no-quorum-policy=suicide` apply. Otherwise
+    /// nodes would be fenced in turn for ever, each restoring quorum just before the next loses its power.
+    pub(super) counts: bool,
+}
+
+impl LastQuorum {
+    pub(super) fn note_change(&mut self, now: Duration, quorate: bool) {
+        if quorate {
+            *self = LastQuorum { since: now, counts: false };
+        } else {
+            self.counts |= now >= self.since + LASTING;
+        }
+    }
+}
 
 impl Controller {
     /// A controller has joined the group.

@@ -17,8 +17,9 @@ fn is_current(cib: &Document, history: XmlNode, remembered: &Remembered) -> bool
 }
 
 impl Controller {
-    /// The whole CIB was replaced.
-    pub(super) fn renew_remote_histories(&mut self, cib: &Document) {
+    /// Corrects the histories of connected remote nodes in the CIB that this node has taken from another one. Call it
+    /// before [`Controller::handle_foreign_copy`].
+    pub fn renew_remote_histories(&mut self, cib: &Document) {
         let mut writes = Vec::new();
         for state in cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status)) {
             let Some(lrm) = cib.id(state).and_then(|id| self.remote_lrms.get(id)) else { continue };

@@ -113,6 +113,8 @@ enum Stage {
 
 #[derive(Clone, Debug)]
 struct Progressed {
+    /// It was confirmed with the expected result, and no other has followed.
+    succeeded: bool,
     stage: Stage,
     executed: bool,
     /// Inputs not confirmed yet.
@@ -180,7 +182,8 @@ impl Transition {
     pub fn of(graph: CompactGraph) -> Self {
         let by_action: SortedMap<u32, usize> = (0..graph.count()).map(|i| (graph.step(i).0.element.id, i)).collect();
         let mut followers = vec![Vec::new(); graph.count()];
-        let mut states = vec![Progressed { stage: Stage::Waiting, executed: false, waiting: 0 }; graph.count()];
+        let mut states =
+            vec![Progressed { stage: Stage::Waiting, executed: false, succeeded: false, waiting: 0 }; graph.count()];
         for (i, state) in states.iter_mut().enumerate() {
             state.waiting = graph.inputs(i).len();
             for input in graph.inputs(i) {
@@ -428,9 +431,15 @@ impl Transition {
     pub fn confirm(&mut self, id: u32, failed: bool) {
         if let Some(i) = self.end(id, Stage::Confirmed) {
             self.states[i].executed = true;
+            self.states[i].succeeded = !failed;
             self.counts.confirmed += 1;
             self.release_followers(i, failed);
         }
+    }
+
+    /// A recurring action that has ended reports a failure. Returns whether it is its first.
+    pub(in crate::coordinator) fn note_later_failure(&mut self, id: u32) -> bool {
+        self.by_action.get(&id).is_some_and(|&i| std::mem::take(&mut self.states[i].succeeded))
     }
 
     /// Fails an action that will never end, and its synapse ([CT-5.13]).
