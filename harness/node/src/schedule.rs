@@ -57,6 +57,8 @@ pub(super) struct Planning {
     complaints: SortedSet<String>,
     /// The last plan, if the node is [observed](super::NodeConfig::observed).
     last: Option<Plan>,
+    /// The nodes that were listed when this one started, and have not been in its CIB since.
+    pub(super) unseen: Vec<u32>,
 }
 
 /// Makes a plan from the stored CIB, the coordinator's request, the nodes that joined without quorum, and the time.
@@ -73,7 +75,12 @@ pub(super) fn plan(
         model = Model::read(&other, options).map_err(|error| error.to_string())?;
         input = other;
     }
-    let (mut graph, safeguards) = model.decide_for_execution();
+    let (mut graph, mut safeguards) = model.decide_for_execution();
+    if let Some(other) = model.revised_input(&input, &graph) {
+        model = Model::read(&other, options).map_err(|error| error.to_string())?;
+        (graph, safeguards) = model.decide_for_execution();
+        input = other;
+    }
     graph.header.transition_id = request.transition;
     let expires = model.next_expiry();
     // Other warnings do not count: the released coordinator, too, keeps a plain `pe-input` when it warns that it may not fence unseen nodes.
@@ -99,9 +106,28 @@ pub(super) fn plan(
 impl Services {
     /// Runs the scheduler for the controller.
     pub(super) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
-        let (stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
+        let (mut stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
+        self.add_unseen_nodes(&mut stored);
         let newcomers = self.controller.joined_without_quorum().collect();
         self.lend(now, Task::Schedule { request: Box::new(request), stored, newcomers, options });
+    }
+
+    /// Where two partitions may act at once, a listed node that the CIB lacks may be in the other one. With an entry, it
+    /// is fenced before anything starts.
+    fn add_unseen_nodes(&mut self, cib: &mut Document) {
+        let Some(nodes) = cib.path(cib.root(), &["configuration", "nodes"]) else { return };
+        let known: SortedSet<u32> = cib.children(nodes).filter_map(|node| cib.id(node)?.parse().ok()).collect();
+        self.planning.unseen.retain(|id| !known.contains(id) && self.config.totem.node(*id).is_some());
+        let quorum = &self.config.totem.quorum;
+        let starts_alone = quorum.two_node && quorum.wait_for_all == Some(false);
+        if !(starts_alone || self.controller.options().ignores_quorum) {
+            return;
+        }
+        for &id in &self.planning.unseen {
+            let node = cib.append(nodes, "node");
+            cib.set_attr(node, "id", &id.to_string());
+            cib.set_attr(node, "uname", &self.name_of(id));
+        }
     }
 
     /// Passes the scheduler's result to the controller.

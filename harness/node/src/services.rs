@@ -217,6 +217,7 @@ impl Services {
         services.remember_names(&BTreeMap::new());
         services.fencer.set_node_ids(services.names.clone());
         services.controller.set_nodes(services.config.whole_cluster());
+        services.planning.unseen = services.config.whole_cluster();
         services.replica.set_voters(services.config.voters());
         for finding in findings {
             services.tell(stored::event_of(&finding));

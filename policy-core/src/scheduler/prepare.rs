@@ -8,10 +8,6 @@ use cib_core::cib::pairs;
 use cib_core::rules::parse_boolean;
 use cib_core::schema::{self, Invalid, UpgradeError};
 
-/// An option that a coordinator sets in its input. Pacemaker's rules place containers of bundles on guests, but never
-/// probe them there ([AC-9.3]), so that a replica runs twice once the guest's history is deleted.
-pub(super) const PROBE_NESTED: &str = "probe-containers-on-guests";
-
 /// Why a stored document cannot be scheduled.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -96,10 +92,8 @@ pub fn prepare_for(mut stored: Document, request: &ScheduleRequest, now: i64) ->
         stored.set_attr(root, "no-quorum-panic", "1");
     }
     stored.set_attr(root, "execution-date", &now.to_string());
+    super::strict::enable(&mut stored);
     force_option(&mut stored, "have-watchdog", request.have_watchdog);
-    if stored.path(root, &["configuration", "resources", "bundle"]).is_some() {
-        force_option(&mut stored, PROBE_NESTED, true);
-    }
     for &(id, since) in &request.leaving {
         add_transient(&mut stored, &id.to_string(), "shutdown", &since.to_string());
     }

@@ -4,7 +4,7 @@
 //! running, for example when the cluster software of its host is restarted. And it takes a resource whose probe has
 //! failed to be active, which lets a partition without quorum start it.
 
-use super::actions::{first, is_discoverable, launcher, mark_for_fencing};
+use super::actions::{first, is_discoverable, launcher};
 use super::graph::sequence::Sequence;
 use super::graph::{CompactGraph, ElementKind, Step};
 use super::model::{
@@ -23,9 +23,11 @@ pub struct Safeguards {
     inputs: SortedMap<u32, Vec<u32>>,
     /// Why each blocked action is blocked, by its id.
     blocked: SortedMap<u32, String>,
+    /// Actions that count as done without being executed.
+    skipped: SortedSet<u32>,
 }
 
-fn action_of(step: &Step) -> ActionIx {
+pub(super) fn action_of(step: &Step) -> ActionIx {
     ActionIx::new(step.action.element.id as usize - 1)
 }
 
@@ -46,22 +48,9 @@ fn with_failed_probes(m: &Model) -> SortedSet<ResourceIx> {
     m.failed.iter().filter(|failed| only_recovers && is_probe(failed.entry)).map(|failed| failed.resource).collect()
 }
 
-/// Fences the members that were lost during a stop. The pending stop has replaced the start in the history, so the
-/// resource may not count as active, and a node that had asked to shut down is not fenced for being lost.
-fn fence_unfinished_stops(m: &mut Model) {
-    let is_lost =
-        |&n: &NodeIx| m.options.fencing_enabled && !m[n].is_remote_type() && !m[n].online() && !m[n].unclean();
-    let is_pending_stop = |e: EntryIx| m[e].task == Some(Task::Stop) && m[e].call_id < 0;
-    let was_stopping = |&n: &NodeIx| m[n].histories.iter().flat_map(|&h| m[h].entries()).any(is_pending_stop);
-    for node in m.nodes_in_order().filter(is_lost).filter(was_stopping).collect::<Vec<_>>() {
-        mark_for_fencing(m, node, "peer was lost during a stop", false);
-    }
-}
-
 impl Model {
     /// The same as [`Model::decide_compact`], with the safeguards that the execution of the graph needs.
     pub fn decide_for_execution(&mut self) -> (CompactGraph, Safeguards) {
-        fence_unfinished_stops(self);
         let graph = self.decide_compact();
         let is_unprobed = |&n: &NodeIx| self[n].histories.is_empty() && self[n].is(NodeFlags::PROBES_ALLOWED);
         let unprobed: Vec<NodeIx> = disconnected_guests(self).filter(is_unprobed).collect();
@@ -77,6 +66,7 @@ impl Model {
                 safeguards.respect_standby(self, a);
                 safeguards.require_start(self, a, step.action.interval_ms());
                 safeguards.require_demotions(self, a);
+                safeguards.skip_failed_demotion(self, a);
                 safeguards.require_quorum(self, a, &uncertain);
                 unprobed.iter().for_each(|&guest| safeguards.wait_for_guest(self, a, guest));
             }
@@ -94,6 +84,9 @@ impl Safeguards {
     /// Adds the orderings to the graph, and removes the blocked actions and all that wait for them.
     pub fn apply(&self, graph: &mut CompactGraph) {
         for step in &mut graph.steps {
+            if self.skipped.contains(&step.action.element.id) {
+                step.action.element.kind = ElementKind::Pseudo;
+            }
             if let Some(more) = self.inputs.get(&step.action.element.id) {
                 step.inputs = step.inputs.iter().chain(more).copied().collect::<SortedSet<_>>().into_iter().collect();
             }
@@ -156,6 +149,17 @@ impl Safeguards {
         };
         if let Some(&demotion) = others.flat_map(|other| &m[other].actions).find(is_stuck) {
             self.blocked.insert(a.number(), format!("{} is blocked: {} cannot run", m.key(a), m.key(demotion)));
+        }
+    }
+
+    /// The instances of a deleted clone share one role. One whose demotion has failed is stopped without another.
+    fn skip_failed_demotion(&mut self, m: &Model, a: ActionIx) {
+        let Some(r) = m[a].resource.filter(|&r| m[a].task == Task::Demote && m[r].is(ResourceFlags::REMOVED)) else {
+            return;
+        };
+        let mut failures = m.failed.iter().filter(|failed| failed.resource == r && Some(failed.node) == m[a].node);
+        if failures.any(|failed| m[failed.entry].task == Some(Task::Demote)) {
+            self.skipped.insert(a.number());
         }
     }
 

@@ -88,6 +88,7 @@ impl Model {
         if self.unreadable {
             return graph::build_compact(self);
         }
+        super::strict::fence_unfinished_stops(self);
         placement::health(self);
         config::constraints::unpack(self);
         placement::criteria(self);
@@ -103,6 +104,7 @@ impl Model {
         actions::resources(self);
         actions::remote_orderings(self);
         actions::fencing_and_shutdown(self);
+        super::strict::spare_dependents(self);
         ordering::apply(self);
         planned::settle(self);
         graph::build_compact(self)

@@ -10,6 +10,7 @@ pub(super) fn may_migrate(m: &Model, r: ResourceIx, from: Option<NodeIx>, to: Op
     let clean = |node: Option<NodeIx>| node.is_some_and(|node| !m[node].unclean());
     resource.is(ResourceFlags::MIGRATABLE | ResourceFlags::MANAGED)
         && !resource.flags.any(ResourceFlags::FAILED | ResourceFlags::START_PENDING)
+        && !m.strict.without_migration.contains(m.id(r))
         && clean(from)
         && clean(to)
 }

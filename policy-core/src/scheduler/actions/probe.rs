@@ -51,10 +51,11 @@ fn is_never_probed(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
             || (m[node].is_guest() && launches() && !may_nest(m, r, node)))
 }
 
-/// Whether it is the container of a bundle that is allowed on this guest, and such containers are to be probed.
+/// Whether it is the container of a bundle that is allowed on this guest. Pacemaker's rules never probe it there
+/// ([AC-9.3]), so that a replica runs twice once the guest's history is deleted.
 fn may_nest(m: &Model, r: ResourceIx, guest: NodeIx) -> bool {
     let is_allowed = |bundle: ResourceIx| m[bundle].table.score(guest).is_some_and(|score| !score.is_negative());
-    m.probes_nested && m[guest].kind == NodeKind::Guest && m[r].replica.is_some_and(|(bundle, _)| is_allowed(bundle))
+    m.strict.enabled && m[guest].kind == NodeKind::Guest && m[r].replica.is_some_and(|(bundle, _)| is_allowed(bundle))
 }
 
 /// Whether a primitive is probed on the node when its state there is not known.

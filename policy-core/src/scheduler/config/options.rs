@@ -2,6 +2,7 @@
 
 use super::sets::{Mode, Scope, evaluate_preferring};
 use crate::scheduler::model::{HealthStrategy, Level, Model, PlacementStrategy, QuorumPolicy, Score, TextMap};
+use crate::scheduler::strict::Strict;
 use cib_core::options::{self, ClusterOption};
 use cib_core::rules::{parse_boolean, parse_integer, parse_interval};
 
@@ -76,7 +77,8 @@ pub(super) fn unpack(m: &mut Model) {
     }
     let values = look_up(m, &configured);
     store(m, &values);
-    m.probes_nested = Values(configured).is(m, crate::scheduler::prepare::PROBE_NESTED);
+    let configured = Values(configured);
+    m.strict = Strict::read(|name| configured.text(m, name));
     set_health(m, &values);
     m.options.no_quorum_policy = quorum_policy(m, values.text(m, "no-quorum-policy").to_owned());
     if !m.quorate && m.options.no_quorum_policy != QuorumPolicy::Ignore {

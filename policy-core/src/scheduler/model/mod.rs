@@ -211,8 +211,7 @@ pub struct Model {
     pub unfencing: bool,
     /// Some remote, guest or bundle node exists.
     pub has_remote_nodes: bool,
-    /// Containers of bundles are probed on guests, too.
-    pub(crate) probes_nested: bool,
+    pub(crate) strict: super::strict::Strict,
     /// Nodes in order of creation.
     pub nodes: Vec<Node>,
     /// Nodes in name order [PL-1.4].
@@ -323,7 +322,7 @@ impl Model {
             has_fence_device: false,
             unfencing: false,
             has_remote_nodes: false,
-            probes_nested: false,
+            strict: super::strict::Strict::default(),
             nodes: Vec::new(),
             node_order: Vec::new(),
             nodes_by_name: FxHashMap::default(),

@@ -158,6 +158,10 @@ fn is_expired(m: &mut Model, case: &Case) -> bool {
         } else if case.rc != case.expected && case.status != status::PENDING {
             m.failure_expires_at(time.saturating_add(limit));
         }
+        // A fail count whose entry was deleted is cleared when any other entry is old enough.
+        if count.value() == 0 && fail_count(m, r, node, false, false, Some(entry)).0.value() != 0 {
+            m.failure_expires_at(time.saturating_add(limit));
+        }
     }
     let mut reason = None;
     if expired {
@@ -169,6 +173,9 @@ fn is_expired(m: &mut Model, case: &Case) -> bool {
             }
         } else if last_failure && m[r].reconnect_interval_ms > 0 {
             reason = Some("reconnect interval is set");
+        } else if last_failure && case.interval_ms > 0 && m.strict.enabled && m[node].online() {
+            // No coordinator has counted it. Its monitor would be started again in every plan.
+            reason = Some("it expired");
         }
     }
     if !expired && last_failure && matches!(case.task, Task::Start | Task::Monitor) {

@@ -81,12 +81,23 @@ fn unknown_on(m: &Model, case: &Case, node: Symbol) -> bool {
     !histories(m, case, node).iter().flat_map(|&h| m[h].entries()).any(|e| m[e].rc.is_some_and(|rc| rc != 193))
 }
 
+/// Whether the source has not ended a migration, and only clocks could say that the target was stopped since.
+fn is_order_unknown(m: &Model, case: &Case, target: Symbol) -> bool {
+    let coordinator = |e: EntryIx| m[e].magic.map(|key| key.uuid);
+    let mut entries = histories(m, case, target).iter().flat_map(|&h| m[h].entries());
+    entries.all(|e| coordinator(e) != coordinator(case.entry))
+        && !non_monitor_after(m, case, m[case.node].name, case.entry)
+}
+
 fn newer_state_after(m: &Model, case: &Case, node: Symbol, to: Option<EntryIx>, from: Option<EntryIx>) -> bool {
     let Some(mut reference) = from.or(to) else { return false };
     if let (Some(to), Some(from)) = (to, from)
         && m[from].migrate_source == Some(node)
     {
         reference = to;
+    }
+    if m.strict.enabled && from.is_none() && is_order_unknown(m, case, node) {
+        return false;
     }
     non_monitor_after(m, case, node, reference) || not_running_after(m, case, node, reference)
 }
@@ -160,7 +171,7 @@ pub(super) fn migrate_to_failed(m: &mut Model, case: &Case) {
         if let Some(node) = online_node(m, target) {
             add_active(m, case, node, false);
         }
-    } else if !non_monitor_after(m, case, source, case.entry) {
+    } else if !(non_monitor_after(m, case, source, case.entry) || m.strict.enabled && is_superseded(m, case, source)) {
         dangle(m, case);
     }
 }

@@ -1,6 +1,6 @@
 //! The order of history entries [ST-9].
 
-use crate::scheduler::model::{Entry, EntryIx, HistoryIx, Model};
+use crate::scheduler::model::{Entry, EntryIx, HistoryIx, Model, Task};
 use std::cmp::Ordering;
 
 /// Which of two entries is older, as far as known [ST-9.1]. Not transitive in corner cases.
@@ -25,7 +25,9 @@ pub fn compare(m: &Model, a: &Entry, b: &Entry) -> Ordering {
         return Ordering::Greater;
     }
     if x >= 0 && y >= 0 && (!same_node || x == y) {
-        return by_time(a, b);
+        // Two results of one monitor within a second: a failure must not be hidden.
+        let has_failed = |e: &Entry| m.strict.enabled && same_node && e.rc != Some(e.expected);
+        return by_time(a, b).then(has_failed(a).cmp(&has_failed(b)));
     }
     by_transition(m, a, b)
 }
@@ -60,7 +62,18 @@ fn by_transition(m: &Model, a: &Entry, b: &Entry) -> Ordering {
 /// Whether `a` is newer than `b` [ST-11.1].
 #[must_use]
 pub fn newer(m: &Model, a: EntryIx, b: EntryIx) -> bool {
-    compare(m, &m[a], &m[b]) == Ordering::Greater
+    let known = if m.strict.enabled { by_coordinator(&m[a], &m[b]) } else { None };
+    known.unwrap_or_else(|| compare(m, &m[a], &m[b])) == Ordering::Greater
+}
+
+/// The order in which one coordinator has asked for two entries. It holds also if the clocks of their nodes differ.
+fn by_coordinator(a: &Entry, b: &Entry) -> Option<Ordering> {
+    let (p, q) = a.magic.zip(b.magic).filter(|(p, q)| p.uuid == q.uuid && p.transition.min(q.transition) >= 0)?;
+    let step = |e: &Entry| {
+        let steps = [Task::Monitor, Task::MigrateTo, Task::MigrateFrom, Task::Stop, Task::Start];
+        steps.iter().position(|&task| e.task == Some(task) && e.interval_ms == 0)
+    };
+    Some((p.transition, step(a)?).cmp(&(q.transition, step(b)?)))
 }
 
 /// The entries of a history, oldest first [ST-9.2]: equal ones in reverse document order.
