@@ -18,6 +18,7 @@ const SIZE_SHIFT: u32 = 16;
 #[derive(Clone, Copy, Debug, Default)]
 struct Announced {
     size: u32,
+    expected: u32,
     loses_tie: bool,
     has_device_vote: bool,
 }
@@ -69,7 +70,12 @@ impl VoteQuorum {
             // A node's very first info has no size. It sends another in each ring.
             let is_first = flags.has(Flags::FIRST) && flags.0 >> SIZE_SHIFT == 0;
             let size = if is_first { expected } else { flags.0 >> SIZE_SHIFT };
-            let new = Announced { size, loses_tie: flags.has(LOSES_TIE), has_device_vote: flags.has(Flags::CAST_VOTE) };
+            let new = Announced {
+                size,
+                expected,
+                loses_tie: flags.has(LOSES_TIE),
+                has_device_vote: flags.has(Flags::CAST_VOTE),
+            };
             // Members reload one after the other, and must not lose quorum in between.
             agreement.overridden |=
                 agreement.nodes.insert(node, new).is_some_and(|old| old.size != size) && !self.in_round && !is_first;
@@ -117,8 +123,9 @@ impl VoteQuorum {
     /// lowered it for some.
     pub(super) fn awaited_votes(&self) -> u32 {
         let waits = self.options.wait_for_all && self.waiting && self.options.last_man_standing;
-        let others = self.records.members().filter(|_| waits && self.agreement.is_some());
-        others.map(|member| member.expected).fold(self.own_record().expected, u32::max)
+        let all_wait = waits && !self.records.members().any(|member| member.flags.has(Flags::QUORATE));
+        let others = self.records.members().filter(|member| all_wait && member.node != self.me);
+        others.map(|member| self.announced(member.node).expected).fold(self.own_record().expected, u32::max)
     }
 
     /// Whether a member's tie breaker does not choose this ring, or the absent nodes are a majority.
