@@ -5,6 +5,7 @@ use sorted_runs::{SortedMap, SortedSet};
 use super::Primary;
 use super::ledger::{Arrival, Change, Founding, majority};
 use super::message::Hello;
+use super::screening::Screening;
 use crate::wire::{NodeId, RingId};
 
 /// The conclusion, and what has become of it since.
@@ -22,15 +23,18 @@ pub(super) struct Agreement {
     /// Nobody here remembers anything, and not all voters are here: the others may. Locks and events need no memory; nothing is kept until all have been
     /// here, or those who remember are a majority.
     pub(super) provisional: bool,
-    founding: Option<Founding>,
+    pub(super) founding: Option<Founding>,
 }
 
 impl Agreement {
     /// Takes what all members of a view have said; there is one at least.
-    pub(super) fn of(hellos: &SortedMap<NodeId, Hello>) -> Option<Self> {
+    pub(super) fn of(hellos: &SortedMap<NodeId, Hello>, screening: &Screening) -> Option<Self> {
         let best = hellos.values().filter_map(|hello| hello.history).max();
         // never from the list of members alone: the smallest id may have started a moment ago
-        let mut equals = hellos.iter().filter(|(_, hello)| hello.history == best);
+        let equals = hellos.iter().filter(|(_, hello)| hello.history == best);
+        let all_diverged = equals.clone().all(|(node, _)| screening.has_diverged(*node));
+        let mut equals = equals.filter(|(node, _)| all_diverged || !screening.has_diverged(**node));
+        let ready = equals.clone().map(|(node, _)| *node).collect();
         let failures = hellos.values().map(|hello| hello.failures as usize).max()?;
         let (&source, first) =
             equals.clone().nth(failures % equals.clone().count().max(1)).or_else(|| equals.next())?;
@@ -46,7 +50,11 @@ impl Agreement {
         let decided = hellos.values().any(|hello| hello.found);
         let mut standing = Primary::Transferring;
         let (mut founders, mut provisional) = (None, false);
-        if !majority(voters, &remember) {
+        if let Some(blocked) = screening.blocked {
+            standing = blocked;
+        } else if majority(voters, &remember) {
+            founders = screening.regrant.then(|| voters.clone());
+        } else {
             let all = present == voters.len();
             if remember.is_empty() && majority(voters, &begun) {
                 // what began without the others goes on, and is kept as soon as nobody can know more
@@ -70,7 +78,7 @@ impl Agreement {
         Some(Self {
             ring: first.ring,
             members: hellos.iter().map(arrival).collect(),
-            ready: who(&|hello| hello.history == best),
+            ready,
             source: (source, first.serial),
             standing,
             voters: founders.clone().unwrap_or_else(|| voters.clone()),

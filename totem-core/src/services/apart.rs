@@ -4,8 +4,9 @@
 //! disk need, so nothing ever waits for the user's code.
 
 use super::copies::Dormant;
-use super::{Context, Services};
+use super::{Check, Context, Services, StateFault};
 use bytes::Bytes;
+use std::collections::VecDeque;
 
 /// What a state that is kept apart has to do next.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -15,6 +16,9 @@ pub enum Step {
     Restore(Option<Bytes>),
     /// Carry out a command.
     Apply(Bytes, Context),
+    /// Give a [report](super::Fingerprint::report) to [`Services::handle_report`]. Only with
+    /// [`Config::check_interval`](super::Config::check_interval); [`Services::handle_snapshot`] does not count this step.
+    Check(Check),
 }
 
 /// Such a state, as far as the services know it.
@@ -25,18 +29,26 @@ pub(super) struct Apart {
     steps: u64,
     /// How many of the kept commands were among them; `None` if not even the snapshot was.
     handed: Option<usize>,
+    /// Bytes of the commands that came with its last snapshot from elsewhere.
+    inherited: usize,
+    pub(super) checks: VecDeque<Check>,
 }
 
 impl Apart {
     pub(super) fn replace(&mut self, kept: Dormant) {
-        (self.kept, self.handed) = (kept, None);
+        (self.inherited, self.kept, self.handed) = (kept.bytes, kept, None);
+        self.checks.clear();
     }
 
     fn next(&mut self) -> Option<Step> {
         let step = match self.handed {
             None => Step::Restore(self.kept.base.clone()),
             Some(handed) => {
-                let kept = self.kept.commands.get(handed)?;
+                let kept = self.kept.commands.get(handed);
+                if self.checks.front().is_some_and(|check| kept.is_none_or(|kept| check.at < kept.at)) {
+                    return self.checks.pop_front().map(Step::Check);
+                }
+                let kept = kept?;
                 Step::Apply(kept.command.clone(), Context { at: kept.at, from: kept.from })
             }
         };
@@ -48,22 +60,31 @@ impl Apart {
     /// `None` if the snapshot is of a copy that was replaced since.
     fn shorten(&mut self, steps: u64, snapshot: Bytes) -> Option<()> {
         let later = usize::try_from(self.steps.checked_sub(steps)?).ok()?;
-        self.kept.commands.drain(..self.handed?.checked_sub(later)?);
-        (self.kept.base, self.handed) = (Some(snapshot), Some(later));
+        self.kept.compact(self.handed?.checked_sub(later)?, snapshot);
+        self.handed = Some(later);
         Some(())
     }
 }
 
 impl Services {
     /// Names a state that its user keeps and applies: [`poll_step`](Self::poll_step) says what. A command for it is [done](super::Outcome::Done) when it has
-    /// its place in the order; the reply is what the user's state answers there. `false` if the name is registered already.
+    /// its place in the order; the reply is what the user's state answers there. `false` if the name is registered already, or has stopped.
     pub fn register_apart(&mut self, name: &str) -> bool {
-        self.replica.copies.register_apart(name)
+        let registered = self.bar_to_registering(name).is_none() && self.replica.copies.register_apart(name);
+        self.check_now();
+        registered
     }
 
     /// The next step for a state that is kept apart.
     pub fn poll_step(&mut self, name: &str) -> Option<Step> {
-        self.replica.copies.apart(name)?.next()
+        let apart = self.replica.copies.apart(name)?;
+        // What was there when it was restored is no sign that it is slow.
+        if self.config.check_interval.is_some() && apart.kept.exceeds(apart.inherited + self.config.backlog) {
+            let reason = format!("it is more than {} MiB of commands behind", self.config.backlog >> 20);
+            self.stop_state(name, StateFault::Failed(reason));
+            return None;
+        }
+        apart.next()
     }
 
     /// A snapshot of such a state after so many steps, counted from its registration. The commands before it are forgotten.
@@ -83,7 +104,9 @@ mod tests {
         let at = Position::default();
         let from = Session { node: NodeId(1), opened: at };
         let kept = |command: &&'static str| Kept { at, from, number: 0, command: (*command).into() };
-        Dormant { base: None, commands: all.iter().map(kept).collect() }
+        let mut dormant = Dormant::default();
+        all.iter().for_each(|command| dormant.push(kept(command)));
+        dormant
     }
 
     #[test]

@@ -57,6 +57,12 @@ pub enum Malformed {
         /// Its own words.
         reason: String,
     },
+    /// A file is wrong or ends at this offset.
+    #[error("it is damaged or cut off at byte {0}")]
+    Damaged(u64),
+    /// A file does not begin as a backup does.
+    #[error("it is not a backup")]
+    NoBackup,
 }
 
 /// A value with one layout.

@@ -32,6 +32,7 @@ pub struct Config {
     /// Bytes of the state that a member sends to joiners between two visits of the token.
     pub transfer: usize,
     /// Bytes of changes that a joiner keeps until the state has arrived; beyond it the transfer starts again.
+    /// A quarter as many may wait for the disk; beyond that, it gets a snapshot when it is free again.
     pub backlog: usize,
     /// Bytes of changes that each member remembers for others that were away for a short time: they get these instead of the whole state.
     pub recall: usize,
@@ -42,6 +43,13 @@ pub struct Config {
     /// While a view stands whose members all have this set, one of them orders the changes and sends them to all at once, instead of each waiting for the
     /// token. Nothing else changes for users or drivers; the name of the group must leave room for 5 more bytes. [SV-18]
     pub short_way: bool,
+    /// How soon after a command the members compare their users' states; never unless set. One that differs
+    /// [stops](super::StateFault), and one that has not registered a state gets snapshots of it. [SV-20.1]
+    pub check_interval: Option<Duration>,
+    /// The newest [commands](super::Request::since_version) that this member's states understand. [SV-20.2]
+    pub state_version: u32,
+    /// The cluster exists: this member does not found one with others that remember nothing.
+    pub existing: bool,
 }
 
 impl Config {
@@ -62,6 +70,9 @@ impl Config {
             log: 64 * 1024 * 1024,
             read_only: false,
             short_way: false,
+            check_interval: None,
+            state_version: 0,
+            existing: false,
         }
     }
 
@@ -199,12 +210,18 @@ pub struct Identity {
     /// The file that [`Output::Persist`](super::Output) wrote in earlier runs; empty if there is none. A last record that was only half
     /// written is left out.
     pub stored: Bytes,
+    /// A random number for the [identity](super::ClusterId) of a new cluster; `run` unless set.
+    pub nonce: u64,
+    /// Whether the driver stores commit records.
+    pub(super) commits: bool,
+    /// The last of them, and its present location.
+    pub(super) commit: Option<(Bytes, u64)>,
 }
 
 impl Identity {
     /// A member without stored state.
     pub fn new(node: NodeId, run: u64) -> Self {
-        Self { node, run, stored: Bytes::new() }
+        Self { node, run, stored: Bytes::new(), nonce: run, commits: false, commit: None }
     }
 
     /// With what earlier runs have stored.
@@ -212,6 +229,14 @@ impl Identity {
     pub fn with_stored(mut self, stored: Bytes) -> Self {
         self.stored = stored;
         self
+    }
+
+    /// For a driver that stores [commit records](super::Services::commit): the last one, if it has ever stored one, and
+    /// the [location](super::Commit::encode) of its file now. Damage is then no error: the member
+    /// [reports](super::Health::defect) it, and gets the state from the others.
+    #[must_use]
+    pub fn with_commit(self, commit: Option<(Bytes, u64)>) -> Self {
+        Self { commits: true, commit, ..self }
     }
 }
 

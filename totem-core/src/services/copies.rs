@@ -3,7 +3,7 @@
 use super::apart::Apart;
 use super::codec::{Malformed, wire};
 use super::ledger::Verdict;
-use super::{Context, Position, Refusal, Session, Snapshot, State};
+use super::{Check, Context, Fingerprint, Position, Refusal, Report, Session, Snapshot, State};
 use bytes::{Bytes, BytesMut};
 use sorted_runs::SortedMap;
 use std::any::Any;
@@ -24,6 +24,31 @@ wire!(struct Kept { at, from, number, command });
 pub(super) struct Dormant {
     pub(super) base: Option<Bytes>,
     pub(super) commands: Vec<Kept>,
+    /// The memory that the commands take.
+    pub(super) bytes: usize,
+}
+
+impl Dormant {
+    pub(super) fn new(base: Option<Bytes>) -> Self {
+        Self { base, ..Self::default() }
+    }
+
+    pub(super) fn push(&mut self, kept: Kept) {
+        self.bytes += size_of::<Kept>() + kept.command.len();
+        self.commands.push(kept);
+    }
+
+    /// Replaces the first commands with a snapshot that includes them. Returns the bytes that they took.
+    pub(super) fn compact(&mut self, count: usize, snapshot: Bytes) -> usize {
+        let freed = self.commands.drain(..count).map(|kept| size_of::<Kept>() + kept.command.len()).sum();
+        (self.base, self.bytes) = (Some(snapshot), self.bytes - freed);
+        freed
+    }
+
+    /// Whether the commands take this much more memory than the snapshot.
+    pub(super) fn exceeds(&self, bytes: usize) -> bool {
+        self.bytes.saturating_sub(self.base.as_ref().map_or(0, Bytes::len)) > bytes
+    }
 }
 
 enum Copy {
@@ -33,6 +58,7 @@ enum Copy {
         initial: Bytes,
         /// Whether there was one.
         used: bool,
+        fingerprint: Fingerprint,
     },
     Dormant(Dormant),
     Apart(Apart),
@@ -57,8 +83,8 @@ fn whole(snapshot: Snapshot) -> Bytes {
     all.freeze()
 }
 
-fn run(state: &mut dyn State, command: Bytes, context: &Context) -> Verdict {
-    match state.apply(command, context) {
+fn verdict(reply: Result<Bytes, Bytes>) -> Verdict {
+    match reply {
         Ok(reply) => Verdict::Done { reply },
         Err(answer) => Verdict::Refused { refusal: Refusal::State { answer } },
     }
@@ -77,7 +103,7 @@ impl Copies {
             used = true;
             answers = wake(name, &mut *state, dormant)?;
         }
-        self.copies.insert(name.to_owned(), Copy::Live { state, initial, used });
+        self.copies.insert(name.to_owned(), Copy::Live { state, initial, used, fingerprint: Fingerprint::default() });
         Ok(answers)
     }
 
@@ -91,6 +117,72 @@ impl Copies {
         }
         self.copies.insert(name.to_owned(), Copy::Apart(apart));
         true
+    }
+
+    /// From here on the commands of a state are only kept.
+    pub(super) fn unregister(&mut self, name: &str) {
+        let dormant = match self.copies.remove(name) {
+            Some(Copy::Live { state, used, .. }) => Dormant::new(used.then(|| whole(state.snapshot()))),
+            Some(Copy::Dormant(kept) | Copy::Apart(Apart { kept, .. })) => kept,
+            None => return,
+        };
+        self.copies.insert(name.to_owned(), Copy::Dormant(dormant));
+    }
+
+    pub(super) fn registered(&self) -> Vec<String> {
+        self.copies.keys().filter(|name| self.is_registered(name)).cloned().collect()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.copies.is_empty()
+    }
+
+    /// Whether any state applies its commands as they are delivered.
+    pub(super) fn has_live(&self) -> bool {
+        self.copies.values().any(|copy| matches!(copy, Copy::Live { .. }))
+    }
+
+    /// The reports of those states. The ones that are kept apart make theirs later.
+    pub(super) fn check(&mut self, check: Check) -> Vec<(String, Report)> {
+        let mut reports = Vec::new();
+        for (name, copy) in &mut self.copies {
+            match copy {
+                Copy::Live { state, fingerprint, .. } => {
+                    reports.push((name.clone(), fingerprint.report(state.checksum(), || state.snapshot())));
+                }
+                Copy::Apart(apart) => apart.checks.push_back(check),
+                Copy::Dormant(_) => {}
+            }
+        }
+        reports
+    }
+
+    /// Unregistered states whose commands take this much more memory than their snapshots.
+    pub(super) fn overgrown(&self, bytes: usize) -> impl Iterator<Item = &str> {
+        let all =
+            self.copies.iter().filter(move |(_, copy)| matches!(copy, Copy::Dormant(kept) if kept.exceeds(bytes)));
+        all.map(|(name, _)| name.as_str())
+    }
+
+    /// The newest snapshot of a registered state, and the place up to which it includes the commands.
+    pub(super) fn snapshot(&self, name: &str, now: Position) -> Option<(Position, Snapshot)> {
+        let before = |next: &Kept| Position { number: next.at.number.saturating_sub(1), ..next.at };
+        match self.copies.get(name)? {
+            Copy::Live { state, .. } => Some((now, state.snapshot())),
+            Copy::Apart(Apart { kept, .. }) => {
+                Some((kept.commands.first().map_or(now, before), kept.base.clone()?.into()))
+            }
+            Copy::Dormant(_) => None,
+        }
+    }
+
+    /// Takes such a snapshot for an unregistered state, if it is newer than the last. Returns the bytes that are freed.
+    pub(super) fn compact(&mut self, name: &str, at: Position, snapshot: Bytes) -> usize {
+        let Some(Copy::Dormant(kept)) = self.copies.get_mut(name) else { return 0 };
+        match kept.commands.partition_point(|command| command.at <= at) {
+            0 => 0,
+            count => kept.compact(count, snapshot),
+        }
     }
 
     pub(super) fn apart(&mut self, name: &str) -> Option<&mut Apart> {
@@ -120,13 +212,16 @@ impl Copies {
     pub(super) fn apply(&mut self, name: &str, command: Bytes, context: &Context, number: u64) -> Verdict {
         let kept = Kept { at: context.at, from: context.from, number, command };
         match self.copies.get_mut(name) {
-            Some(Copy::Live { state, used, .. }) => {
+            Some(Copy::Live { state, used, fingerprint, .. }) => {
                 *used = true;
-                return run(&mut **state, kept.command, context);
+                let reply = state.apply(kept.command, context);
+                fingerprint.add(context, &reply);
+                return verdict(reply);
             }
-            Some(Copy::Dormant(dormant) | Copy::Apart(Apart { kept: dormant, .. })) => dormant.commands.push(kept),
+            Some(Copy::Dormant(dormant) | Copy::Apart(Apart { kept: dormant, .. })) => dormant.push(kept),
             None => {
-                let dormant = Dormant { base: None, commands: vec![kept] };
+                let mut dormant = Dormant::default();
+                dormant.push(kept);
                 self.copies.insert(name.to_owned(), Copy::Dormant(dormant));
             }
         }
@@ -165,7 +260,8 @@ impl Copies {
             if let Copy::Apart(apart) = copy {
                 apart.replace(others.remove(name).unwrap_or_default());
             }
-            let Copy::Live { state, initial, used } = copy else { continue };
+            let Copy::Live { state, initial, used, fingerprint } = copy else { continue };
+            *fingerprint = Fingerprint::default();
             let dormant = others.remove(name);
             if dormant.is_none() && !*used {
                 continue;
@@ -186,7 +282,7 @@ fn wake(name: &str, state: &mut dyn State, dormant: &Dormant) -> Result<Vec<(Kep
     }
     let answer = |kept: &Kept| {
         let context = Context { at: kept.at, from: kept.from };
-        (kept.clone(), run(state, kept.command.clone(), &context))
+        (kept.clone(), verdict(state.apply(kept.command.clone(), &context)))
     };
     Ok(dormant.commands.iter().map(answer).collect())
 }

@@ -1,12 +1,12 @@
 //! The copy on disk, and what the voters have there: only that survives when all end at once. [SV-10.6]
 //!
-//! One file holds a copy and the changes since. When these have become many, a new copy takes the file's place; it is laid out a little with each
-//! visit of the token, so that a large state does not keep the token waiting.
+//! One file holds a copy and the changes since. When these have become many, a new copy takes the file's place; it is laid out
+//! a little with each call, so that a large state does not keep the token waiting.
 
 use super::ledger::{Change, Laid};
 use super::message::{Message, Parcel};
 use super::replica::{FRAME, Record, Records};
-use super::{Output, Position, Services, Write};
+use super::{Commit, Output, Position, Services, Write};
 use crate::member::Signal;
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
@@ -28,10 +28,21 @@ const LEAST: Duration = Duration::from_millis(1);
 #[derive(Default)]
 pub(super) struct Disk {
     ticket: u64,
-    /// Writes under way: ticket, and the place up to which the copy is on disk then.
-    tickets: VecDeque<(u64, Position)>,
+    /// Writes under way, up to that ticket.
+    pending: VecDeque<Pending>,
+    /// The memory that the changes among them take.
+    pending_bytes: usize,
+    /// The tickets of the first snapshot of this copy, and of the last one.
+    first_snapshot: Option<u64>,
+    last_snapshot: u64,
+    /// Nothing is written until this time, and until the disk is free. Then it gets a snapshot.
+    paused: Option<Duration>,
+    /// Writes that have failed one after the other.
+    failures: u32,
     /// Bytes of changes behind the copy in the file; 0 if the file is none of this copy.
     log: usize,
+    /// Bytes of commands in the file that a snapshot of their state has replaced.
+    obsolete: usize,
     saving: Option<Saving>,
     stored: Position,
     /// What the others were told, and whether that is still under way.
@@ -40,6 +51,20 @@ pub(super) struct Disk {
     /// What others have told in this era.
     voters: SortedMap<NodeId, Position>,
     direct: Option<Direct>,
+}
+
+struct Pending {
+    /// What is on disk after it.
+    commit: Commit,
+    since: Duration,
+    bytes: usize,
+}
+
+impl Disk {
+    /// The last ticket that is not under way.
+    fn done(&self) -> u64 {
+        self.ticket - self.pending.len() as u64
+    }
 }
 
 /// In an open term, only the sender of a command hears of the disks that have it. [SV-18.6]
@@ -77,6 +102,12 @@ impl Services {
         if let (Some(direct), Change::Command(command)) = (&mut self.disk.direct, change) {
             direct.waiting.insert(command.session.node, self.replica.history.at);
         }
+        if self.disk.paused.is_none() && self.disk.pending_bytes > self.config.backlog / 4 {
+            self.pause_writing(self.now);
+        }
+        if self.disk.paused.is_some() {
+            return;
+        }
         // with the record's kind and length
         let mut bytes = Vec::with_capacity(FRAME + 5 + layout.len());
         Record::Change { bytes: layout.clone() }.framed(&mut bytes);
@@ -87,10 +118,7 @@ impl Services {
             self.disk.log += bytes.len();
             self.write(Write::Append(bytes.into()));
         }
-        if self.disk.saving.is_none() && (self.disk.log == 0 || self.disk.log > self.config.log) {
-            self.save();
-        }
-        // The token may rest while changes come the short way.
+        self.save_if_due();
         if self.disk.saving.as_ref().is_some_and(|saving| saving.since.len() * AHEAD > saving.file.len()) {
             self.save_more();
         }
@@ -98,9 +126,54 @@ impl Services {
 
     /// The file is that of another copy.
     pub(super) fn persist_anew(&mut self) {
-        self.disk.log = 0;
-        if self.config.durable && !self.provisional {
+        self.abandon_file();
+        self.save_if_due();
+    }
+
+    /// No change is appended before the next snapshot.
+    pub(super) fn abandon_file(&mut self) {
+        (self.disk.log, self.disk.saving, self.disk.first_snapshot) = (0, None, None);
+    }
+
+    fn pause_writing(&mut self, until: Duration) {
+        self.abandon_file();
+        self.disk.paused = Some(until);
+    }
+
+    /// So many bytes of the file are no longer needed.
+    pub(super) fn note_obsolete(&mut self, bytes: usize) {
+        self.disk.obsolete += bytes;
+        self.save_if_due();
+    }
+
+    /// Has the commit record written again.
+    pub(super) fn renew_commit(&mut self) {
+        if self.disk.log > 0 {
+            self.write(Write::Append(bytes::Bytes::new()));
+        }
+    }
+
+    fn save_if_due(&mut self) {
+        let disk = &self.disk;
+        let is_due = disk.log == 0 || disk.log.max(disk.obsolete) > self.config.log;
+        // One snapshot at a time is in memory.
+        let is_free = disk.saving.is_none() && disk.paused.is_none() && disk.last_snapshot <= disk.done();
+        if is_due && is_free && self.config.durable && !self.provisional && self.remembers {
+            self.disk.obsolete = 0;
             self.save();
+        }
+    }
+
+    /// When to [continue](Self::continue_saving).
+    pub(super) fn next_save(&self) -> Option<Duration> {
+        self.disk.saving.as_ref().map(|_| self.now).or(self.disk.paused.filter(|_| self.disk.pending.is_empty()))
+    }
+
+    pub(super) fn continue_saving(&mut self) {
+        if self.next_save().is_some_and(|due| due <= self.now) {
+            self.disk.paused = None;
+            self.save_more();
+            self.save_if_due();
         }
     }
 
@@ -110,7 +183,7 @@ impl Services {
     }
 
     /// Lays out more of the new copy; the last part brings it to the disk.
-    pub(super) fn save_more(&mut self) {
+    fn save_more(&mut self) {
         let Some(saving) = &mut self.disk.saving else { return };
         let enough = saving.file.len() + AT_ONCE;
         while saving.file.len() < enough {
@@ -127,18 +200,58 @@ impl Services {
 
     fn write(&mut self, write: Write) {
         self.disk.ticket += 1;
-        self.disk.tickets.push_back((self.disk.ticket, self.replica.history.at));
+        let bytes = match &write {
+            Write::Append(bytes) => 2 * size_of::<Pending>() + bytes.len(),
+            Write::Replace(_) => {
+                self.disk.last_snapshot = self.disk.ticket;
+                self.disk.first_snapshot.get_or_insert(self.disk.ticket);
+                0
+            }
+        };
+        let commit = Commit { history: self.replica.history, cluster: self.cluster, diverged: self.faults.diverged };
+        self.disk.pending.push_back(Pending { commit, since: self.now, bytes });
+        self.disk.pending_bytes += bytes;
         self.outputs.push_back(Output::Persist { ticket: self.disk.ticket, write });
     }
 
     /// What [`Output::Persist`] asked for with this ticket, and everything before it, is on disk.
     pub fn handle_stored(&mut self, now: Duration, ticket: u64) {
         self.enter(now);
-        while let Some((_, at)) = self.disk.tickets.front().copied().filter(|(other, _)| *other <= ticket) {
-            self.disk.tickets.pop_front();
-            self.disk.stored = at;
+        while self.disk.done() < ticket
+            && let Some(write) = self.disk.pending.pop_front()
+        {
+            self.disk.pending_bytes -= write.bytes;
+            (self.disk.stored, self.disk.failures) = (write.commit.history.at, 0);
+            self.save_if_due();
         }
         self.tell_stored();
+    }
+
+    /// The commit record for a write; `None` if the write is no longer wanted. To have damage noticed and repaired, a
+    /// driver syncs the write, then stores and syncs this record in a file of its own, and only then calls
+    /// [`handle_stored`](Self::handle_stored). The last record of several writes is enough. [SV-17.4]
+    pub fn commit(&self, ticket: u64) -> Option<Commit> {
+        let index = usize::try_from(ticket.checked_sub(self.disk.done() + 1)?).ok()?;
+        Some(self.disk.pending.get(index)?.commit)
+    }
+
+    /// A write or a sync has failed, so the end of the file is unknown. The driver drops every [`Write::Append`] until the
+    /// next [`Write::Replace`], which comes after a second, or up to eight after further failures.
+    pub fn handle_store_failed(&mut self, now: Duration) {
+        self.enter(now);
+        self.pause_writing(self.now.saturating_add(Duration::from_secs(1 << self.disk.failures.min(3))));
+        self.disk.pending.clear();
+        (self.disk.pending_bytes, self.disk.failures) = (0, self.disk.failures.saturating_add(1));
+    }
+
+    /// Whether the file is one of this copy, if one is needed.
+    pub(super) fn is_stored(&self) -> bool {
+        let is_written = self.disk.first_snapshot.is_some_and(|ticket| ticket <= self.disk.done());
+        is_written || !self.config.durable || self.provisional
+    }
+
+    pub(super) fn writing_since(&self) -> Option<Duration> {
+        Some(self.disk.pending.front()?.since)
     }
 
     /// How far this member's disk is, if that means something to the others.

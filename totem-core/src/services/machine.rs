@@ -2,16 +2,23 @@
 
 use super::agenda::Agenda;
 use super::agreement::Agreement;
-use super::codec::{Malformed, Wire};
+use super::codec::Malformed;
+use super::compaction::Compaction;
 use super::disk::Disk;
+use super::divergence::Checks;
+use super::extension::Extension;
+use super::health::Faults;
 use super::lease::Lease;
 use super::ledger::{Answer, Change, Effect, Laid, Verdict};
 use super::message::{Hello, Message, Messages, Parcel, Way};
 use super::mirror::Mirror;
-use super::replica::{Arriving, Record, Replica};
+use super::replica::Replica;
+use super::request::Operation;
 use super::requests::Requests;
+use super::screening::{Details, Screening};
 use super::transfer::{Inbound, Outbound};
 use super::watch::Watches;
+use super::{ClusterId, Defect, StateFault, storage};
 use super::{Config, ConfigError, Event, Identity, Output, Participant, Position, Primary, Session, State, View};
 use crate::config::CsError;
 use crate::deadlines::earliest;
@@ -59,6 +66,12 @@ pub struct Services {
     participants: SortedSet<NodeId>,
     serial: u64,
     pub(super) hellos: SortedMap<NodeId, Hello>,
+    /// What came with them; nothing from older releases.
+    hello_details: SortedMap<NodeId, Option<Details>>,
+    /// What members have said before the `Hello` with this serial.
+    pub(super) details: SortedMap<NodeId, (u64, Details)>,
+    /// That of the last agreement.
+    pub(super) screening: Screening,
     pub(super) agreement: Option<Agreement>,
     /// Members of the last view that was told.
     last_members: Vec<Participant>,
@@ -67,7 +80,11 @@ pub struct Services {
     // the state
     pub(super) replica: Outlined<Replica>,
     /// The copy is one: it was founded, received or read.
-    remembers: bool,
+    pub(super) remembers: bool,
+    /// Why this member does not vouch for it.
+    pub(super) defect: Option<Defect>,
+    pub(super) cluster: Option<ClusterId>,
+    nonce: u64,
     /// The copy is at the present place of the order.
     pub(super) in_step: bool,
     /// It was begun by a majority that remembered nothing, and nothing of it is kept yet.
@@ -87,6 +104,9 @@ pub struct Services {
     pub(super) agenda: Outlined<Agenda>,
     pub(super) watches: Outlined<Watches>,
     pub(super) mirror: Mirror,
+    pub(super) faults: Faults,
+    pub(super) checks: Checks,
+    pub(super) compaction: Compaction,
 }
 
 impl fmt::Debug for Services {
@@ -124,11 +144,17 @@ impl Services {
             participants: SortedSet::new(),
             serial: 0,
             hellos: SortedMap::new(),
+            hello_details: SortedMap::new(),
+            details: SortedMap::new(),
+            screening: Screening::default(),
             agreement: None,
             last_members: Vec::new(),
             found: false,
             replica: Outlined::default(),
             remembers: false,
+            defect: None,
+            cluster: None,
+            nonce: identity.nonce,
             in_step: false,
             provisional: false,
             unbroken: false,
@@ -143,30 +169,25 @@ impl Services {
             agenda: Outlined::default(),
             watches: Outlined::default(),
             mirror: Mirror::default(),
+            faults: Faults::default(),
+            checks: Checks::default(),
+            compaction: Compaction::default(),
         };
-        services.read(identity.stored)?;
+        services.read(identity)?;
         Ok(services)
     }
 
     /// Reads what earlier runs have stored.
-    fn read(&mut self, mut stored: Bytes) -> Result<(), Malformed> {
-        let mut arriving = Some(Arriving::default());
-        while let Some(record) = Record::unframed(&mut stored)? {
-            match (record, &mut arriving) {
-                (Record::Change { bytes }, None) => {
-                    let change = Change::decoded(bytes.clone())?;
-                    self.replica.apply(&Laid { change, bytes }, &mut Vec::new(), self.config.recall);
-                }
-                (record, copy) => {
-                    if copy.get_or_insert_default().add(record)?
-                        && let Some(copy) = arriving.take()
-                    {
-                        copy.install(&mut self.replica)?;
-                        self.remembers = true;
-                    }
-                }
-            }
+    fn read(&mut self, identity: Identity) -> Result<(), Malformed> {
+        let found = storage::recover(&mut self.replica, &identity.stored, identity.commit, self.config.recall)?;
+        if found.defect.is_some() && !identity.commits {
+            return Err(Malformed::Digest { what: "a stored record" });
         }
+        (self.remembers, self.defect) = (found.remembers, found.defect);
+        if let Some(commit) = found.commit {
+            (self.cluster, self.faults.diverged) = (commit.cluster, commit.diverged);
+        }
+        self.agenda.reset(self.now, self.replica.ledger.dues());
         Ok(())
     }
 
@@ -176,6 +197,9 @@ impl Services {
     /// # Errors
     /// If the state does not take the snapshot that others made of it.
     pub fn register(&mut self, name: &str, state: impl State) -> Result<(), Malformed> {
+        if let Some(reason) = self.bar_to_registering(name) {
+            return Err(Malformed::State { state: name.to_owned(), reason });
+        }
         for (kept, verdict) in self.replica.copies.register(name, Box::new(state))? {
             if let Some(seat) = self.replica.ledger.sessions.get_mut(&kept.from)
                 && let Some(answer) = seat.answers.get_mut(kept.number)
@@ -183,6 +207,7 @@ impl Services {
                 *answer = Answer { at: kept.at, verdict };
             }
         }
+        self.check_now();
         Ok(())
     }
 
@@ -286,11 +311,26 @@ impl Services {
         self.fire();
         self.lose_patience();
         self.remind();
+        self.continue_saving();
+        if self.next_check().is_some_and(|due| due <= self.now) {
+            self.check_now();
+        }
+        if self.resigns_at().is_some_and(|due| due <= self.now) {
+            self.resign();
+        }
     }
 
     /// When to call [`handle_timeout`](Self::handle_timeout) at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        earliest(&[self.next_end(), self.agenda.next(), self.requests.patience_ends(), self.next_reminder()])
+        earliest(&[
+            self.next_end(),
+            self.agenda.next(),
+            self.requests.patience_ends(),
+            self.next_reminder(),
+            self.next_save(),
+            self.next_check(),
+            self.resigns_at(),
+        ])
     }
 
     /// The next output, in order.
@@ -315,7 +355,9 @@ impl Services {
 
     pub(super) fn send(&mut self, message: &Message, guarantee: Guarantee) {
         let way = match (message, self.term) {
-            (Message::Propose { .. } | Message::Stored { .. }, Some(term)) => Way::Short(term),
+            (Message::Propose { .. } | Message::Stored { .. } | Message::Piece { serial: 0, .. }, Some(term)) => {
+                Way::Short(term)
+            }
             _ => Way::Ring(guarantee),
         };
         if !self.sends.back_mut().is_some_and(|last| last.add(message, way)) {
@@ -345,9 +387,13 @@ impl Services {
     fn disperse(&mut self) {
         (self.agreement, self.term, self.unsettled) = (None, None, false);
         self.hellos.clear();
+        self.hello_details.clear();
         (self.refused, self.sends) = (None, VecDeque::new());
         (self.inbound, self.outbound) = (None, None);
         self.forget_stores();
+        self.checks.end_view();
+        self.compaction = Compaction::default();
+        self.faults.behind.clear();
     }
 
     /// Tells the others what this member knows.
@@ -375,12 +421,23 @@ impl Services {
             timing: self.config.timing,
             limits,
             voters,
-            history: self.remembers.then_some(history),
+            history: (self.remembers && self.defect.is_none()).then_some(history),
             unbroken: self.unbroken,
             remember: self.config.recovery == super::Recovery::Remember,
             found: self.found,
             failures: self.failures,
         };
+        let details = Details {
+            cluster: self.cluster,
+            nonce: self.nonce,
+            unverified: (self.remembers && self.defect.is_some()).then_some(history),
+            damaged: self.is_damaged(),
+            diverged: self.faults.diverged,
+            slow: self.faults.slow,
+            existing: self.config.existing,
+            state_version: self.config.state_version,
+        };
+        self.send_extension(&Extension::Details { serial: self.serial, details });
         self.send(&Message::Hello { hello: Box::new(hello) }, Guarantee::Safe);
     }
 
@@ -413,6 +470,7 @@ impl Services {
                 layout.advance(1);
                 self.on_proposal(from, Laid { change, bytes: layout });
             }
+            Message::Piece { serial: 0, records, .. } => self.on_extension(from, records),
             Message::Piece { serial, number, records, digest } => self.on_piece(from, serial, number, records, digest),
             Message::Ready { serial } => self.on_ready(from, serial),
             Message::Again => self.gather(),
@@ -421,15 +479,17 @@ impl Services {
     }
 
     fn on_hello(&mut self, from: NodeId, hello: Hello) {
+        let details = self.details.remove(&from).filter(|(serial, _)| *serial == hello.serial);
         let current = hello.ring == self.ring && hello.members == self.participants;
         if self.agreement.is_some() || !current || !self.participants.contains(&from) {
             return;
         }
         self.hellos.insert(from, hello);
+        self.hello_details.insert(from, details.map(|(_, details)| details));
         if self.hellos.len() < self.participants.len() {
             return;
         }
-        let Some(agreement) = Agreement::of(&self.hellos) else { return };
+        let Some(agreement) = self.agree() else { return };
         self.in_step = agreement.has_future() && agreement.ready.contains(&self.me);
         self.agreement = Some(agreement);
         self.refuse_unsent();
@@ -437,6 +497,33 @@ impl Services {
         self.begin_transfer();
         self.tell_view();
         self.begin_term();
+    }
+
+    /// All members have said what they know.
+    fn agree(&mut self) -> Option<Agreement> {
+        let details: Option<_> = self.hello_details.iter().map(|(node, details)| Some((*node, (*details)?))).collect();
+        let is_screened = details.is_some();
+        self.screening = details.map(|all| Screening::of(self.me, &mut self.hellos, all)).unwrap_or_default();
+        let mut agreement = Agreement::of(&self.hellos, &self.screening)?;
+        // Older releases take this member for one without memory, and would go on without what it has.
+        if !is_screened && self.defect.is_some() && agreement.founding.is_some() {
+            agreement.standing = Primary::NoMemory { remember: 0, needed: self.voters().len() / 2 + 1 };
+        }
+        Some(agreement)
+    }
+
+    fn is_damaged(&self) -> bool {
+        self.defect.is_some_and(|defect| defect != Defect::Unverified)
+    }
+
+    /// The copy is, or is about to be replaced by, the one that the members have agreed on.
+    pub(super) fn adopt_cluster(&mut self) {
+        let own = self.screening.details.get(&self.me).and_then(|details| details.unverified);
+        let best = self.hellos.values().filter_map(|hello| hello.history).max();
+        if self.is_damaged() || (!self.in_step && own > best) {
+            self.tell(Event::Discarded);
+        }
+        (self.defect, self.cluster) = (None, self.screening.cluster.or(self.cluster));
     }
 
     /// Opens the state as soon as enough voters have it.
@@ -447,6 +534,13 @@ impl Services {
             self.found = false;
             if self.in_step {
                 self.provisional = agreement.provisional;
+                // If it has diverged, there is no better copy.
+                self.faults.diverged = false;
+                self.adopt_cluster();
+            }
+            // Holders may have renewed their leases in this very ring, so the wait for them counts from here.
+            if self.screening.regrant {
+                self.lease.enter_ring(self.now);
             }
             self.step(change.into());
         }
@@ -536,7 +630,7 @@ impl Services {
     /// Applies a change to the copy. What it means to users waits until it is certain.
     pub(super) fn advance(&mut self, next: &Laid) {
         let mut effects = Vec::new();
-        self.replica.apply(next, &mut effects, self.config.recall);
+        self.apply(next, &mut effects);
         let at = self.replica.history.at;
         self.remembers = true;
         self.persist(next);
@@ -544,6 +638,18 @@ impl Services {
             self.agenda.forget(due);
         }
         self.tentative.extend(effects.into_iter().map(|effect| (at, effect)));
+    }
+
+    pub(super) fn apply(&mut self, next: &Laid, effects: &mut Vec<Effect>) {
+        self.replica.apply(next, effects, self.config.recall);
+        let Change::Command(command) = &next.change else { return };
+        match command.operation {
+            Operation::Apply { .. } => self.check_later(),
+            Operation::Write { .. } if !self.replica.copies.is_empty() => {
+                self.stop_states(self.outdated(&self.replica.ledger.map));
+            }
+            _ => {}
+        }
     }
 
     /// Everything up to here is known to all members of a primary view.
@@ -568,6 +674,7 @@ impl Services {
     /// This member has the state of a primary view.
     pub(super) fn take_part(&mut self) {
         self.unbroken = true;
+        self.check_now();
         self.resume();
     }
 
@@ -591,11 +698,13 @@ impl Services {
 
     /// A transfer failed: the members agree anew, or this one stays out.
     pub(super) fn fail(&mut self, from: NodeId, error: Malformed) {
-        self.tell(Event::Malformed { from, error });
+        self.tell(Event::Malformed { from, error: error.clone() });
         self.inbound = None;
         self.failures += 1;
         if self.failures < FAILURES {
             self.send(&Message::Again, Guarantee::Safe);
+        } else if let Malformed::State { state, reason } = error {
+            self.stop_state(&state, StateFault::Failed(format!("it refuses its snapshot: {reason}")));
         }
     }
 
@@ -610,6 +719,7 @@ impl Services {
     pub(super) fn forget(&mut self) {
         (self.remembers, self.in_step, self.provisional) = (false, false, false);
         self.replica.reset();
+        self.abandon_file();
     }
 
     // ---- what comes due ----------------------------------------------------------------------------------------
@@ -643,10 +753,10 @@ impl Services {
 
     fn on_visit(&mut self, visit: Visit) {
         let Some(fresh) = self.lease.visit(visit) else { return };
+        self.note_delay(fresh);
         self.pour();
-        self.save_more();
         self.tell_stored();
-        if !self.is_open() || fresh.ring != self.ring {
+        if !self.is_open() || fresh.ring != self.ring || !self.faults.stopped.is_empty() {
             return;
         }
         let seat = self.session.and_then(|session| self.replica.ledger.sessions.get(&session));

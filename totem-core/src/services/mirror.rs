@@ -72,7 +72,7 @@ impl Services {
 
     /// How far this copy is, for [`Feed::new`] at a member.
     pub fn bookmark(&self) -> Bytes {
-        self.replica.history.encoded().into()
+        if self.needs_snapshot() { History::UNKNOWN } else { self.replica.history }.encoded().into()
     }
 
     /// Takes the next [`Portion`]. Only services that are [`read_only`](super::Config::read_only) do; others pass it over.

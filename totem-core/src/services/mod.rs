@@ -80,18 +80,25 @@
 //! | a node is gone for good | [`Request::add_voter`] for the new one, then [`Request::remove_voter`] for the old one |
 //! | [`Primary::NoMemory`]: enough are here, but most have forgotten | start those that remember; or, if they will not come back, [`Services::found`] |
 //! | [`View::awaited`] is not empty: a majority is here, and nobody remembers anything | start those that are awaited; or, if they will not come, [`Services::found`] |
+//! | [`Primary::Damaged`]: most voters have lost what they had stored | begin anew with a [`Backup`]; or accept the loss with [`Services::found`] |
+//! | [`Primary::Foreign`]: members have the states of different clusters | give each the right files, or none |
 //! | a majority is gone for good | make sure that its machines are off, then [`Services::found`] at one of the others |
 //! | a machine that held locks was switched off by fencing | [`Services::handle_fenced`]: nobody waits for its lease |
 
 mod agenda;
 mod agreement;
 mod apart;
+mod backup;
 mod bounds;
 mod codec;
+mod compaction;
 mod config;
 mod copies;
 mod disk;
+mod divergence;
 mod ensemble;
+mod extension;
+mod health;
 mod label;
 mod lease;
 mod ledger;
@@ -104,20 +111,27 @@ mod recent;
 mod replica;
 mod request;
 mod requests;
+mod screening;
 mod state;
+mod storage;
 mod term;
 mod transfer;
 mod usage;
+mod versions;
 mod watch;
 
 pub use apart::Step;
+pub use backup::{Backup, Restored};
 pub use codec::Malformed;
 pub use config::{Config, ConfigError, Identity, Limits, Recovery, Timing};
+pub use divergence::{Check, Fingerprint, Report};
 pub use ensemble::{Ensemble, StartError, Told};
+pub use health::{Health, StateFault};
 pub use machine::Services;
 pub use mirror::{Feed, Portion};
 pub use names::{Position, RequestId, Session, Token};
 pub use output::{Entry, Event, Holder, Output, Participant, Primary, Standing, Taken, View, Write};
 pub use request::{Batch, NotDone, Outcome, Refusal, Request};
 pub use state::{Context, Snapshot, State};
+pub use storage::{ClusterId, Commit, Defect};
 pub use usage::Usage;

@@ -97,6 +97,9 @@ pub enum Event {
         /// Its name.
         state: String,
     },
+    /// The next [`Write::Replace`] overwrites a file that is damaged, or has changes that the others do not. Keep that
+    /// file under another name.
+    Discarded,
 }
 
 /// The members and what they can do.
@@ -141,6 +144,17 @@ pub enum Primary {
         /// Voters needed.
         needed: usize,
     },
+    /// So many voters have damaged files, or none, that an acknowledged change may be lost. A backup or
+    /// [`Services::found`](super::Services::found) helps.
+    #[non_exhaustive]
+    Damaged {
+        /// Those voters.
+        lost: usize,
+        /// All voters.
+        voters: usize,
+    },
+    /// At least as many members have the state of [another cluster](super::Health::foreign).
+    Foreign,
 }
 
 /// A member that runs these services.

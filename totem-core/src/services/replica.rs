@@ -28,6 +28,9 @@ pub(super) struct History {
 wire!(struct History { at, chain });
 
 impl History {
+    /// That of no copy, not even the empty one.
+    pub(super) const UNKNOWN: Self = Self { at: Position { ring: 0, number: 0 }, chain: 1 };
+
     /// The same of a copy that a majority has begun without knowing what the others remember: it comes behind every other one. No ring has the number 0.
     pub(super) fn provisional(self) -> Self {
         Self { at: Position { ring: 0, ..self.at }, ..self }
@@ -122,12 +125,12 @@ impl Record {
         frame[8..].copy_from_slice(&u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_le_bytes());
     }
 
-    /// Reads the next stored record; `None` where the last one was not written to its end.
+    /// Reads the next stored record; `None` at the end, or if its length or digest is wrong.
     pub(super) fn unframed(from: &mut Bytes) -> Result<Option<Self>, Malformed> {
         let mut rest = from.clone();
         let (Ok(digest), Ok(bytes)) = (u64::take(&mut rest), Bytes::take(&mut rest)) else { return Ok(None) };
         if link(0, &bytes) as u64 != digest {
-            return if rest.is_empty() { Ok(None) } else { Err(Malformed::Digest { what: "a stored record" }) };
+            return Ok(None);
         }
         *from = rest;
         Self::decoded(bytes).map(Some)
@@ -245,7 +248,7 @@ impl Iterator for Records {
 pub(super) struct Arriving {
     history: Option<History>,
     core: Vec<u8>,
-    map: Map,
+    pub(super) map: Map,
     states: SortedMap<String, Dormant>,
     name: Option<String>,
     parts: Vec<u8>,
@@ -261,13 +264,13 @@ impl Arriving {
             Record::State { name, snapshot } => {
                 self.close();
                 let base = snapshot.then(Bytes::new);
-                self.states.insert(name.clone(), Dormant { base, commands: Vec::new() });
+                self.states.insert(name.clone(), Dormant::new(base));
                 self.name = Some(name);
             }
             Record::Part { part } => self.parts.extend_from_slice(&part),
             Record::Kept { kept } => {
                 if let Some(dormant) = self.name.as_ref().and_then(|name| self.states.get_mut(name)) {
-                    dormant.commands.push(kept);
+                    dormant.push(kept);
                 }
             }
             Record::End if self.history.is_none() => return Err(Malformed::Short { what: "a copy of the state" }),

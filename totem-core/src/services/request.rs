@@ -17,6 +17,8 @@ pub struct Request {
     pub(super) what: What,
     /// Only while this lock is held under this token.
     pub(super) guard: Option<Box<(String, Token)>>,
+    /// The state version that it needs.
+    pub(super) version: u32,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -28,7 +30,7 @@ pub(super) enum What {
 
 impl From<Operation> for Request {
     fn from(operation: Operation) -> Self {
-        Self { what: What::Operation(operation), guard: None }
+        Self { what: What::Operation(operation), guard: None, version: 0 }
     }
 }
 
@@ -83,7 +85,7 @@ impl Request {
     /// Gives up a lock or its place in the queue, or a message that is waited for. **Stop acting first**: the next holder begins with the
     /// delivery of this. [SV-12.14]
     pub fn release(request: RequestId) -> Self {
-        Self { what: What::Release(request), guard: None }
+        Self { what: What::Release(request), guard: None, version: 0 }
     }
 
     /// Gives up everything that this member holds, waits for, or has bound to itself: before it ends in order. Others need not wait for its lease
@@ -163,6 +165,13 @@ impl Request {
     pub fn under(mut self, lock: impl Into<String>, token: Token) -> Self {
         self.guard = Some(Box::new((lock.into(), token)));
         self
+    }
+
+    /// Marks a command that older programs do not understand. It is refused until all members have this
+    /// [state version](super::Config::state_version), and afterwards the states of older programs stop.
+    #[must_use]
+    pub fn since_version(self, version: u32) -> Self {
+        Self { version, ..self }
     }
 
     /// The locks that it asks for; none if it asks for something else.
@@ -506,6 +515,24 @@ pub enum Refusal {
         /// Who holds it, or who is missing.
         why: String,
     },
+    /// Not all members understand the command yet.
+    #[error("the command needs state version {needed} at all members, and only {agreed} is known of all")]
+    #[non_exhaustive]
+    Version {
+        /// The version of the command.
+        needed: u32,
+        /// The highest one that is accepted.
+        agreed: u32,
+    },
+    /// A state has stopped at this member, which therefore takes no locks or messages, and cannot read that state.
+    #[error("the state '{state}' has stopped at this member: {reason}")]
+    #[non_exhaustive]
+    Stopped {
+        /// Its name.
+        state: String,
+        /// Why.
+        reason: String,
+    },
 }
 
 impl Refusal {
@@ -544,6 +571,8 @@ wire!(enum Refusal, "refusal" {
     11 = Unfounded,
     12 = ReadOnly,
     13 = Overdue { waited, why },
+    14 = Version { needed, agreed },
+    15 = Stopped { state, reason },
 });
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The requests of this member: each is carried out once, in order, and ends in one of three ways. [SV-1.3]
 
 use super::bounds;
-use super::ledger::{Answer, Change, Claim, Command, Effect, Hold, Verdict};
+use super::ledger::{Answer, Change, Claim, Command, Effect, Hold, UNSEEN, Verdict};
 use super::message::Message;
 use super::request::{Operation, What};
 use super::{Event, Holder, Outcome, Output, Refusal, Request, RequestId, Services, Standing, Taken, Token};
@@ -70,7 +70,7 @@ impl Services {
         self.enter(now);
         self.requests.last_id += 1;
         let id = RequestId(self.requests.last_id);
-        if let Err(refusal) = self.admit(&request) {
+        if let Err(refusal) = self.admit(&request).and_then(|()| self.admit_version(request.version)) {
             self.conclude(id, Outcome::Refused(refusal));
             return id;
         }
@@ -101,7 +101,7 @@ impl Services {
     }
 
     /// Asks for something that no user waits for.
-    fn request_quietly(&mut self, request: Request) {
+    pub(super) fn request_quietly(&mut self, request: Request) {
         if let What::Release(of) = request.what
             && self.withdraw(of)
         {
@@ -116,6 +116,10 @@ impl Services {
     fn admit(&self, request: &Request) -> Result<(), Refusal> {
         if self.config.read_only {
             return Err(Refusal::ReadOnly);
+        }
+        let claims = matches!(request.what, What::Operation(Operation::Lock { .. } | Operation::Receive { .. }));
+        if let Some(state) = self.faults.stopped.keys().next().filter(|_| claims) {
+            self.ensure_running(state)?;
         }
         if !request.waits() && !self.has_future() {
             return Err(Refusal::NoMajority);
@@ -138,10 +142,26 @@ impl Services {
         bounds::bytes(request.size() as u64, LARGEST, "one request")?;
         match &request.what {
             What::Operation(Operation::Apply { state, .. }) if !self.replica.copies.is_registered(state.as_str()) => {
-                Err(Refusal::Missing { what: format!("state {state:?} at this member") })
+                let fault = self.faults.stopped.get(state.as_str());
+                let reason = fault.map_or_else(String::new, |fault| format!(": {fault}"));
+                Err(Refusal::Missing { what: format!("state {state:?} at this member{reason}") })
             }
             _ => Ok(()),
         }
+    }
+
+    /// Gives up all locks and waits, for a session that is about to end.
+    pub(super) fn withdraw_all(&mut self) {
+        for id in self.requests.interests.keys().copied().collect::<Vec<_>>() {
+            self.withdraw(id);
+            self.tell(Event::Standing(id));
+        }
+    }
+
+    /// Gives back a message that no user has seen. That does not count as an [attempt](Taken::attempts).
+    pub fn give_back_unseen(&mut self, queue: &str, message: super::Position) {
+        self.request_quietly(Request::give_back(queue, super::Position { number: message.number | UNSEEN, ..message }));
+        self.request_quietly(Request::give_back(queue, message));
     }
 
     /// The holder stops here and now, whenever the others hear of it. True if there is nothing to tell them.
@@ -175,6 +195,9 @@ impl Services {
         }
         while self.requests.under_way < UNDER_WAY.min(self.requests.pending.len()) {
             let place = self.requests.under_way;
+            if !self.faults.behind.is_empty() && self.requests.pending[place].request.state_name().is_some() {
+                return;
+            }
             if let What::Release(of) = self.requests.pending[place].request.what
                 && self.requests.interests.get(&of).is_none_or(|interest| interest.number.is_none())
             {
@@ -407,7 +430,7 @@ impl Services {
         let released = self.requests.interests.get(&id).is_some_and(|interest| interest.released);
         self.requests.forget(id);
         if released {
-            self.request_quietly(Request::give_back(queue, message));
+            self.give_back_unseen(queue, message);
         } else {
             let queue = queue.to_owned();
             self.tell(Event::Taken(Taken { request: id, queue, message, attempts, payload }));
@@ -439,6 +462,7 @@ impl Services {
     /// Commands for a state that nobody has registered here are kept until somebody does.
     pub(super) fn warn_unregistered(&mut self, command: &Command) {
         if let Operation::Apply { state, .. } = &command.operation
+            && self.config.check_interval.is_none()
             && self.replica.copies.have_kept()
             && self.replica.copies.waiting(state.as_str()) % 10_000 == 1_000
         {

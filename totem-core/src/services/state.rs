@@ -55,6 +55,12 @@ pub trait State: Any + Send + Sync {
     fn size_hint(&self) -> Option<u64> {
         None
     }
+
+    /// A number that is equal for equal states, and quick to get. Members compare it every few seconds while commands
+    /// come. Without one they compare snapshots of up to 4 MiB, ignoring the order of the bytes.
+    fn checksum(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// Where a command stands.

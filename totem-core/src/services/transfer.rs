@@ -51,7 +51,9 @@ impl Services {
             self.inbound = Some(Inbound { source, number: 0, digest: 0, copy, following: None, queue, bytes: 0 });
         } else if source.0 == self.me {
             let behind = self.hellos.iter().filter(|(node, _)| !agreement.ready.contains(node));
-            let changes = self.replica.since(behind.map(|(_, hello)| hello.history));
+            let changes = self
+                .replica
+                .since(behind.map(|(node, hello)| hello.history.filter(|_| !self.screening.needs_snapshot(*node))));
             let records: Box<dyn Iterator<Item = Record> + Send + Sync> = match changes {
                 Some(changes) => Box::new(changes.into_iter()),
                 None => Box::new(self.replica.records()),
@@ -152,6 +154,7 @@ impl Services {
     fn install(&mut self, inbound: Inbound) {
         let Inbound { source, copy, queue, following, .. } = inbound;
         self.provisional = self.keeps_nothing();
+        self.adopt_cluster();
         if let Some(place) = following {
             if place != self.replica.history {
                 return self.fail(source.0, Malformed::Digest { what: "the changes since this member was away" });
@@ -166,10 +169,12 @@ impl Services {
 
     /// A whole copy and the changes since take the place of what was here.
     pub(super) fn take_over(&mut self, copy: Arriving, since: Vec<Laid>) -> Result<(), Malformed> {
+        self.stop_states(self.outdated(&copy.map));
         let (from, map) = (self.replica.history.at, std::mem::take(&mut self.replica.ledger.map));
         copy.install(&mut self.replica).inspect_err(|_| self.forget())?;
+        (self.faults.diverged, self.faults.slow) = (false, false);
         for next in since {
-            self.replica.apply(&next, &mut Vec::new(), self.config.recall);
+            self.apply(&next, &mut Vec::new());
         }
         self.replaced();
         let to = self.replica.history.at;

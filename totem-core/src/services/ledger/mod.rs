@@ -14,7 +14,7 @@ mod tests;
 
 pub(super) use locks::{Hold, Locks};
 pub(super) use map::Map;
-pub(super) use queues::Queues;
+pub(super) use queues::{Queues, UNSEEN};
 pub(super) use sessions::{Answer, Arrival, Ending, Seat, Verdict};
 pub(super) use timers::{Due, Timers};
 
@@ -210,6 +210,17 @@ impl Ledger {
     pub(super) fn session(&self, node: NodeId, run: u64) -> Option<Session> {
         let of = |(session, seat): (&Session, &Seat)| (seat.run == run).then_some(*session);
         self.sessions.range(sessions_of(node)).rev().find_map(of)
+    }
+
+    /// Whether a change can be the next one, as far as its numbers tell.
+    pub(super) fn may_follow(&self, change: &Change) -> bool {
+        match change {
+            Change::Activate { ring, .. } => ring.seq > self.ring.seq,
+            Change::Command(next) => self.sessions.get(&next.session).is_some_and(|seat| next.number > seat.last),
+            Change::Over { era, .. } => *era == self.era,
+            Change::Due { due } => self.pends(due),
+            Change::Ready { node } => !self.ready.contains(node),
+        }
     }
 
     /// Applies one change. Whether a change takes effect depends on the state alone.

@@ -7,6 +7,10 @@ use bytes::Bytes;
 use sorted_runs::SortedMap;
 use std::collections::VecDeque;
 
+/// Set in the number of a message that is settled: its receiver has not seen it, so the attempt does not count.
+/// Releases up to 0.3.0 find no such message, and go on counting it.
+pub(in crate::services) const UNSEEN: u64 = 1 << 63;
+
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(in crate::services) struct Letter {
     pub(in crate::services) payload: Bytes,
@@ -115,9 +119,13 @@ impl Queues {
     pub(super) fn finish(&mut self, name: &str, message: Position, by: Session, done: bool) -> Result<(), Refusal> {
         let missing = || Refusal::Missing { what: "message taken by this member".to_owned() };
         let letters = &mut self.queues.get_mut(name).ok_or_else(missing)?.letters;
-        let letter = letters.get_mut(&message).ok_or_else(missing)?;
+        let letter = letters.get_mut(&Position { number: message.number & !UNSEEN, ..message }).ok_or_else(missing)?;
         if letter.taken.is_none_or(|claim| claim.session != by) {
             return Err(missing());
+        }
+        if message.number & UNSEEN != 0 {
+            letter.attempts = letter.attempts.saturating_sub(1);
+            return Ok(());
         }
         letter.taken = None;
         if done {

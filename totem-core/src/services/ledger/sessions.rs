@@ -118,7 +118,7 @@ impl From<Result<(), Refusal>> for Verdict {
 
 impl Ledger {
     /// The state begins, or goes on with less than it had: whatever was held is lost, and somebody whom nobody here knows may hold it.
-    pub(super) fn found(&mut self, ring: RingId, founding: &Founding, effects: &mut Vec<Effect>) {
+    pub(in crate::services) fn found(&mut self, ring: RingId, founding: &Founding, effects: &mut Vec<Effect>) {
         let sessions: Vec<_> = self.sessions.keys().copied().collect();
         sessions.into_iter().for_each(|session| self.end(session, effects));
         self.voters.clone_from(&founding.voters);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 use totem_core::services::{
-    Context, Event, Outcome, Output, Position, RequestId, Services, Snapshot, Standing, State, Token,
+    Context, Event, Outcome, Output, Position, Primary, RequestId, Services, Snapshot, Standing, State, Token,
 };
 
 /// A list of numbers, each with the place at which it was written: what was done twice stands there twice.
@@ -80,6 +80,10 @@ pub(crate) struct Judge {
     pub(crate) overlaps: u64,
     /// Counts overlaps instead of failing.
     pub(crate) lenient: bool,
+    /// Those of all views.
+    pub(crate) standings: Vec<Primary>,
+    /// A node whose journal is expected to stop.
+    pub(crate) stopped: Option<usize>,
     pub(crate) taken: Vec<(usize, totem_core::services::Taken)>,
 }
 
@@ -132,6 +136,9 @@ impl Judge {
     }
 
     pub(crate) fn hear(&mut self, node: usize, services: &Services, output: Output) -> Result<(), String> {
+        if let Output::Event(Event::View(view)) = &output {
+            self.standings.push(view.standing);
+        }
         match output {
             Output::Answer { request, outcome } => {
                 let kind = match &outcome {
@@ -166,7 +173,9 @@ impl Judge {
                 Ok(())
             }
             Output::Event(Event::Malformed { from, error }) => Err(format!("{from} sent what cannot be read: {error}")),
-            Output::Event(Event::View(_) | Event::Replaced { .. }) if services.is_primary() => {
+            Output::Event(Event::View(_) | Event::Replaced { .. })
+                if services.is_primary() && self.stopped != Some(node) =>
+            {
                 self.forgetful.remove(&node);
                 self.check_state(node, services)
             }

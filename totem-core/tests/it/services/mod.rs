@@ -1,8 +1,11 @@
 //! Members with their services in virtual time: scenarios by hand, and sweeps over seeds with every fault at once.
 
+mod disk;
 mod judge;
 mod rush;
 mod short_way;
+mod states;
+mod storage;
 mod storm;
 mod world;
 

@@ -27,6 +27,7 @@ pub(crate) fn run(seed: u64) -> Report {
         config.durable = choice / 2 % 2 == 1;
         config.recovery = if choice / 4 % 4 == 3 { Recovery::Present } else { Recovery::Remember };
         config.patience = ms(3000);
+        config.check_interval = Some(ms(1000));
         config.transfer = 4096;
         config.log = 5_000;
         // some remember too little for those who were away
@@ -78,7 +79,7 @@ pub(crate) fn recover(mut world: World, faults: Tally) -> Report {
 }
 
 /// What each user does next.
-fn work(world: &mut World) {
+pub(crate) fn work(world: &mut World) {
     for i in 0..world.machines.len() {
         if !world.is_running(i) {
             continue;
@@ -143,7 +144,7 @@ pub(crate) fn use_locks(world: &mut World, i: usize) {
 }
 
 /// One fault; says which.
-fn disturb(world: &mut World) -> &'static str {
+pub(crate) fn disturb(world: &mut World) -> &'static str {
     let nodes = world.machines.len();
     let i = world.rng.random_range(0..nodes);
     // those who hold something are worth more
@@ -178,6 +179,7 @@ fn disturb(world: &mut World) -> &'static str {
             "quick restart"
         }
         6 => {
+            let i = world.unreliable[i % world.unreliable.len()];
             world.crash(i, true);
             let away = world.rng.random_range(0..3000);
             world.run(ms(away));

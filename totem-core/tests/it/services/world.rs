@@ -1,17 +1,18 @@
 //! Members with services in virtual time: a clock, a disk and a process of its own for each, and a network between them; all from one seed.
 
+use super::disk::{Disk, Files, Pending};
 use super::judge::Judge;
 use bytes::Bytes;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BinaryHeap};
 use std::net::SocketAddr;
 use std::time::Duration;
 use totem_core::config::Timers;
 use totem_core::member::{self, LinkIx, Member};
 use totem_core::ring;
-use totem_core::services::{Config, Ensemble, Event, Identity, Output, Request, RequestId, Services, Told, Write};
+use totem_core::services::{Config, Ensemble, Event, Identity, Output, Request, RequestId, Services, Told};
 use totem_core::wire::NodeId;
 
 pub(crate) const fn ms(n: u64) -> Duration {
@@ -50,25 +51,6 @@ impl Clock {
 
     pub(crate) fn set_drift(&mut self, now: Duration, drift: i64) {
         *self = Self { since: now, shown: self.read(now), drift };
-    }
-}
-
-/// What a machine keeps when its process ends.
-#[derive(Clone, Default)]
-pub(crate) struct Disk {
-    ring_sequence: u64,
-    file: Vec<u8>,
-    /// Writes under way: when done, ticket, what.
-    writes: VecDeque<(Duration, u64, Write)>,
-}
-
-impl Disk {
-    fn carry_out(&mut self, write: &Write) {
-        match write {
-            Write::Append(bytes) => self.file.extend_from_slice(bytes),
-            Write::Replace(bytes) => self.file = bytes.to_vec(),
-            _ => unreachable!("no other write exists"),
-        }
     }
 }
 
@@ -123,6 +105,10 @@ pub(crate) struct World {
     order: u64,
     pub(crate) log: Option<Vec<String>>,
     pub(crate) steps: u64,
+    /// The members whose storage may lose what was synced.
+    pub(crate) unreliable: Vec<usize>,
+    /// A deliberate bug: members start without their commit records.
+    pub(crate) ignores_commits: bool,
     /// What processes that have ended did on the short way.
     ended: Tally,
 }
@@ -181,6 +167,8 @@ impl World {
             order: 0,
             log: std::env::var_os("SERVICES_LOG").map(|_| Vec::new()),
             steps: 0,
+            unreliable: (0..nodes).collect(),
+            ignores_commits: false,
             ended: Tally::new(),
         }
     }
@@ -223,7 +211,10 @@ impl World {
         let identity =
             member::Identity { ring_sequence: machine.disk.ring_sequence, ..member::Identity::new(node, self.seed) };
         let member = Member::new(self.member.clone(), identity, now).unwrap();
-        let identity = Identity::new(node, run).with_stored(machine.disk.file.clone().into());
+        let files = &machine.disk.files;
+        let commit = files.commit().filter(|_| !self.ignores_commits);
+        let mut identity = Identity::new(node, run).with_stored(files.state.clone().into()).with_commit(commit);
+        identity.nonce = self.seed;
         let mut config = self.config.clone();
         config.short_way &= !machine.old;
         let mut ensemble = Ensemble::new(member, config, identity, now).unwrap();
@@ -238,20 +229,12 @@ impl World {
     pub(crate) fn crash(&mut self, i: usize, forget: bool) {
         let Some(process) = self.machines[i].process.take() else { return };
         count(&mut self.ended, &process);
-        let torn = self.rng.random_range(0..4);
         let machine = &mut self.machines[i];
         machine.socket.clear();
         machine.stale = None;
-        // what was under way is on disk up to some place, possibly within a write
-        let writes = std::mem::take(&mut machine.disk.writes);
-        for (_, _, write) in writes.iter().take(torn) {
-            machine.disk.carry_out(write);
-        }
-        if let (Some((_, _, Write::Append(bytes))), 1) = (writes.get(torn), torn % 2) {
-            machine.disk.file.extend_from_slice(&bytes[..bytes.len() / 2]);
-        }
+        machine.disk.interrupt(&mut self.rng);
         if forget {
-            machine.disk.file.clear();
+            machine.disk.files = Files::default();
         }
         self.judge.ended(i, forget || !self.config.durable);
         self.say(|| format!("crash {} forget {forget}", id(i)));
@@ -332,7 +315,7 @@ impl World {
         let timers = self.machines.iter().enumerate().filter_map(|(i, machine)| {
             let process = machine.process.as_ref()?;
             let due = process.poll_timeout().map(|at| machine.clock.when(at));
-            let write = machine.disk.writes.front().map(|write| write.0);
+            let write = machine.disk.due();
             let waiting = (!machine.socket.is_empty() || machine.asleep).then_some(machine.paused_until);
             Some((due.into_iter().chain(write).chain(waiting).min()?.max(machine.paused_until), Some(i)))
         });
@@ -385,13 +368,15 @@ impl World {
             self.receive(i, from, datagram);
         }
         self.machines[i].stale = None;
-        while self.machines[i].disk.writes.front().is_some_and(|write| write.0 <= true_now) {
+        while self.machines[i].disk.due().is_some_and(|due| due <= true_now) {
             let now = self.clock(i);
             let machine = &mut self.machines[i];
-            let Some((_, ticket, write)) = machine.disk.writes.pop_front() else { break };
-            machine.disk.carry_out(&write);
+            let stored = machine.disk.finish(true_now, &mut self.rng);
             if let Some(process) = &mut machine.process {
-                process.with_services(now, |services| services.handle_stored(now, ticket));
+                process.with_services(now, |services| match stored {
+                    Some(ticket) => services.handle_stored(now, ticket),
+                    None => services.handle_store_failed(now),
+                });
             }
             self.drain(i);
         }
@@ -442,9 +427,11 @@ impl World {
                 Told::Member(member::Output::PersistRingSequence(seq)) => self.machines[i].disk.ring_sequence = seq,
                 Told::Member(member::Output::Transmit { to, datagram, .. }) => self.transmit(i, to, datagram),
                 Told::Services(Output::Persist { ticket, write }) => {
-                    let last = self.machines[i].disk.writes.back().map_or(self.now, |write| write.0);
+                    let last = self.machines[i].disk.writes.back().map_or(self.now, |write| write.done);
                     let done = last.max(self.now + ms(self.rng.random_range(0..=self.weather.disk)));
-                    self.machines[i].disk.writes.push_back((done, ticket, write));
+                    let commit =
+                        self.services(i).and_then(|services| services.commit(ticket)).expect("it is under way");
+                    self.machines[i].disk.writes.push_back(Pending { done, ticket, write, commit });
                 }
                 Told::Services(output) => {
                     if !matches!(output, Output::Event(Event::Changed { .. })) {

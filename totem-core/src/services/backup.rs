@@ -1,0 +1,112 @@
+//! A backup of the whole state, and the files of a new cluster that begins with it. [SV-21]
+
+use super::codec::{Malformed, Wire};
+use super::ledger::Founding;
+use super::replica::{Arriving, Record, Records, Replica, link};
+use super::{ClusterId, Commit, Config, Position, Services};
+use bytes::Bytes;
+use std::fmt;
+
+/// Begins a backup. Its format follows, then the framed records of a snapshot, then the digest of all of them.
+const MAGIC: &[u8] = b"metronome backup\n";
+const FORMAT: u8 = 1;
+
+/// The bytes of a backup, piece by piece. The state goes on changing meanwhile.
+pub struct Backup {
+    at: Position,
+    header: Option<Bytes>,
+    records: Records,
+    /// `None` after the end.
+    digest: Option<u128>,
+}
+
+impl Backup {
+    /// The last change that it includes.
+    pub fn position(&self) -> Position {
+        self.at
+    }
+}
+
+impl fmt::Debug for Backup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Backup").field("at", &self.at).finish_non_exhaustive()
+    }
+}
+
+impl Iterator for Backup {
+    type Item = Bytes;
+
+    fn next(&mut self) -> Option<Bytes> {
+        if self.header.is_some() {
+            return self.header.take();
+        }
+        let Some(record) = self.records.next() else { return Some(self.digest.take()?.encoded().into()) };
+        let mut bytes = Vec::new();
+        record.framed(&mut bytes);
+        self.digest = self.digest.map(|digest| link(digest, &bytes));
+        Some(bytes.into())
+    }
+}
+
+impl Services {
+    /// A backup of this member's copy as it is now; `None` unless that is a sound copy of a primary view.
+    pub fn backup(&self) -> Option<Backup> {
+        let is_sound = (self.is_open() || self.config.read_only) && self.has_state() && !self.faults.diverged;
+        let header = Some([MAGIC, &[FORMAT]].concat().into());
+        is_sound.then(|| Backup { at: self.position(), header, records: self.replica.records(), digest: Some(0) })
+    }
+}
+
+/// The files of a member of a cluster that begins with a backup.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Restored {
+    /// The state file.
+    pub state: Bytes,
+    /// Its commit record. The identity is new, and the same for all members that restore this backup.
+    pub commit: Commit,
+    /// The last change of the backup. The member's ring sequence must not be lower than its ring.
+    pub position: Position,
+}
+
+impl Restored {
+    /// Verifies a backup, and makes it the state of the configured voters. All sessions end, and the entries whose keys
+    /// are not to be kept are deleted.
+    ///
+    /// # Errors
+    /// The bytes are not exactly those of a backup.
+    pub fn new(backup: &Bytes, config: &Config, keep: impl Fn(&[u8]) -> bool) -> Result<Self, Malformed> {
+        let (mut replica, digest) = read(backup)?;
+        let ledger = &mut replica.ledger;
+        let voters = config.voters.iter().copied().collect();
+        let founding = Founding { voters, limits: ledger.limits, wait: config.timing.wait() };
+        ledger.found(ledger.ring, &founding, &mut Vec::new());
+        let entries = std::mem::take(&mut ledger.map).into_entries();
+        ledger.map.extend(entries.into_iter().filter(|(key, _)| keep(key)));
+        replica.history.chain = link(digest, &founding.encoded());
+        let mut state = Vec::new();
+        replica.records().for_each(|record| record.framed(&mut state));
+        let (history, cluster) = (replica.history, Some(ClusterId { bits: digest as u64 }));
+        Ok(Self { state: state.into(), commit: Commit { history, cluster, diverged: false }, position: history.at })
+    }
+}
+
+fn read(backup: &Bytes) -> Result<(Replica, u128), Malformed> {
+    let mut rest = backup.slice_ref(backup.strip_prefix(MAGIC).ok_or(Malformed::NoBackup)?);
+    match u8::take(&mut rest)? {
+        FORMAT => {}
+        found => return Err(Malformed::Format { found, known: FORMAT }),
+    }
+    let (mut arriving, mut digest, mut complete) = (Arriving::default(), 0, false);
+    while !complete {
+        let offset = backup.len() - rest.len();
+        complete = arriving.add(Record::unframed(&mut rest)?.ok_or(Malformed::Damaged(offset as u64))?)?;
+        digest = link(digest, &backup[offset..backup.len() - rest.len()]);
+    }
+    if u128::decoded(rest)? != digest {
+        return Err(Malformed::Digest { what: "the backup" });
+    }
+    let mut replica = Replica::default();
+    arriving.install(&mut replica)?;
+    Ok((replica, digest))
+}

@@ -1,0 +1,81 @@
+//! Messages that releases up to 0.3.0 do not know. [SV-17.3]
+//!
+//! Each travels as a piece of the transfer with the serial 0. There is no such transfer, so those releases ignore it.
+//! This one ignores unknown kinds, and bytes behind the fields that it knows.
+
+use super::codec::{Wire, wire};
+use super::divergence::{Check, Report};
+use super::message::Message;
+use super::replica::Record;
+use super::screening::Details;
+use super::{Position, Services};
+use crate::ring::Guarantee;
+use crate::wire::NodeId;
+use bytes::Bytes;
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Extension {
+    /// Precedes the `Hello` with this serial.
+    Details {
+        serial: u64,
+        details: Details,
+    },
+    /// All members report on their states as they are here, unless a check with this number was made already.
+    Check {
+        number: u64,
+    },
+    Report {
+        state: String,
+        check: Check,
+        report: Report,
+    },
+    /// The sender has not registered this state, and asks a member for its snapshot.
+    NeedSnapshot {
+        state: String,
+        from: NodeId,
+    },
+    /// A part of the snapshot that includes the commands up to `at`.
+    Snapshot {
+        state: String,
+        at: Position,
+        offset: u64,
+        part: Bytes,
+        last: bool,
+    },
+    /// Whether the sender is behind with applying commands.
+    Behind {
+        behind: bool,
+    },
+}
+
+wire!(enum Extension, "extension" {
+    0 = Details { serial, details },
+    1 = Check { number },
+    2 = Report { state, check, report },
+    3 = NeedSnapshot { state, from },
+    4 = Snapshot { state, at, offset, part, last },
+    5 = Behind { behind },
+});
+
+impl Services {
+    pub(super) fn send_extension(&mut self, extension: &Extension) {
+        let records = vec![Record::Part { part: extension.encoded().into() }];
+        self.send(&Message::Piece { serial: 0, number: 0, records, digest: None }, Guarantee::Safe);
+    }
+
+    pub(super) fn on_extension(&mut self, from: NodeId, mut records: Vec<Record>) {
+        let Some(Record::Part { mut part }) = records.pop() else { return };
+        let Ok(extension) = Extension::take(&mut part) else { return };
+        match extension {
+            Extension::Details { serial, details } => drop(self.details.insert(from, (serial, details))),
+            _ if self.agreement.is_none() => {}
+            Extension::Check { number } => self.on_check(number),
+            Extension::Report { state, check, report } => self.on_report(from, state, check, report),
+            Extension::NeedSnapshot { state, from } => self.on_snapshot_needed(state, from),
+            Extension::Snapshot { state, at, offset, part, last } => {
+                self.on_snapshot_part(from, (state, at), offset, &part, last);
+            }
+            Extension::Behind { behind } => self.on_behind(from, behind),
+        }
+    }
+}

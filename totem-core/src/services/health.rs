@@ -1,0 +1,156 @@
+//! What is wrong with this member, and how it keeps that from holding up the others. [SV-20]
+
+use super::extension::Extension;
+use super::replica::link;
+use super::{ClusterId, Defect, Primary, Refusal, Services};
+use crate::ring::Visit;
+use crate::wire::NodeId;
+use sorted_runs::{SortedMap, SortedSet};
+use std::time::Duration;
+use thiserror::Error;
+
+/// A member is behind if it comes to a token this part of a lease after its arrival.
+const BEHIND: u32 = 8;
+
+/// Why a user's state has stopped at this member, until it is restarted.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Error)]
+#[non_exhaustive]
+pub enum StateFault {
+    /// It differs from that of most other members.
+    #[error("it differs from that of the other members, so `apply` is not deterministic or not the same everywhere")]
+    Diverged,
+    /// Commands of this [state version](super::Config::state_version) are in use, and this member's is lower.
+    #[error("commands of state version {0} are in use, and this program is older")]
+    Outdated(u32),
+    /// It has panicked or refused a snapshot, for example.
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// How a member is, from [`Services::health`].
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct Health {
+    /// It has caught up in its last view, and its disk has that state.
+    pub caught_up: bool,
+    /// The identity of the cluster that its state belongs to.
+    pub cluster: Option<ClusterId>,
+    /// Members of its ring whose state belongs to another one.
+    pub foreign: Vec<(NodeId, ClusterId)>,
+    /// What is wrong with its files, until it has the state again.
+    pub defect: Option<Defect>,
+    /// Since when the oldest write has been waiting for the disk.
+    pub writing_since: Option<Duration>,
+    /// States that have stopped here. Such a member holds no lock and takes no message.
+    pub stopped: Vec<(String, StateFault)>,
+    /// States with the members whose copies differed from this one's at the last check.
+    pub differing: Vec<(String, Vec<NodeId>)>,
+}
+
+#[derive(Default)]
+pub(super) struct Faults {
+    pub(super) stopped: SortedMap<String, StateFault>,
+    /// The session ends as soon as its lease has.
+    resigning: bool,
+    /// The copy includes a state that has diverged.
+    pub(super) diverged: bool,
+    /// This member has been more than a lease behind since it last got a snapshot.
+    pub(super) slow: bool,
+    /// Members of this view for which commands are held back.
+    pub(super) behind: SortedSet<NodeId>,
+}
+
+impl Services {
+    /// What keeps this member from its work.
+    pub fn health(&self) -> Health {
+        let differing = self.checks.differing.clone().into_iter().filter(|(_, members)| !members.is_empty());
+        Health {
+            caught_up: self.in_step && self.session.is_some() && self.is_stored(),
+            cluster: self.cluster,
+            foreign: self.screening.foreign.clone(),
+            defect: self.defect,
+            writing_since: self.writing_since(),
+            stopped: self.faults.stopped.clone().into_iter().collect(),
+            differing: differing.collect(),
+        }
+    }
+
+    /// Whether this member's copy is a state of its cluster, though perhaps an old one. Until then nothing should be read.
+    pub fn has_state(&self) -> bool {
+        // After a restart nobody knows which of the states has diverged.
+        let has_diverged = self.faults.diverged && self.faults.stopped.is_empty();
+        self.remembers && self.defect.is_none() && !has_diverged && self.screening.blocked != Some(Primary::Foreign)
+    }
+
+    /// Checks that a state has not stopped at this member.
+    ///
+    /// # Errors
+    /// [`Refusal::Stopped`], with the reason.
+    pub fn ensure_running(&self, state: &str) -> Result<(), Refusal> {
+        let Some(fault) = self.faults.stopped.get(state) else { return Ok(()) };
+        Err(Refusal::Stopped { state: state.to_owned(), reason: fault.to_string() })
+    }
+
+    /// Why a state cannot be registered.
+    pub(super) fn bar_to_registering(&mut self, state: &str) -> Option<String> {
+        if let Some(fault) = self.outdated(&self.replica.ledger.map) {
+            self.stop_state(state, fault);
+        }
+        self.faults.stopped.get(state).map(StateFault::to_string)
+    }
+
+    /// A state that is kept apart cannot go on.
+    pub fn handle_state_failed(&mut self, now: Duration, state: &str, reason: String) {
+        self.enter(now);
+        self.stop_state(state, StateFault::Failed(reason));
+    }
+
+    /// From here on this member only keeps the commands of the state, and its lease is not renewed.
+    pub(super) fn stop_state(&mut self, state: &str, fault: StateFault) {
+        if self.faults.stopped.contains_key(state) {
+            return;
+        }
+        self.replica.copies.unregister(state);
+        if fault == StateFault::Diverged {
+            self.faults.diverged = true;
+            self.renew_commit();
+        }
+        self.faults.stopped.insert(state.to_owned(), fault);
+        self.faults.resigning = !self.config.read_only;
+    }
+
+    /// Users may rely on the lease until its end, so the locks are kept until then.
+    pub(super) fn resigns_at(&self) -> Option<Duration> {
+        self.faults.resigning.then(|| self.lease.until.unwrap_or(self.now))
+    }
+
+    /// Goes on under a new session. The others end the old one, as that of a member that has died.
+    pub(super) fn resign(&mut self) {
+        self.faults.resigning = false;
+        self.withdraw_all();
+        self.begin_anew(link(0, &self.run.to_le_bytes()) as u64);
+    }
+
+    /// A member that falls further and further behind could never use its lease, so the senders wait for it.
+    pub(super) fn note_delay(&mut self, visit: Visit) {
+        let (delay, lease) = (self.now.saturating_sub(visit.at), self.config.timing.length);
+        if delay > lease / BEHIND && self.replica.copies.has_live() {
+            self.faults.slow |= delay > lease;
+            if self.is_open() && self.faults.behind.insert(self.me) {
+                self.send_extension(&Extension::Behind { behind: true });
+            }
+        }
+    }
+
+    pub(super) fn on_behind(&mut self, from: NodeId, behind: bool) {
+        if !behind {
+            self.faults.behind.remove(&from);
+            return self.pour();
+        }
+        self.faults.behind.insert(from);
+        // It has applied everything that was ordered before its own message.
+        if from == self.me {
+            self.send_extension(&Extension::Behind { behind: false });
+        }
+    }
+}
