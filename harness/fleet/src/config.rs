@@ -196,6 +196,8 @@ pub struct Config {
     pub(super) read_only: bool,
     /// `None`: no TCP port is opened.
     pub(super) watchers: Option<u16>,
+    pub(super) state_version: u32,
+    pub(super) existing: bool,
 }
 
 impl std::fmt::Debug for Config {
@@ -212,6 +214,8 @@ impl std::fmt::Debug for Config {
             .field("patience", &self.patience)
             .field("read_only", &self.read_only)
             .field("watchers", &self.watchers)
+            .field("state_version", &self.state_version)
+            .field("existing_fleet", &self.existing)
             .finish_non_exhaustive()
     }
 }
@@ -234,6 +238,8 @@ impl Config {
             pooled: false,
             read_only: false,
             watchers: None,
+            state_version: 0,
+            existing: false,
         }
     }
 
@@ -303,6 +309,28 @@ impl Config {
     pub fn patience(mut self, patience: Duration) -> Self {
         self.patience = patience;
         self
+    }
+
+    /// The version of this program's replicated states; 0 unless set. Raise it when they learn a new command, and send
+    /// that with [`command_since`](super::Replicated::command_since).
+    #[must_use]
+    pub fn state_version(mut self, version: u32) -> Self {
+        self.state_version = version;
+        self
+    }
+
+    /// The fleet has been founded already. Without a state of its own, this member waits for one that has it, and gives no
+    /// turns before. Members that replace lost ones after [`go_on_without_majority`](super::Fleet::go_on_without_majority)
+    /// need this; it is right for every start but the first.
+    #[must_use]
+    pub fn existing_fleet(mut self) -> Self {
+        self.existing = true;
+        self
+    }
+
+    /// The path of a file in the state directory, for messages.
+    pub(super) fn state_file(&self, name: &str) -> PathBuf {
+        self.state_dir.clone().unwrap_or_default().join(name)
     }
 
     /// What only members know: everything between them is encrypted with it. Not needed where all members are on this machine.

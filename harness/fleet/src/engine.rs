@@ -5,6 +5,7 @@ use super::errands::{Errand, Errands};
 use super::guest::{Calendar, Guest};
 use super::inbox::Inbox;
 use super::lane::Work;
+use super::reads::Reads;
 use super::review::Review;
 use super::ring::{Bell, News, Order, Parts, Ring};
 use super::roster::{Changing, Roster};
@@ -12,7 +13,7 @@ use super::store::{Job, Stored, Writer};
 use super::tell::Level;
 use super::view::Seen;
 use super::watcher::Asker;
-use super::{Config, Refusal, Trouble, door, names};
+use super::{Change, Config, Refusal, Trouble, door, feed, names, store};
 use harness_drive::queues;
 use harness_drive::threads;
 use sorted_runs::SortedMap;
@@ -26,8 +27,8 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc as to_runtime, oneshot, watch};
 use totem_core::link::Lapse;
 use totem_core::member::{Difference, Lists};
-use totem_core::services::{Entry, Event, Outcome, Output, Position, Primary, Request, RequestId, Services};
-use totem_core::services::{Session, Standing, Taken, Token, View};
+use totem_core::services::{Event, Outcome, Output, Position, Primary, Request, RequestId, Services};
+use totem_core::services::{Standing, Taken, Token, View};
 
 /// How long a member that leaves waits until the others know what it has given up.
 const FAREWELL: Duration = Duration::from_secs(2);
@@ -36,6 +37,8 @@ const FAREWELL: Duration = Duration::from_secs(2);
 const LAST_WORDS: Duration = Duration::from_millis(500);
 /// How soon to look again whether the host has paused this machine.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
+/// How long the loop works off the news of the ring before it turns to other things.
+const HEARING: Duration = Duration::from_millis(20);
 /// Inputs that are taken before what they caused is carried out.
 const AT_ONCE: usize = 1024;
 
@@ -46,16 +49,6 @@ pub(super) enum Claim {
     Granted { token: Token, poisoned: Option<Token> },
     Lost,
     Refused(Refusal),
-}
-
-/// A change of an entry that is watched.
-pub(super) type Change = (bytes::Bytes, Option<Entry>, Position);
-
-/// What those who subscribed hear.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum Published {
-    Event { topic: String, payload: bytes::Bytes, from: Session, at: Position },
-    Gap { from: Position, to: Position },
 }
 
 /// How far a fleet has come.
@@ -141,7 +134,7 @@ impl Shared {
 }
 
 /// What a handle wants done in the loop.
-type Wish = Box<dyn FnOnce(&mut Core) + Send>;
+pub(super) type Wish = Box<dyn FnOnce(&mut Core) + Send>;
 
 /// What the loop is told.
 pub(super) enum Input {
@@ -248,6 +241,8 @@ pub(super) struct Core {
     pub(super) config: Config,
     pub(super) shared: Arc<Shared>,
     pub(super) review: Review,
+    pub(super) started: Duration,
+    pub(super) reads: Reads,
     pub(super) lanes: SortedMap<String, to_runtime::UnboundedSender<Work>>,
     /// Where a read-only member asks whether it is current.
     pub(super) upstream: Option<to_runtime::UnboundedSender<Asker>>,
@@ -257,8 +252,8 @@ pub(super) struct Core {
     answers: VecDeque<(RequestId, Asked)>,
     claims: SortedMap<RequestId, watch::Sender<Claim>>,
     takers: SortedMap<RequestId, oneshot::Sender<Taken>>,
-    watches: Vec<(bytes::Bytes, to_runtime::UnboundedSender<Change>)>,
-    subscriptions: Vec<(String, to_runtime::UnboundedSender<Published>)>,
+    watches: Vec<(bytes::Bytes, feed::Sender<feed::Changes>)>,
+    subscriptions: Vec<(String, feed::Sender<feed::Events>)>,
     view: watch::Sender<Option<View>>,
     pub(super) differences: watch::Sender<Vec<Difference>>,
     begun: watch::Sender<Begun>,
@@ -304,7 +299,9 @@ impl Core {
         });
         let core = Core {
             services,
+            started: clock.now(),
             clock,
+            reads: Reads::default(),
             answers: VecDeque::new(),
             claims: SortedMap::new(),
             takers: SortedMap::new(),
@@ -385,23 +382,30 @@ impl Core {
     }
 
     /// Asks for the next message of a queue.
-    pub(super) fn take(&mut self, queue: String, taker: oneshot::Sender<Taken>) -> RequestId {
+    pub(super) fn take(&mut self, queue: String, taker: oneshot::Sender<Taken>) {
         let id = self.services.request(self.clock.now(), Request::receive(queue));
         self.takers.insert(id, taker);
-        id
+    }
+
+    /// Ends the waits for messages whose callers have gone.
+    pub(super) fn release_takers(&mut self) {
+        let gone: Vec<_> = self.takers.iter().filter(|(_, taker)| taker.is_closed()).map(|(id, _)| *id).collect();
+        gone.into_iter().for_each(|id| self.release(id, oneshot::channel().0));
     }
 
     /// Tells of each change of entries whose keys begin so, those that are there first.
-    pub(super) fn watch(&mut self, prefix: bytes::Bytes, changes: to_runtime::UnboundedSender<Change>) {
+    pub(super) fn watch(&mut self, prefix: bytes::Bytes, changes: feed::Sender<feed::Changes>) {
+        self.forget_gone();
         for (key, entry) in self.services().entries(&prefix) {
-            let _ = changes.send((key.clone(), Some(entry.clone()), entry.version));
+            changes.send(Change { key: key.clone(), entry: Some(entry.clone()), at: entry.version, lagged: false });
         }
         self.watches.push((prefix.clone(), changes));
         self.with_services(|services| services.watch(prefix, None));
     }
 
     /// Tells of events whose topic begins so.
-    pub(super) fn subscribe(&mut self, topic: String, heard: to_runtime::UnboundedSender<Published>) {
+    pub(super) fn subscribe(&mut self, topic: String, heard: feed::Sender<feed::Events>) {
+        self.forget_gone();
         self.subscriptions.push((topic.clone(), heard));
         self.with_services(|services| services.subscribe(topic));
     }
@@ -451,13 +455,17 @@ impl Core {
         if now >= self.review.due {
             self.review(now);
         }
-        !self.lanes.is_empty() && self.fill_lanes()
+        self.serve_reads(now) | (!self.lanes.is_empty() && self.fill_lanes())
     }
 
     /// What the disk has done, or why it does nothing.
     pub(super) fn stored(&mut self, done: Result<Option<u64>, String>) {
-        if let Ok(Some(ticket)) = done {
-            self.services.handle_stored(self.clock.now(), ticket);
+        match done {
+            Ok(Some(ticket)) => self.services.handle_stored(self.clock.now(), ticket),
+            // The number of a ring fits on a disk that has no room for the state.
+            Ok(None) if self.services.has_state() => return,
+            Ok(None) => {}
+            Err(_) => self.services.handle_store_failed(self.clock.now()),
         }
         self.set_troubles(
             |trouble| matches!(trouble, Trouble::Disk { .. }),
@@ -467,7 +475,15 @@ impl Core {
 
     pub(super) fn take_output(&mut self, output: Output) -> Option<Job> {
         match output {
-            Output::Persist { ticket, write } => return Some(Job::State(ticket, write)),
+            Output::Persist { ticket, write } => return Some(Job::State(ticket, write, self.services.commit(ticket)?)),
+            Output::Event(Event::Discarded) => {
+                let file = self.config.state_file(store::DISCARDED);
+                (self.log)(&format!(
+                    "this member has the state of the fleet again; what it had is kept as {}",
+                    file.display()
+                ));
+                return Some(Job::Discard);
+            }
             Output::Answer { request, outcome } => self.answered(request, outcome),
             Output::Event(event) => self.happened(event),
             _ => {}
@@ -521,10 +537,10 @@ impl Core {
             Event::Malformed { from, error } => self.complain("malformed", |core| {
                 format!("what {} sends cannot be used: {error}", core.roster.borrow().name(from))
             }),
-            Event::Unregistered { state } => {
-                (self.log)(&format!("commands for '{state}' pile up: this member has not called replicated for it"))
+            Event::Standing(request) => {
+                self.takers.remove(&request);
+                self.look_again(request);
             }
-            Event::Standing(request) => self.look_again(request),
             // Who has just come has the state now, and may ask for its vote.
             Event::Replaced { .. } => self.vote(),
             Event::Taken(taken) => {
@@ -535,7 +551,7 @@ impl Core {
                 };
                 if unheard {
                     // It was taken for somebody who does not wait any more.
-                    self.services.request(self.clock.now(), Request::give_back(message.0, message.1));
+                    self.services.give_back_unseen(&message.0, message.1);
                 }
             }
             Event::Changed { key, entry, .. } if Roster::knows(&key) => {
@@ -544,19 +560,19 @@ impl Core {
             Event::Changed { key, entry, at } => {
                 self.forget_gone();
                 for (_, changes) in self.watches.iter().filter(|(prefix, _)| key.starts_with(prefix)) {
-                    let _ = changes.send((key.clone(), entry.clone(), at));
+                    changes.send(Change { key: key.clone(), entry: entry.clone(), at, lagged: false });
                 }
             }
             Event::Published { topic, payload, from, at } => {
                 self.forget_gone();
                 for (_, heard) in self.subscriptions.iter().filter(|(prefix, _)| topic.starts_with(prefix.as_str())) {
-                    let event = Published::Event { topic: topic.clone(), payload: payload.clone(), from, at };
-                    let _ = heard.send(event);
+                    let from = self.roster.borrow().name(from.node);
+                    heard.send(super::News::Event { topic: topic.clone(), payload: payload.clone(), from, at });
                 }
             }
             Event::Gap { from, to } => {
                 for (_, heard) in &self.subscriptions {
-                    let _ = heard.send(Published::Gap { from, to });
+                    heard.send(super::News::Gap { from, to });
                 }
             }
             _ => {}
@@ -613,6 +629,8 @@ struct Loop {
     disk: Option<Writer>,
     calendar: Calendar,
     errands: Errands,
+    /// What the ring has said and the services have not heard yet, with the time when they got it.
+    news: VecDeque<(Duration, News)>,
 }
 
 impl Engine {
@@ -647,7 +665,8 @@ impl Engine {
         let connection = core.services().connection();
         let ring = Ring::start(self.ring, connection, rung, disk.as_ref().and_then(Writer::jobs), rings)?;
         let (end, ended) = mpsc::channel();
-        let serve = Loop { core, inbox, ring, shared, disk, errands, calendar: Calendar::read() };
+        let serve =
+            Loop { core, inbox, ring, shared, disk, errands, calendar: Calendar::read(), news: VecDeque::new() };
         let thread = threads::spawn("fleet", move || serve.run(end))?;
         Ok(Line::new(post, ended, thread.thread().id()))
     }
@@ -672,13 +691,13 @@ impl Loop {
         let gone = core.is_gone();
         let due = [core.services.poll_timeout(), core.leaves, core.changing.again];
         let due = due.into_iter().flatten().fold(core.review.due, Duration::min);
-        let due = || if !gone && self.inbox.may_wait() { due } else { Duration::ZERO };
+        let due = || if !gone && self.news.is_empty() && self.inbox.may_wait() { due } else { Duration::ZERO };
         let woken = self.ring.wait(&mut core.services, &mut core.orders, due).filter(|_| !gone)?;
         self.inbox.woken();
         // Requests first, so that they leave together with the answers to datagrams.
         self.timed(Self::take_inputs);
         let news = self.ring.serve(&mut self.core.services, woken)?;
-        let now = self.timed(|this, _| news.into_iter().for_each(|news| this.hear(news)));
+        let now = self.timed(|this, now| this.hear_some(now, news));
         if self.core.services.poll_timeout().is_some_and(|at| at <= now) {
             self.ring.busy(Some(now));
             self.core.services.handle_timeout(now);
@@ -743,8 +762,20 @@ impl Loop {
         }
     }
 
-    fn hear(&mut self, news: News) {
-        let now = self.core.clock.now();
+    /// A member that is behind still has to say so, and to answer its handles. So the rest waits for the next turn.
+    fn hear_some(&mut self, begun: Duration, news: Vec<News>) {
+        self.news.extend(news.into_iter().map(|news| (begun, news)));
+        while let Some((_, news)) = self.news.pop_front() {
+            let now = self.core.clock.now();
+            self.hear(now, news);
+            if now > begun + HEARING {
+                break;
+            }
+        }
+        self.ring.behind(self.news.front().map(|(since, _)| *since));
+    }
+
+    fn hear(&mut self, now: Duration, news: News) {
         self.ring.busy(Some(now));
         match news {
             News::Heard(output) => {

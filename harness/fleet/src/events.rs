@@ -1,9 +1,7 @@
 //! News for all who listen.
 
-use super::engine::Published;
-use super::{Fleet, Outcome, Position, Request};
+use super::{Fleet, Outcome, Position, Request, feed};
 use bytes::Bytes;
-use tokio::sync::mpsc;
 
 /// Something that was published, or that was missed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,7 +19,8 @@ pub enum News {
         /// Where in the order of all changes.
         at: Position,
     },
-    /// This member was away: what was published between these two places it has not heard. What must not be missed belongs into a map or a queue.
+    /// This member was away, or 16 MiB of events were waiting for this reader: what was published between these two
+    /// places is missing. What must not be missed belongs into a map or a queue.
     #[non_exhaustive]
     Gap {
         /// Last place before the gap.
@@ -34,20 +33,15 @@ pub enum News {
 /// Hears events.
 #[derive(Debug)]
 pub struct Subscription {
-    heard: mpsc::UnboundedReceiver<Published>,
-    fleet: Fleet,
+    heard: feed::Receiver<feed::Events>,
+    /// The member stays in the fleet as long as somebody listens.
+    _fleet: Fleet,
 }
 
 impl Subscription {
     /// The next event, in the same order for all members; `None` when this one has left.
     pub async fn next(&mut self) -> Option<News> {
-        Some(match self.heard.recv().await? {
-            Published::Event { topic, payload, from, at } => {
-                let from = self.fleet.name_of(from.node);
-                News::Event { topic, payload, from, at }
-            }
-            Published::Gap { from, to } => News::Gap { from, to },
-        })
+        self.heard.next().await
     }
 }
 
@@ -59,10 +53,10 @@ impl Fleet {
 
     /// Hears every event from here on whose topic begins so.
     pub async fn subscribe(&self, beginning: impl Into<String>) -> Subscription {
-        let (tell, heard) = mpsc::unbounded_channel();
+        let (tell, heard) = feed::channel();
         let topic = beginning.into();
         // A member that has left tells nothing.
         let _ = self.ask(move |core| core.subscribe(topic, tell)).await;
-        Subscription { heard, fleet: self.clone() }
+        Subscription { heard, _fleet: self.clone() }
     }
 }

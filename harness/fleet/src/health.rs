@@ -1,20 +1,26 @@
 //! What probes ask: should this process be restarted, and should it get work?
 
-use super::{Fleet, Trouble, View};
+use super::engine::Core;
+use super::{Fleet, Trouble, View, store};
 use std::fmt;
 use std::time::Duration;
+use totem_core::services::Defect;
 
 /// How long the member has to answer.
 const ANSWER: Duration = Duration::from_secs(2);
+/// A write that takes longer hangs.
+const HUNG: Duration = Duration::from_secs(5);
 
 /// How a member is. Printed, it is the body of an answer to a probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Health {
-    /// A restart would not help. `false` if the member has left, does not answer within two seconds, or is cut off because its name leads elsewhere.
+    /// A restart would not help. `false` if the member has left, does not answer within two seconds, is cut off because its name leads elsewhere,
+    /// or has a state that has [stopped](Trouble::Stopped).
     /// That others are missing is no reason.
     pub live: bool,
-    /// It has the state, and is with enough others to change it; a [read-only](super::Config::read_only) one follows such a member. Whether it has
+    /// It has the state, also on a disk that works, and is with enough others to change it; a
+    /// [read-only](super::Config::read_only) one follows such a member. Whether it has
     /// a turn does not matter.
     pub ready: bool,
     /// The reasons.
@@ -26,7 +32,7 @@ impl fmt::Display for Health {
         let state = match (self.live, self.ready) {
             (true, true) => "ready",
             (true, false) => "not ready",
-            (false, _) => "not live: this member has left, hangs or has moved",
+            (false, _) => "not live: this member has left, hangs or has moved, or one of its states has stopped",
         };
         write!(f, "{state}; {}", self.view)
     }
@@ -35,15 +41,49 @@ impl fmt::Display for Health {
 impl Fleet {
     /// Liveness and readiness. It asks no other member, and takes two seconds at most.
     pub async fn health(&self) -> Health {
-        let serves =
-            self.ask(|core| core.leaves.is_none() && (core.upstream.is_some() || core.services().session().is_some()));
-        let serves = tokio::time::timeout(ANSWER, serves).await.ok().flatten();
+        let ready = self.ask(|core| core.review_health(core.clock.now()));
+        let ready = tokio::time::timeout(ANSWER, ready).await.ok().flatten();
         let view = self.view();
-        let moved = !view.can_act && view.troubles.iter().any(|trouble| matches!(trouble, Trouble::Moved { .. }));
-        Health {
-            live: serves.is_some() && !moved,
-            ready: serves == Some(true) && view.can_act && view.awaited.is_empty(),
-            view,
+        let needs_restart = |trouble: &Trouble| match trouble {
+            Trouble::Moved { .. } => !view.can_act,
+            other => matches!(other, Trouble::Stopped { .. }),
+        };
+        Health { live: ready.is_some() && !view.troubles.iter().any(needs_restart), ready: ready == Some(true), view }
+    }
+}
+
+fn is_of_services(trouble: &Trouble) -> bool {
+    use Trouble::{Damaged, Differs, DiskHangs, Foreign, Stopped};
+    matches!(trouble, DiskHangs { .. } | Damaged { .. } | Foreign { .. } | Stopped { .. } | Differs { .. })
+}
+
+impl Core {
+    /// Brings what the services say of their health into the view. Returns whether the member is ready.
+    pub(super) fn review_health(&mut self, now: Duration) -> bool {
+        let (health, roster) = (self.services.health(), self.roster.borrow().clone());
+        let hangs = health.writing_since.is_some_and(|since| now > since + HUNG);
+        let keeps = self.shared.can_act() && self.shared.view.borrow().iter().all(|view| view.awaited.is_empty());
+        let has_state = if self.upstream.is_some() { self.services.has_state() } else { health.caught_up };
+        let ready = keeps && has_state && self.leaves.is_none() && !hangs && health.stopped.is_empty();
+
+        let mut troubles =
+            Vec::from_iter(hangs.then(|| Trouble::DiskHangs { file: self.config.state_file(store::STATE) }));
+        if let Some(defect) = health.defect {
+            let file = self.config.state_file(if defect == Defect::Commit { store::COMMIT } else { store::STATE });
+            troubles.push(Trouble::Damaged { file, reason: defect.to_string() });
         }
+        for (node, theirs) in health.foreign {
+            troubles.push(Trouble::Foreign { member: roster.name(node), theirs, ours: health.cluster });
+        }
+        for (state, fault) in health.stopped {
+            self.lanes.remove(&state);
+            troubles.push(Trouble::Stopped { state, fault });
+        }
+        for (state, nodes) in health.differing {
+            troubles
+                .push(Trouble::Differs { state, members: nodes.into_iter().map(|node| roster.name(node)).collect() });
+        }
+        self.set_troubles(is_of_services, troubles);
+        ready
     }
 }

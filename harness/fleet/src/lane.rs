@@ -5,7 +5,7 @@ use super::{Bytes, Context, Outcome, Position, Refusal, Snapshot, State};
 use std::any::Any;
 use std::collections::VecDeque;
 use tokio::sync::{mpsc, oneshot};
-use totem_core::services::Step;
+use totem_core::services::{Fingerprint, Step};
 use totem_core::wire::NodeId;
 
 /// What a kept command takes beside its bytes.
@@ -28,6 +28,11 @@ pub trait AsyncState: Send + 'static {
     /// # Errors
     /// The bytes are no snapshot of such a state.
     fn restore(&mut self, snapshot: Bytes) -> Result<(), String>;
+
+    /// As [`State::checksum`].
+    fn checksum(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// A state that blocks instead of awaiting.
@@ -44,6 +49,10 @@ impl<S: State> AsyncState for Blocking<S> {
 
     fn restore(&mut self, snapshot: Bytes) -> Result<(), String> {
         self.0.restore(snapshot)
+    }
+
+    fn checksum(&self) -> Option<u64> {
+        self.0.checksum()
     }
 }
 
@@ -65,37 +74,46 @@ pub(super) struct Lane<S> {
     pub(super) state: S,
     pub(super) work: mpsc::UnboundedReceiver<Work>,
     pub(super) post: Post,
+    /// Why it has ended, unless by a panic or with its runtime.
+    pub(super) failure: Option<String>,
+}
+
+impl<S> Drop for Lane<S> {
+    fn drop(&mut self) {
+        // Otherwise the loop has ended it.
+        if !self.work.is_closed() {
+            let name = std::mem::take(&mut self.name);
+            let reason = self.failure.take().unwrap_or_else(|| "it has panicked or lost its runtime".to_owned());
+            self.post.order(move |core| core.services.handle_state_failed(core.clock.now(), &name, reason));
+        }
+    }
 }
 
 impl<S: AsyncState> Lane<S> {
-    /// Works until the member has left, or the state refuses a snapshot: `failed` hears why, or else the log.
-    pub(super) async fn run(mut self, failed: oneshot::Sender<String>) {
-        if let Err(reason) = self.work_off().await
-            && let Err(reason) = failed.send(reason)
-        {
-            let text =
-                format!("the state '{}' refuses its snapshot, and has stopped at this member: {reason}", self.name);
-            self.post.order(move |core| (core.log)(&text));
-        }
+    /// Works until the member has left, or the state refuses a snapshot.
+    pub(super) async fn run(mut self) {
+        self.failure = self.work_off().await.err().map(|reason| format!("it refuses its snapshot: {reason}"));
     }
 
     async fn work_off(&mut self) -> Result<(), String> {
         let initial = self.snapshot();
         let (mut replies, mut steps) = (VecDeque::new(), 0);
         // A snapshot is due when the commands since the last one are as large as that was. So snapshots cost each command a constant time.
-        let mut room = 0;
+        let (mut room, mut fingerprint) = (0, Fingerprint::default());
         while let Some(work) = self.work.recv().await {
-            steps += u64::from(matches!(work, Work::Step(_)));
+            steps += u64::from(matches!(work, Work::Step(Step::Restore(_) | Step::Apply(..))));
             match work {
                 Work::Step(Step::Restore(snapshot)) => {
                     let snapshot = snapshot.unwrap_or_else(|| initial.clone());
                     room = snapshot.len();
                     replies.clear();
+                    fingerprint = Fingerprint::default();
                     self.state.restore(snapshot)?;
                 }
                 Work::Step(Step::Apply(command, context)) => {
                     room = room.saturating_sub(OVERHEAD + command.len());
                     let reply = self.state.apply(command, &context).await;
+                    fingerprint.add(&context, &reply);
                     replies.extend((context.from.node == self.me).then_some((context.at, reply)));
                     if room == 0 {
                         let (name, snapshot) = (self.name.clone(), self.snapshot());
@@ -104,6 +122,11 @@ impl<S: AsyncState> Lane<S> {
                             core.with_services(|services| services.handle_snapshot(&name, steps, snapshot))
                         });
                     }
+                }
+                Work::Step(Step::Check(check)) => {
+                    let (name, report) =
+                        (self.name.clone(), fingerprint.report(self.state.checksum(), || self.state.snapshot()));
+                    self.post.order(move |core| core.services.handle_report(&name, check, report));
                 }
                 Work::Step(_) => {}
                 Work::Answer(at, asker) => _ = asker.send(outcome(&mut replies, at)),

@@ -30,6 +30,8 @@
 //! | who is there | [`Fleet::view`], [`Fleet::views`] |
 //! | why something does not come | [`Fleet::why`], [`Fleet::explain`], [`Config::log`] |
 //! | readiness and liveness | [`Fleet::health`] |
+//! | new commands in a rolling deploy | [`Config::state_version`], [`Replicated::command_since`] |
+//! | backups | [`Fleet::backup`], [`Fleet::restore`] |
 //! | members without fixed addresses | [`Config::members`], [`Config::stateful_set`], [`Config::members_at`] |
 //! | many processes that only read | [`Config::read_only`] |
 //! | a token for a database | [`Token::as_i64`] |
@@ -42,6 +44,18 @@
 //!   taken effect, or still may). Treat the last one as what it is: look, or repeat what is harmless to repeat. [`Outcome::done`] is for `?`.
 //! - No lock can stop a write that is already on its way. Hand the [`Token`] on with each write to the outside, and let whoever is written to keep the
 //!   highest one and refuse lower ones. [SV-13]
+//!
+//! # Cancellation
+//!
+//! | Future | Dropped before its end, as in `select!` |
+//! | --- | --- |
+//! | `next` of a [`Queue`], [`Watch`], [`Subscription`] or [`Views`]; [`ExactlyOne::turn`] | safe: nothing is lost or counted |
+//! | locks, reads, `current`, `health`, `why`, `watch`, `subscribe`, [`Turn::confirm`] | safe: nothing is held |
+//! | whatever gives an [`Outcome`]; `set_limits`, `change_secret`, `go_on_without_majority` | **not safe**: it may still take effect, once, as after [`Outcome::Unknown`] |
+//! | `add_member`, `remove_member`, `replace_member` | **not safe**: it may be half done; call it again |
+//! | `replicated`, `replicated_slow`, `replicated_async` | **not safe**: the state may be registered without a handle |
+//! | `leave`, `hand_over`, `resign`, `backup`, `restore` | once begun, it goes on unobserved |
+//! | [`Fleet::join`] | the member leaves again; its address and directory stay in use until then |
 //!
 //! # Logs and metrics
 //!
@@ -58,6 +72,8 @@
 //! | `fleet_request_seconds{outcome}` | histogram | from a request to its outcome: `done`, `refused` or `unknown` |
 //! | `fleet_late_rounds_total` | counter | rounds of the members that took more than half of `suspect_after`: turns are about to pause |
 //! | `fleet_can_act`, `fleet_members`, `fleet_members_missing`, `fleet_troubles` | gauges | the [`View`]; its differences count as troubles |
+//! | `fleet_ready` | gauge | [`Health::ready`] |
+//! | `fleet_states_stopped`, `fleet_states_differing` | gauges | states with a [`Trouble::Stopped`] or [`Trouble::Differs`] |
 //! | `fleet_map_entries`, `fleet_map_bytes`, `fleet_queue_messages`, `fleet_queue_bytes`, `fleet_locks` | gauges | what counts against the [limits](Fleet::limits) |
 //! | `fleet_state_bytes{state}` | gauge | [`State::size_hint`]; of a slow or async state, its last snapshot |
 
@@ -68,6 +84,7 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
+mod backup;
 mod channel;
 mod clock;
 mod config;
@@ -75,6 +92,7 @@ mod door;
 mod engine;
 mod errands;
 mod events;
+mod feed;
 mod guest;
 mod health;
 mod inbox;
@@ -87,6 +105,7 @@ mod names;
 mod placement;
 mod plan;
 mod queue;
+mod reads;
 mod replicated;
 mod review;
 mod ring;
@@ -95,10 +114,12 @@ mod roster;
 mod stepped;
 mod store;
 mod tell;
+mod trouble;
 mod view;
 mod watcher;
 mod why;
 
+pub use backup::BackupError;
 pub use bytes::Bytes;
 pub use config::{Addresses, Config, ConfigError, PORT};
 pub use events::{News, Subscription};
@@ -117,10 +138,11 @@ pub use stepped::{Effect, Start, Stepped};
 pub use store::StoreError;
 pub use totem_core::member::Difference;
 pub use totem_core::services::{
-    Batch, Context, Entry, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Services, Snapshot, State,
-    Token,
+    Batch, ClusterId, Context, Entry, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Services,
+    Snapshot, State, StateFault, Token,
 };
-pub use view::{Trouble, View, Views};
+pub use trouble::Trouble;
+pub use view::{View, Views};
 pub use why::Why;
 
 use engine::{Begun, Core, Engine, Line};
@@ -132,6 +154,7 @@ use names::Home;
 use plan::Plan;
 use roster::Roster;
 use std::fmt;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -148,6 +171,9 @@ use totem_core::wire::NodeId;
 
 /// How long the first requests wait for the members to find each other.
 const BEGINNING: Duration = Duration::from_secs(10);
+
+/// How soon after a command the members compare their states.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The usual MTU.
 const ETHERNET: u32 = 1500;
@@ -188,7 +214,7 @@ macro_rules! debug_as_sentence {
     )*};
 }
 
-debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, Why);
+debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, BackupError, Why);
 
 /// A fleet as one of its members sees it: cheap to clone, and free to move between threads and runtimes. The member leaves when the last clone and the
 /// last handle that was made from one are dropped; [`leave`](Fleet::leave) waits for it.
@@ -278,16 +304,17 @@ fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
     // Tokens grow even if nobody remembers the last one: no fleet forms a thousand rings in a second. [SV-13.1]
     let least = u64::try_from(start.as_millis()).unwrap_or_default();
     let (store, found) = match &config.state_dir {
-        None => (None, Found { ring: least, state: Vec::new() }),
+        None => (None, Found { ring: least, ..Found::default() }),
         Some(path) => {
-            let (store, mut found) = Store::open(path)?;
+            let (store, mut found) = Store::open(path, &config.cluster)?;
             found.ring = found.ring.max(least);
             store.write_ring(found.ring + STOCK)?;
             (Some(store), found)
         }
     };
     let now = clock::now();
-    let identity = services::Identity::new(node, run).with_stored(found.state.into());
+    let mut identity = services::Identity::new(node, run).with_stored(found.state.into()).with_commit(found.commit);
+    identity.nonce = RandomState::new().hash_one(run);
     let (mut services, roster) = remember(config, &mut plan, identity, store.is_some(), now)?;
 
     let (transport, links, door) = listen(config, &plan, roster.own(), home.door)?;
@@ -335,6 +362,16 @@ fn listen(
     Ok((transport, links, door))
 }
 
+fn services_config(config: &Config) -> services::Config {
+    let mut wants = services::Config::new(config.voters());
+    wants.timing = Timing::new(config.silence);
+    // Between 0 and a quarter, as the configuration was checked.
+    wants.timing.drift_ppm = (config.drift * 1e6).ceil() as u32;
+    (wants.patience, wants.check_interval) = (config.patience, Some(CHECK_INTERVAL));
+    (wants.state_version, wants.existing) = (config.state_version, config.existing);
+    wants
+}
+
 /// The services of a member, and who belongs to its fleet. What it remembers of that replaces the plan.
 fn remember(
     config: &Config,
@@ -343,14 +380,14 @@ fn remember(
     durable: bool,
     now: Duration,
 ) -> Result<(Services, Roster), JoinError> {
-    let mut wants = services::Config::new(config.voters());
-    wants.timing = Timing::brief(&member::Config::of(&plan.engine, None).ring.timers);
-    // Between 0 and a quarter, as the configuration was checked.
-    wants.timing.drift_ppm = (config.drift * 1e6).ceil() as u32;
-    wants.patience = config.patience;
+    let mut wants = services_config(config);
+    wants.timing.length = Timing::brief(&member::Config::of(&plan.engine, None).ring.timers).length;
     (wants.durable, wants.short_way) = (durable, true);
     wants.recovery = if durable { Recovery::Remember } else { Recovery::Present };
-    let mut services = Services::new(wants, identity, now).map_err(|error| JoinError::State(error.to_string()))?;
+    let mut services = Services::new(wants, identity, now).map_err(|error| {
+        let file = config.state_file(store::STATE);
+        JoinError::State(format!("{}: {error}. Use the release that wrote it, or an empty directory", file.display()))
+    })?;
     let roster = Roster::new(config, plan.addresses.clone(), &services)?;
     services.watch(Roster::prefix(), None);
     if let Ok(remembered) = roster.plan() {

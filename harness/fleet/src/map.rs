@@ -1,8 +1,7 @@
 //! A replicated map with versions and watches.
 
-use super::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request};
+use super::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, feed};
 use bytes::{BufMut, Bytes, BytesMut};
-use tokio::sync::mpsc;
 
 /// A map that all members share. Values are bytes; each entry has the place in the order of all changes at which it was written as its version.
 #[derive(Clone, Debug)]
@@ -22,12 +21,14 @@ pub struct Change {
     pub entry: Option<Entry>,
     /// Where in the order of all changes.
     pub at: Position,
+    /// The reader was 16 MiB of changes behind, so some were left out here. It still gets the latest value of every entry.
+    pub lagged: bool,
 }
 
 /// Follows the changes of a map.
 #[derive(Debug)]
 pub struct Watch {
-    changes: mpsc::UnboundedReceiver<super::engine::Change>,
+    changes: feed::Receiver<feed::Changes>,
     prefix: usize,
     /// The member stays in the fleet as long as somebody listens.
     _fleet: Fleet,
@@ -37,8 +38,7 @@ impl Watch {
     /// The next change; `None` when the member has left. A member that was given the whole state, because it came late or had been cut off, hears only of
     /// the latest value of each entry.
     pub async fn next(&mut self) -> Option<Change> {
-        let (key, entry, at) = self.changes.recv().await?;
-        Some(Change { key: key.slice(self.prefix..), entry, at })
+        self.changes.next().await.map(|change| Change { key: change.key.slice(self.prefix..), ..change })
     }
 }
 
@@ -89,16 +89,17 @@ impl Map {
     }
 
     /// An entry as this member knows it, which may be older than what others have read: see [`Map::current`].
+    /// Like [`Replicated::read`](super::Replicated::read) it waits for the state, and finds nothing if that does not come.
     pub async fn get(&self, key: impl AsRef<[u8]>) -> Option<Entry> {
         let key = self.key(key);
-        self.fleet.look(move |services| services.get(&key).cloned()).await.flatten()
+        self.fleet.read(move |core| core.services.get(&key).cloned()).await.flatten()
     }
 
     /// All entries whose keys begin so, in the order of their keys, as this member knows them.
     pub async fn entries(&self, beginning: impl AsRef<[u8]>) -> Vec<(Bytes, Entry)> {
         let (from, cut) = (self.key(beginning), self.prefix.len());
-        let entries = self.fleet.look(move |services| {
-            services.entries(&from).map(|(key, entry)| (key.slice(cut..), entry.clone())).collect()
+        let entries = self.fleet.read(move |core| {
+            core.services.entries(&from).map(|(key, entry)| (key.slice(cut..), entry.clone())).collect()
         });
         entries.await.unwrap_or_default()
     }
@@ -113,10 +114,10 @@ impl Map {
 
     /// Tells of all entries whose keys begin so: those that are there first, then each change. An empty beginning means all.
     pub async fn watch(&self, beginning: impl AsRef<[u8]>) -> Watch {
-        let (tell, changes) = mpsc::unbounded_channel();
+        let (tell, changes) = feed::channel();
         let prefix = self.key(beginning);
         // A member that has left tells nothing.
-        let _ = self.fleet.ask(move |core| core.watch(prefix, tell)).await;
+        let _ = self.fleet.ask(move |core| core.when_state_is_here(Box::new(|core| core.watch(prefix, tell)))).await;
         Watch { changes, prefix: self.prefix.len(), _fleet: self.fleet.clone() }
     }
 }

@@ -1,9 +1,10 @@
 //! Work for whoever is free.
 
+use super::engine::Core;
 use super::{Fleet, Outcome, Position, Request};
 use bytes::Bytes;
 use tokio::sync::oneshot;
-use totem_core::services::{RequestId, Taken};
+use totem_core::services::Taken;
 
 /// A queue that all members share. Each message is given to one receiver at a time, until one has confirmed it: so it is worked on at least once.
 #[derive(Clone, Debug)]
@@ -56,14 +57,20 @@ impl Drop for Job {
 /// Somebody waits for a message; dropped, nobody does.
 struct Waits<'a> {
     fleet: &'a Fleet,
-    request: Option<RequestId>,
+    taken: oneshot::Receiver<Taken>,
+    answered: bool,
 }
 
 impl Drop for Waits<'_> {
     fn drop(&mut self) {
-        if let Some(request) = self.request {
-            let (answer, _) = oneshot::channel();
-            self.fleet.line.order(move |core| core.release(request, answer));
+        if !self.answered {
+            self.taken.close();
+            match self.taken.try_recv() {
+                Ok(taken) => {
+                    self.fleet.line.order(move |core| core.services.give_back_unseen(&taken.queue, taken.message))
+                }
+                Err(_) => self.fleet.line.order(Core::release_takers),
+            };
         }
     }
 }
@@ -74,14 +81,15 @@ impl Queue {
         self.fleet.request(Request::send(self.name.clone(), payload)).await
     }
 
-    /// The next message, when there is one; `None` when the member has left.
+    /// The next message, when there is one; `None` when the member has left. Cancelled, it loses no message and counts no
+    /// attempt.
     pub async fn next(&self) -> Option<Job> {
         loop {
             let ((taker, taken), name) = (oneshot::channel(), self.name.clone());
-            let request = self.fleet.ask(move |core| core.take(name, taker)).await?;
-            let mut waits = Waits { fleet: &self.fleet, request: Some(request) };
-            let taken = taken.await;
-            waits.request = None;
+            let mut waits = Waits { fleet: &self.fleet, taken, answered: false };
+            self.fleet.line.order(move |core| core.take(name, taker)).then_some(())?;
+            let taken = (&mut waits.taken).await;
+            waits.answered = true;
             match taken {
                 Ok(taken) => return Some(Job { fleet: self.fleet.clone(), taken, settled: false }),
                 // Too many wait, or the member has left: the next question tells.
@@ -93,7 +101,7 @@ impl Queue {
     /// Messages in the queue, those that are being worked on included, as this member knows it.
     pub async fn len(&self) -> usize {
         let name = self.name.clone();
-        self.fleet.look(move |services| services.queue_len(&name)).await.unwrap_or_default()
+        self.fleet.read(move |core| core.services.queue_len(&name)).await.unwrap_or_default()
     }
 
     /// Whether there is none.

@@ -1,7 +1,7 @@
 //! State of the program's own, the same at all members.
 
 use super::clock::Clock;
-use super::engine::Post;
+use super::engine::{Core, Post};
 use super::errands::Errand;
 use super::lane::{Blocking, Lane, Work};
 use super::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State};
@@ -52,21 +52,21 @@ impl<S: Any> Replicated<S> {
         self.of.fleet.request(Request::command(self.of.name.clone(), command)).await
     }
 
-    /// Looks at this member's copy, which may be older than what others have read, by as long as a message takes; on a member that is cut off, by as
-    /// long as it has been. `None` when the member has left. It runs where `apply` does, and may take as long.
+    /// The same for a command that programs understand from this [`Config::state_version`] on. It is refused with
+    /// [`Refusal::Version`] until all members are here with that version. After the first one, the states of older
+    /// programs stop, so the deploy can no longer be rolled back.
+    pub async fn command_since(&self, version: u32, command: impl Into<Bytes>) -> Outcome {
+        self.of.fleet.request(Request::command(self.of.name.clone(), command).since_version(version)).await
+    }
+
+    /// Looks at this member's copy, which may be older than what others have read, by as long as a message takes; on a
+    /// member that is cut off, by as long as it has been. It runs where `apply` does, and may take as long.
+    ///
+    /// A member without a copy waits for it while it is on its way, or for the first ten seconds after its start. `None`
+    /// if it does not come, the state has [stopped](super::Trouble::Stopped), or the member has left.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
-        let (name, (tell, answer)) = (self.of.name.clone(), oneshot::channel());
-        let read = move |state: Option<&S>| _ = tell.send(state.map(read));
-        self.of.fleet.line.order(move |core| {
-            if !core.lanes.contains_key(&name) {
-                return read(core.services().state(&name));
-            }
-            let read = |state: &dyn Any| {
-                read(state.downcast_ref().or_else(|| state.downcast_ref().map(|Blocking(state)| state)))
-            };
-            core.in_lane(&name, Work::Read(Box::new(read)));
-        });
-        answer.await.ok().flatten()
+        let name = self.of.name.clone();
+        self.of.fleet.read(move |core| look(core, &name, read)).await?.await.ok().flatten()
     }
 
     /// The same, with every change that was done before the question.
@@ -78,8 +78,34 @@ impl<S: Any> Replicated<S> {
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, Refusal> {
         self.of.fleet.current().await?;
-        self.read(read).await.ok_or(Refusal::Withdrawn)
+        match self.read(read).await {
+            Some(value) => Ok(value),
+            None => Err(self.stopped().await.unwrap_or(Refusal::Withdrawn)),
+        }
     }
+
+    async fn stopped(&self) -> Option<Refusal> {
+        let name = self.of.name.clone();
+        self.of.fleet.look(move |services| services.ensure_running(&name).err()).await?
+    }
+}
+
+/// Reads a state where its `apply` runs.
+fn look<S: Any, T: Send + 'static>(
+    core: &mut Core,
+    name: &str,
+    read: impl FnOnce(&S) -> T + Send + 'static,
+) -> oneshot::Receiver<Option<T>> {
+    let (tell, answer) = oneshot::channel();
+    let read = move |state: Option<&S>| _ = tell.send(state.map(read));
+    if core.lanes.contains_key(name) && core.services.ensure_running(name).is_ok() {
+        let read =
+            |state: &dyn Any| read(state.downcast_ref().or_else(|| state.downcast_ref().map(|Blocking(state)| state)));
+        core.in_lane(name, Work::Read(Box::new(read)));
+    } else {
+        read(core.services().state(name));
+    }
+    answer
 }
 
 impl Fleet {
@@ -88,7 +114,7 @@ impl Fleet {
     ///
     /// Its `apply` shares a thread with this member's maps, locks and leases, which is fastest. One that takes more than milliseconds belongs in
     /// [`replicated_slow`](Fleet::replicated_slow) or [`replicated_async`](Fleet::replicated_async). Members may differ in which of the three they use.
-    /// Here, one that takes ten seconds takes its member out of the fleet until it has ended.
+    /// Here, senders wait for a member that falls behind, and ten seconds of delay take its member out of the fleet until it has ended.
     ///
     /// # Errors
     /// The state does not take the snapshot that others made of it: the members run different versions of it.
@@ -111,7 +137,7 @@ impl Fleet {
 
     /// As [`replicated`](Fleet::replicated), for a state that may block for any time. It has a thread of its own, and only its own commands and reads at this
     /// member wait for it: no turn, no map, no other state, no other member. Commands that it has not come to yet wait in memory, and so does its last
-    /// snapshot.
+    /// snapshot; if they exceed that by 256 MiB, it [stops](super::Trouble::Stopped).
     ///
     /// # Errors
     /// As `replicated`, or the name is in use at this member.
@@ -144,18 +170,24 @@ impl Fleet {
         start: fn(Errand) -> io::Result<()>,
     ) -> Result<Replicated<S>, JoinError> {
         let replicated = Replicated::new(self, name.clone());
-        let ((give, work), (failed, failure)) = (mpsc::unbounded_channel(), oneshot::channel());
-        let lane =
-            Lane { name: name.clone(), me: Config::number(self.name()), state, work, post: Post::clone(&self.line) };
-        start(Box::pin(lane.run(failed)))?;
-        let registered =
-            self.ask(move |core| core.services.register_apart(&name) && core.lanes.insert(name, give).is_none());
+        let ((give, work), me, post) =
+            (mpsc::unbounded_channel(), Config::number(self.name()), Post::clone(&self.line));
+        start(Box::pin(Lane { name: name.clone(), me, state, work, post, failure: None }.run()))?;
+        let registered = self.ask(move |core| {
+            let is_new = core.services.register_apart(&name) && core.lanes.insert(name.clone(), give).is_none();
+            is_new.then(|| look(core, &name, |_: &S| ()))
+        });
         let reason = match registered.await {
-            Some(true) if replicated.read(|_| ()).await.is_some() => return Ok(replicated),
-            Some(true) => failure.await.unwrap_or_else(|_| "it has panicked".to_owned()),
-            Some(false) => "this member has one of that name already".to_owned(),
-            None => "this member has left".to_owned(),
+            Some(Some(caught_up)) => match caught_up.await {
+                Ok(Some(())) => return Ok(replicated),
+                _ => "it has panicked",
+            },
+            Some(None) => "this member has one of that name already",
+            None => "this member has left",
         };
+        if let Some(stopped) = replicated.stopped().await {
+            return Err(JoinError::State(stopped.to_string()));
+        }
         Err(JoinError::State(format!("the state '{}': {reason}", replicated.of.name)))
     }
 

@@ -78,11 +78,12 @@ pub(super) struct Review {
 impl Core {
     pub(super) fn review(&mut self, now: Duration) {
         self.review.due = now + EVERY;
+        let ready = self.review_health(now);
         self.review_view();
         self.review_waits(now);
         self.review_lease(now);
         if cfg!(feature = "metrics") {
-            self.review_numbers();
+            self.review_numbers(ready);
         }
     }
 
@@ -97,7 +98,14 @@ impl Core {
         let text = view.to_string();
         if text != self.review.view {
             let well = view.missing.is_empty() && view.differences.is_empty() && view.troubles.is_empty();
-            self.config.tell(if well || self.review.view.is_empty() { Level::Info } else { Level::Warn }, &text);
+            self.config.tell(
+                if well || (self.review.view.is_empty() && view.troubles.is_empty()) {
+                    Level::Info
+                } else {
+                    Level::Warn
+                },
+                &text,
+            );
             self.review.view = text;
         }
     }
@@ -135,9 +143,13 @@ impl Core {
         }
     }
 
-    fn review_numbers(&self) {
+    fn review_numbers(&self, ready: bool) {
         let (view, usage) = (self.shared.view(), self.services().usage());
+        let count = |kind: fn(&&Trouble) -> bool| view.troubles.iter().filter(kind).count() as u64;
         let gauges = [
+            ("fleet_ready", ready.into()),
+            ("fleet_states_stopped", count(|trouble| matches!(trouble, Trouble::Stopped { .. }))),
+            ("fleet_states_differing", count(|trouble| matches!(trouble, Trouble::Differs { .. }))),
             ("fleet_can_act", view.can_act.into()),
             ("fleet_members", view.members.len() as u64),
             ("fleet_members_missing", view.missing.len() as u64),

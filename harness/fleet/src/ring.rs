@@ -89,6 +89,8 @@ struct Shared {
     behind: Backlog,
     /// Since when they are busy with one thing.
     busy: Noted,
+    /// Since when the oldest news has been waiting for them.
+    unheard: Noted,
     /// Since when they have not served the ring.
     away: Noted,
     /// How long they may be away.
@@ -241,6 +243,11 @@ impl Ring {
     pub(super) fn busy(&self, since: Option<Duration>) {
         self.shared.busy.set(since);
     }
+
+    /// The services have news left that they got at this time, or none.
+    pub(super) fn behind(&self, since: Option<Duration>) {
+        self.shared.unheard.set(since);
+    }
 }
 
 impl Drop for Ring {
@@ -342,7 +349,8 @@ impl Driver for Loop {
     }
 
     fn attention(&mut self, _: Duration) -> Attention {
-        let listening = !self.shared.busy.is_older(STUCK) && !self.shared.behind.is_full();
+        let listening =
+            !self.shared.busy.is_older(STUCK) && !self.shared.unheard.is_older(STUCK) && !self.shared.behind.is_full();
         if std::mem::replace(&mut self.listening, listening) && !listening {
             (self.log)(
                 "this member cannot keep up: a state's apply or read takes too long. It is back when that has ended",

@@ -450,7 +450,8 @@ impl Fleet {
     /// that is left. What only the others knew is lost.
     ///
     /// **Make sure first that the others are off**, and stay off until their state directories are removed: if they live, there are two fleets, and two
-    /// are "the one". Nothing happens where more than half are here that remember the state; where none of them remembers anything, everything is kept from here on
+    /// are "the one". **Start their replacements with [`Config::existing_fleet`]**, or these give turns among themselves
+    /// until they reach the others. Nothing happens where more than half are here that remember the state; where none of them remembers anything, everything is kept from here on
     /// ([`View::awaited`](super::View)). [`Fleet::view`] tells when it has taken effect.
     pub async fn go_on_without_majority(&self) {
         self.ask(|core| {

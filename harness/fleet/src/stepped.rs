@@ -15,7 +15,7 @@ use std::time::Duration;
 use totem_core::deadlines::earliest;
 use totem_core::link::Settings;
 use totem_core::member::{self, LinkIx, Member, Output};
-use totem_core::services::{self, Services, Write};
+use totem_core::services::{self, Commit, Services, Write};
 use totem_core::wire::NodeId;
 
 /// Bytes that a simulated socket holds.
@@ -45,6 +45,9 @@ pub struct Start {
     /// What its state directory holds, if it has one.
     #[doc(hidden)]
     pub stored: Option<Bytes>,
+    /// Its last commit record, encoded for the location 0.
+    #[doc(hidden)]
+    pub commit: Option<Bytes>,
     /// Whether it has links with their pings, as real members have, or sends plain datagrams.
     #[doc(hidden)]
     pub links: bool,
@@ -58,7 +61,7 @@ pub enum Effect {
     /// Store the number of a ring.
     Ring(u64),
     /// Change the stored state, and confirm it with this ticket.
-    Write(u64, Write),
+    Write(u64, Write, Commit),
     /// Note a line of its log.
     Log(String),
 }
@@ -113,7 +116,7 @@ impl Stepped {
     /// As [`Fleet::join`].
     #[doc(hidden)]
     pub fn new(start: Start, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
-        let Start { name, addresses, run, ring_sequence, seed, stored, links } = start;
+        let Start { name, addresses, run, ring_sequence, seed, stored, commit, links } = start;
         let members = addresses.iter().map(|(name, at)| (name.clone(), at.clone()));
         let lines: Arc<Lines> = Arc::default();
         let log = lines.clone();
@@ -122,6 +125,7 @@ impl Stepped {
         let mut plan = Plan::at(&config, addresses)?;
         let node = NodeId(plan.engine.local_node().id);
         let identity = services::Identity::new(node, run).with_stored(stored.clone().unwrap_or_default());
+        let identity = identity.with_commit(commit.map(|bytes| (bytes, 0)));
         let (mut services, roster) = remember(&config, &mut plan, identity, stored.is_some(), now)?;
         plan.engine.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
         let interface_mtu = plan.engine.links.iter().map(|link| (link.number, super::ETHERNET)).collect();
@@ -129,14 +133,13 @@ impl Stepped {
         let identity = member::Identity { ring_sequence, ..member::Identity::new(node, run) };
         let member = enter(plan, links, ROOM, identity, &mut services, now)?;
 
-        let clock = Arc::new(AtomicU64::new(0));
+        let clock = Arc::new(AtomicU64::new(u64::try_from(now.as_nanos()).unwrap_or(u64::MAX)));
         let (core, shared) = Core::new(services, roster, Clock::Set(clock.clone()));
         let (tell, inputs) = mpsc::channel();
         // It is no thread, so nobody waits for its end.
         let line = Arc::new(Line::new(Post::new(tell, shared), mpsc::channel().1, std::thread::current().id()));
         let running = Running { member, core, due: Some(now), inputs: Mutex::new(inputs) };
         let stepped = Stepped { clock, running: Some(Box::new(running)), outputs: VecDeque::new(), lines };
-        stepped.set(now);
         Ok((stepped, Fleet { line, name: name.into() }))
     }
 
@@ -239,8 +242,8 @@ impl Running {
             let sent = core.with_services(|services| services.handle_member(now, member));
             while let Some(output) = core.with_services(Services::poll_output) {
                 any = true;
-                if let Some(Job::State(ticket, write)) = core.take_output(output) {
-                    outputs.push_back(Effect::Write(ticket, write));
+                if let Some(Job::State(ticket, write, commit)) = core.take_output(output) {
+                    outputs.push_back(Effect::Write(ticket, write, commit));
                 }
             }
             while !core.orders.is_empty() {

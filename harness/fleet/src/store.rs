@@ -1,28 +1,38 @@
-//! What a member remembers across restarts: the number of its last ring, and the replicated state. A thread of its own waits for the disk.
+//! What a member remembers across restarts. A thread of its own waits for the disk.
 //!
 //! ```text
-//! lock      held as long as a member uses the directory
-//! ring      the highest number of a ring that the member may have been in, as text
-//! state-1   the state, as the services write it; the number is that of the format
+//! lock               held as long as a member uses the directory
+//! ring               the highest number of a ring that the member may have been in, as text
+//! state-1            the state, as the services write it; the number is that of the format
+//! commit             how far that is durable, and the identity of its fleet
+//! cluster            the name of its fleet, as text
+//! state-1.discarded  the last state that was damaged or outvoted; nothing reads it
 //! ```
+//!
+//! Releases up to 0.3.0 have only the first three, and ignore the others.
 
+use bytes::Bytes;
 use harness_drive::locked::Locked;
 use harness_drive::threads;
-use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Read, Write as _};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::fs::{self, File, Metadata, OpenOptions, TryLockError};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
-use std::thread;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use thiserror::Error;
-use totem_core::services::Write;
+use totem_core::services::{Commit, Write};
 
 const LOCK: &str = "lock";
 const RING: &str = "ring";
-const STATE: &str = "state-1";
-/// How soon a write that failed is tried again.
+pub(super) const STATE: &str = "state-1";
+pub(super) const COMMIT: &str = "commit";
+const CLUSTER: &str = "cluster";
+pub(super) const DISCARDED: &str = "state-1.discarded";
+/// How soon the number of a ring is written again after a failure.
 const AGAIN: Duration = Duration::from_secs(1);
+/// How long a member that leaves waits for a disk that finishes nothing.
+const GIVE_UP: Duration = Duration::from_secs(30);
 
 /// Why a state directory cannot be used.
 #[derive(Error)]
@@ -39,20 +49,46 @@ pub enum StoreError {
         /// What the system said.
         error: io::Error,
     },
+    /// It was written under another [`Config::cluster`](super::Config::cluster). Nothing in it was changed.
+    #[error(
+        "{}: this state directory belongs to the fleet {found:?}, and this member to {configured:?}. Give the member \
+         its own directory, or an empty one; if the fleet was renamed, delete the file `cluster` there",
+        path.display()
+    )]
+    #[non_exhaustive]
+    Foreign {
+        /// The directory.
+        path: PathBuf,
+        /// The name in it.
+        found: String,
+        /// The name in the configuration.
+        configured: String,
+    },
+}
+
+impl StoreError {
+    pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> StoreError {
+        move |error| StoreError::Io { path: path.to_owned(), error }
+    }
 }
 
 /// What was found when the directory was opened.
+#[derive(Default)]
 pub(super) struct Found {
     pub(super) ring: u64,
     pub(super) state: Vec<u8>,
+    /// The commit record, and the [`location`] of its file.
+    pub(super) commit: Option<(Bytes, u64)>,
 }
 
 /// Something to write.
 pub(super) enum Job {
     /// The number of a ring.
     Ring(u64),
-    /// A part of the state, and the ticket that confirms it.
-    State(u64, Write),
+    /// A part of the state, the ticket that confirms it, and its commit record.
+    State(u64, Write, Commit),
+    /// The state file is to be kept when it is replaced next.
+    Discard,
 }
 
 /// How writing goes.
@@ -62,139 +98,208 @@ pub(super) enum Stored {
     Ring(u64),
     /// The state up to this ticket is.
     State(u64),
-    /// It does not go on, for this reason, and is tried again.
+    /// It does not go on, for this reason.
     Failed(String),
 }
 
 /// The directory, locked for this process.
 pub(super) struct Store {
     path: PathBuf,
-    state: File,
-    /// Its length after the last write that succeeded.
-    length: u64,
+    /// The name of the fleet, until the directory has it.
+    cluster: Option<String>,
+    /// `None` until the first snapshot, and after a failure: Linux marks pages as clean that it could not write, so a
+    /// second sync would succeed without them (`Documentation/filesystems/vfs.rst`, "Handling errors during writeback").
+    state: Option<File>,
+    /// The file of the commit record, its location, and the last record.
+    commit: Option<(File, u64, Commit)>,
+    discards: bool,
     _lock: Locked,
 }
 
+/// Tells a file from its copies, also from one that gets the same inode number: no call sets a birth time (inode(7)).
+fn location(file: &Metadata) -> u64 {
+    let born = file.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
+    file.ino().rotate_left(32) ^ born.as_nanos() as u64
+}
+
+fn read(path: &Path) -> Result<Option<Vec<u8>>, StoreError> {
+    match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        read => read.map(Some).map_err(StoreError::at(path)),
+    }
+}
+
+/// Makes a name durable, which the sync of its file does not (fsync(2)).
+fn sync_parent(path: &Path) -> io::Result<()> {
+    File::open(path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new(".")))?.sync_all()
+}
+
+/// A new file takes the place of the old one, whole or not at all.
+pub(super) fn replace(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> Result<File, StoreError> {
+    let mut new = path.as_os_str().to_owned();
+    new.push(".new");
+    let write = || {
+        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+        fill(&mut file)?;
+        file.sync_all()?;
+        fs::rename(&new, path)?;
+        sync_parent(path).map(|()| file)
+    };
+    // On a full disk it would take the last room.
+    write().inspect_err(|_| _ = fs::remove_file(&new)).map_err(StoreError::at(path))
+}
+
 impl Store {
-    /// Opens the directory, and makes it if need be.
-    pub(super) fn open(path: &Path) -> Result<(Store, Found), StoreError> {
-        let fail = |path: &Path| {
-            let path = path.to_owned();
-            move |error| StoreError::Io { path, error }
-        };
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(fail(path))?;
-        let file = |name: &str| {
-            let path = path.join(name);
-            let options = OpenOptions::new().read(true).append(true).create(true).mode(0o600).clone();
-            options.open(&path).map_err(fail(&path))
-        };
-        let lock = Locked::new(file(LOCK)?).map_err(|error| match error {
+    /// Opens the directory for a member of this fleet, and makes it if need be.
+    pub(super) fn open(path: &Path, cluster: &str) -> Result<(Store, Found), StoreError> {
+        let missing: Vec<_> = path.ancestors().take_while(|path| *path != Path::new("") && !path.exists()).collect();
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(StoreError::at(path))?;
+        missing.into_iter().try_for_each(sync_parent).map_err(StoreError::at(path))?;
+        let lock = OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(path.join(LOCK));
+        let lock = Locked::new(lock.map_err(StoreError::at(&path.join(LOCK)))?).map_err(|error| match error {
             TryLockError::WouldBlock => StoreError::InUse(path.to_owned()),
-            TryLockError::Error(error) => fail(path)(error),
+            TryLockError::Error(error) => StoreError::at(path)(error),
         })?;
-        let ring = match fs::read_to_string(path.join(RING)) {
-            Ok(text) => text.trim().parse().map_err(|_| {
-                let text = "no number: the member could enter a ring twice. Remove the directory, and it comes back as a new one";
-                fail(&path.join(RING))(io::Error::new(io::ErrorKind::InvalidData, text))
-            })?,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
-            Err(error) => return Err(fail(&path.join(RING))(error)),
+        let text = |name| {
+            let trimmed =
+                |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').trim().to_owned();
+            read(&path.join(name)).map(|bytes| bytes.map(trimmed))
         };
-        let (mut state, mut found) = (file(STATE)?, Vec::new());
-        state.read_to_end(&mut found).map_err(fail(&path.join(STATE)))?;
-        let length = found.len() as u64;
-        Ok((Store { path: path.to_owned(), state, length, _lock: lock }, Found { ring, state: found }))
+        let named = text(CLUSTER)?;
+        if let Some(found) = named.clone().filter(|found| found != cluster.trim()) {
+            return Err(StoreError::Foreign { path: path.to_owned(), found, configured: cluster.to_owned() });
+        }
+        let ring = text(RING)?.map_or(Ok(0), |text| text.parse()).map_err(|_| {
+            let text = "no number: the member could enter a ring twice. Check the calendar of this machine, and delete the file";
+            StoreError::at(&path.join(RING))(io::Error::new(io::ErrorKind::InvalidData, text))
+        })?;
+        // The name is written after the first commit record, so that was lost if only the name is here.
+        let commit = read(&path.join(COMMIT))?.or(named.as_ref().map(|_| Vec::new()));
+        let commit = commit.map(|bytes| (bytes.into(), path.join(COMMIT).metadata().map_or(0, |file| location(&file))));
+        let found = Found { ring, state: read(&path.join(STATE))?.unwrap_or_default(), commit };
+        let cluster = named.is_none().then(|| cluster.to_owned());
+        Ok((Store { path: path.to_owned(), cluster, state: None, commit: None, discards: false, _lock: lock }, found))
     }
 
     /// Makes the number of a ring durable.
     pub(super) fn write_ring(&self, number: u64) -> Result<(), StoreError> {
-        self.replace(RING, format!("{number}\n").as_bytes()).map(drop).map_err(|error| self.failed(error))
+        replace(&self.path.join(RING), |file| file.write_all(format!("{number}\n").as_bytes())).map(drop)
     }
 
-    fn failed(&self, error: io::Error) -> StoreError {
-        StoreError::Io { path: self.path.clone(), error }
-    }
-
-    /// A new file takes the place of the old one, whole or not at all.
-    fn replace(&self, name: &str, content: &[u8]) -> io::Result<File> {
-        let (path, new) = (self.path.join(name), self.path.join(format!("{name}.new")));
-        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-        file.write_all(content)?;
-        file.sync_all()?;
-        fs::rename(&new, &path)?;
-        File::open(&self.path)?.sync_all()?;
-        OpenOptions::new().append(true).open(&path)
-    }
-
-    /// Writes all this, with one wait for the disk where possible.
-    fn write(&mut self, jobs: &[Job]) -> io::Result<()> {
-        let (mut ring, mut appended) = (None, false);
-        // What comes before a whole state is part of it, and must not get behind it in a second attempt.
-        let whole = jobs.iter().rposition(|job| matches!(job, Job::State(_, Write::Replace(_)))).unwrap_or(0);
-        for (place, job) in jobs.iter().enumerate() {
-            match job {
-                Job::Ring(number) => ring = Some(*number),
-                Job::State(..) if place < whole => {}
-                Job::State(_, Write::Append(bytes)) => {
-                    self.state.write_all(bytes)?;
-                    appended = true;
-                }
-                Job::State(_, Write::Replace(bytes)) => {
-                    self.state = self.replace(STATE, bytes)?;
-                    // What a later failure cuts it back to.
-                    (self.length, appended) = (bytes.len() as u64, false);
-                }
-                Job::State(..) => {}
+    /// Carries out these writes with one sync, and then stores the last commit record. `false` if they were dropped,
+    /// because they follow a failure.
+    pub(super) fn write_state(&mut self, writes: &[(Write, Commit)]) -> Result<bool, StoreError> {
+        let Some((_, commit)) = writes.last() else { return Ok(false) };
+        let (path, mut file, mut appended) = (self.path.join(STATE), self.state.take(), Vec::new());
+        // What comes before a snapshot is part of it.
+        let first = writes.iter().rposition(|(write, _)| matches!(write, Write::Replace(_))).unwrap_or(0);
+        for (write, _) in &writes[first..] {
+            if let Write::Replace(bytes) = write {
+                self.keep_discarded();
+                file = Some(replace(&path, |file| file.write_all(bytes))?);
+            } else if let Write::Append(bytes) = write {
+                appended.extend_from_slice(bytes);
             }
         }
-        if appended {
-            self.state.sync_data()?;
+        let Some(mut file) = file else { return Ok(false) };
+        if !appended.is_empty() {
+            file.write_all(&appended).and_then(|()| file.sync_data()).map_err(StoreError::at(&path))?;
         }
-        if let Some(number) = ring {
-            self.replace(RING, format!("{number}\n").as_bytes())?;
+        if file.metadata().map_err(StoreError::at(&path))?.nlink() == 0 {
+            self.commit = None;
+            return Err(StoreError::at(&path)(io::Error::other("it was deleted or replaced while in use")));
         }
-        self.length = self.state.metadata()?.len();
+        self.write_commit(*commit)?;
+        self.state = Some(file);
+        Ok(true)
+    }
+
+    /// The repair goes on without this if the file is missing, or the file system has no links.
+    fn keep_discarded(&mut self) {
+        if std::mem::take(&mut self.discards) {
+            let _ = fs::remove_file(self.path.join(DISCARDED));
+            let _ = fs::hard_link(self.path.join(STATE), self.path.join(DISCARDED));
+        }
+    }
+
+    /// The first record of a run makes a new file, so that no earlier copy of the directory passes for this one.
+    fn write_commit(&mut self, commit: Commit) -> Result<(), StoreError> {
+        let path = self.path.join(COMMIT);
+        let (file, here) = if let Some((file, here, _)) = self.commit.take() {
+            file.write_all_at(&commit.encode(here), 0)
+                .and_then(|()| file.sync_data())
+                .map_err(StoreError::at(&path))?;
+            (file, here)
+        } else {
+            let mut here = 0;
+            let file = replace(&path, |file| {
+                here = location(&file.metadata()?);
+                file.write_all(&commit.encode(here))
+            })?;
+            (file, here)
+        };
+        if let Some(name) = &self.cluster {
+            replace(&self.path.join(CLUSTER), |file| writeln!(file, "{name}"))?;
+        }
+        (self.commit, self.cluster) = (Some((file, here, commit)), None);
         Ok(())
     }
 
-    /// Gives the directory to a thread that carries out what comes in, and tells `done` what is on disk. What waits together is written together.
-    pub(super) fn serve(mut self, done: impl Fn(Stored) + Send + 'static) -> io::Result<Writer> {
-        let (jobs, waiting) = mpsc::channel::<Job>();
-        let work = move || {
-            while let Ok(first) = waiting.recv() {
-                let mut batch = vec![first];
-                batch.extend(waiting.try_iter());
-                while let Err(error) = self.write(&batch) {
-                    done(Stored::Failed(format!("{}: {error}", self.path.display())));
-                    thread::sleep(AGAIN);
-                    loop {
-                        match waiting.try_recv() {
-                            Ok(job) => batch.push(job),
-                            Err(mpsc::TryRecvError::Empty) => break,
-                            // The member leaves, and nobody was told that this is stored.
-                            Err(mpsc::TryRecvError::Disconnected) => return,
-                        }
-                    }
-                    // What was written in part would stand between whole records.
-                    let _ = self.state.set_len(self.length);
-                }
-                for job in batch {
-                    done(match job {
-                        Job::Ring(number) => Stored::Ring(number),
-                        Job::State(ticket, _) => Stored::State(ticket),
-                    });
+    /// Writes what waits together. `ring` is a number that is not on disk yet.
+    fn write(&mut self, jobs: impl Iterator<Item = Job>, ring: &mut Option<u64>, done: &impl Fn(Stored)) {
+        let (mut writes, mut last) = (Vec::new(), 0);
+        for job in jobs {
+            match job {
+                Job::Ring(number) => *ring = Some(number),
+                Job::Discard => self.discards = true,
+                Job::State(ticket, write, commit) => {
+                    writes.push((write, commit));
+                    last = ticket;
                 }
             }
+        }
+        let written = ring.map_or(Ok(()), |number| self.write_ring(number)).and_then(|()| {
+            ring.take().map(Stored::Ring).into_iter().for_each(done);
+            self.write_state(&writes)
+        });
+        match written {
+            Ok(true) => done(Stored::State(last)),
+            Ok(false) => {}
+            Err(error) => {
+                self.state = None;
+                done(Stored::Failed(error.to_string()));
+            }
+        }
+    }
+
+    /// Gives the directory to a thread that carries out what comes in, and tells `done` what is on disk.
+    pub(super) fn serve(mut self, done: impl Fn(Stored) + Send + 'static) -> io::Result<Writer> {
+        let ((jobs, waiting), (end, ended)) = (mpsc::channel::<Job>(), mpsc::channel::<()>());
+        let work = move || {
+            let mut ring = None;
+            loop {
+                let first = match waiting.recv_timeout(if ring.is_some() { AGAIN } else { Duration::MAX }) {
+                    Err(mpsc::RecvTimeoutError::Disconnected) => break,
+                    first => first.ok(),
+                };
+                self.write(first.into_iter().chain(waiting.try_iter()), &mut ring, &done);
+            }
+            // Nor does a copy from within this run pass. If that fails, the record that is there stays valid.
+            if let Some((_, _, commit)) = self.commit.take() {
+                let _ = self.write_commit(commit);
+            }
+            drop((self, end));
         };
-        let thread = threads::spawn("fleet-disk", work)?;
-        Ok(Writer { jobs: Some(jobs), thread: Some(thread) })
+        threads::spawn("fleet-disk", work)?;
+        Ok(Writer { jobs: Some(jobs), ended })
     }
 }
 
-/// The thread that waits for the disk. Dropped, all that can be is written and the directory free.
+/// The thread that waits for the disk. Dropped, all that can be is written and the directory free, unless the disk hangs.
 pub(super) struct Writer {
     jobs: Option<mpsc::Sender<Job>>,
-    thread: Option<thread::JoinHandle<()>>,
+    /// Disconnected when the thread has ended.
+    ended: mpsc::Receiver<()>,
 }
 
 impl Writer {
@@ -214,8 +319,6 @@ impl Writer {
 impl Drop for Writer {
     fn drop(&mut self) {
         self.jobs = None;
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join();
-        }
+        let _ = self.ended.recv_timeout(GIVE_UP);
     }
 }

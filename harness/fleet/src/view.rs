@@ -1,11 +1,10 @@
 //! Who is here, what they can do, and why not.
 
 use super::engine::Shared;
-use super::{Fleet, Primary, Why};
+use super::{Fleet, Primary, Trouble, Why};
 use sorted_runs::Arrange;
 use std::collections::BTreeSet;
 use std::fmt;
-use std::net::SocketAddr;
 use tokio::sync::watch;
 use totem_core::member::Difference;
 use totem_core::services;
@@ -39,59 +38,6 @@ pub struct View {
     pub waits: Vec<Why>,
 }
 
-/// Something around a member that keeps it from its work. It is in the [`View`] as long as it lasts.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub enum Trouble {
-    /// The host name of a member does not lead to it yet.
-    #[non_exhaustive]
-    Unresolved {
-        /// The member.
-        member: String,
-        /// The host name.
-        host: String,
-        /// What the name service says.
-        reason: String,
-    },
-    /// This member's host name leads to another address of its machine than the one it listens at.
-    #[non_exhaustive]
-    Moved {
-        /// The host name.
-        host: String,
-        /// Where it listens.
-        at: SocketAddr,
-    },
-    /// This member's state directory cannot be written.
-    #[non_exhaustive]
-    Disk {
-        /// The directory, and what the system says.
-        reason: String,
-    },
-    /// This member is read-only, and one that it has tried does not feed it.
-    #[non_exhaustive]
-    Unfed {
-        /// That member.
-        member: String,
-        /// Why not.
-        reason: String,
-    },
-}
-
-impl fmt::Display for Trouble {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unresolved { member, host, reason } => write!(f, "{member} is not found at '{host}' yet: {reason}"),
-            Self::Moved { host, at } => {
-                write!(f, "this member listens at {at}, and '{host}' leads elsewhere: restart it")
-            }
-            Self::Disk { reason } => {
-                write!(f, "the state_dir cannot be written, so changes need a majority of other disks: {reason}")
-            }
-            Self::Unfed { member, reason } => write!(f, "{member} cannot be followed ({reason})"),
-        }
-    }
-}
-
 /// Parts of the view that nobody is woken for.
 #[derive(Default)]
 pub(super) struct Seen {
@@ -114,6 +60,11 @@ impl fmt::Display for View {
                 Primary::NoMemory { remember, needed } => write!(
                     f,
                     "they cannot act: {needed} members that remember the state are needed, and {remember} of them are here. Start the others; if they are lost for good, call go_on_without_majority"
+                )?,
+                Primary::Damaged { lost, voters, .. } => write!(
+                    f,
+                    "they cannot act: {lost} of {voters} state directories are damaged or empty, so acknowledged changes \
+                     may be lost. Restore a backup, or accept the loss with go_on_without_majority"
                 )?,
                 _ => f.write_str("they cannot act")?,
             }
@@ -165,11 +116,6 @@ impl Fleet {
             fleet: self.clone(),
             fresh: true,
         }
-    }
-
-    /// A member's name.
-    pub(super) fn name_of(&self, node: NodeId) -> String {
-        self.line.shared.roster.borrow().name(node)
     }
 }
 

@@ -26,7 +26,7 @@ pub(super) type Asker = oneshot::Sender<Outcome>;
 
 /// Starts such a member.
 pub(super) fn open(config: &Config) -> Result<Line, JoinError> {
-    let mut wants = services::Config::new(config.voters());
+    let mut wants = super::services_config(config);
     (wants.read_only, wants.recall) = (true, 0);
     let identity = services::Identity::new(Config::number(&config.name), 0);
     let mut services =
@@ -83,6 +83,10 @@ async fn watch(post: Post, mut askers: UnboundedReceiver<Asker>) {
                 Ok((reader, writer)) => follow(reader, writer, &post, &mut askers).await,
                 Err(error) => error,
             };
+            // It only wants a snapshot of the states that it has not registered.
+            if ended.kind() == io::ErrorKind::Interrupted {
+                continue;
+            }
             if post.shared.can_act() {
                 troubles.clear();
             }
@@ -160,14 +164,19 @@ async fn listen(
 ) -> io::Result<()> {
     // Long enough for the members to regroup.
     let silence = GREETING + post.roster().config.silence * 4;
+    let connected = clock::now();
     loop {
         match timeout(silence, reader.read()).await?? {
             Frame::Portion(records, complete) => {
                 let taken = post.ask(move |core| {
                     core.set_troubles(is_unfed, []);
-                    core.with_services(|services| services.handle_feed(clock::now(), records, complete))
+                    core.services.handle_feed(clock::now(), records, complete).map(|()| core.services.needs_snapshot())
                 });
-                taken.await.transpose().map_err(io::Error::other)?;
+                let needs_snapshot = taken.await.transpose().map_err(io::Error::other)? == Some(true);
+                // Not at once, because the member's own copy may have as many commands. And no question is left open.
+                if complete && needs_snapshot && clock::now() > connected + GREETING && waiting.is_empty() {
+                    return Err(io::ErrorKind::Interrupted.into());
+                }
             }
             Frame::Current => {
                 let at = post.ask(|core| core.services().position()).await.unwrap_or_default();

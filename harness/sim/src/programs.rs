@@ -253,6 +253,7 @@ impl Simulation {
             ring_sequence: node.ring_sequence.max(EPOCH * 1000 + self.now.as_millis() as u64),
             seed,
             stored: self.programs.described.state_dir.is_some().then(|| node.directory.open()),
+            commit: node.directory.commit(),
             links: !self.programs.alone || host.config.links.is_some(),
         }
     }
@@ -371,9 +372,13 @@ impl Simulation {
     fn programs_carry_out(&mut self, at: NodeIx, effect: Effect) {
         match effect {
             Effect::Ring(sequence) => self.programs.nodes[at].ring_sequence = sequence,
-            Effect::Write(ticket, write) => {
-                self.programs.nodes[at].directory.write(self.now, &self.hosts[at].disk, ticket, write)
-            }
+            Effect::Write(ticket, write, commit) => self.programs.nodes[at].directory.write(
+                self.now,
+                &self.hosts[at].disk,
+                ticket,
+                write,
+                commit.encode(0).into(),
+            ),
             Effect::Log(line) => self.note(Some(at), Kind::Ring, line),
             Effect::Transmit(to, datagram) => {
                 let Some(to) = place(to).filter(|&to| to < self.hosts.len()) else { return };

@@ -8,8 +8,6 @@ use totem_core::services::Write;
 
 /// How long a healthy disk takes to synchronise.
 const SYNC: Duration = Duration::from_micros(500);
-/// How soon a write that failed is tried again.
-const AGAIN: Duration = Duration::from_secs(1);
 
 /// The disk has no room.
 #[derive(Debug, PartialEq)]
@@ -19,8 +17,9 @@ pub(super) struct Full;
 pub(super) struct Directory {
     /// What survives everything.
     state: Vec<u8>,
-    /// Writes that are not synchronised, with their tickets.
-    writes: Vec<(u64, Write)>,
+    commit: Option<Bytes>,
+    /// Writes that are not synchronised, with their tickets and commit records.
+    writes: Vec<(u64, Write, Bytes)>,
     /// When so many of them will be.
     syncing: Option<(Duration, usize)>,
     /// It was removed under its process, whose open files nobody will find again.
@@ -31,17 +30,21 @@ impl Directory {
     /// What a process finds that starts.
     pub(super) fn open(&mut self) -> Bytes {
         if std::mem::take(&mut self.removed) {
-            self.state.clear();
+            (self.state, self.commit) = (Vec::new(), None);
         }
         Bytes::copy_from_slice(&self.state)
+    }
+
+    pub(super) fn commit(&self) -> Option<Bytes> {
+        self.commit.clone()
     }
 
     pub(super) fn remove(&mut self) {
         self.removed = true;
     }
 
-    pub(super) fn write(&mut self, now: Duration, disk: &Disk, ticket: u64, write: Write) {
-        self.writes.push((ticket, write));
+    pub(super) fn write(&mut self, now: Duration, disk: &Disk, ticket: u64, write: Write, commit: Bytes) {
+        self.writes.push((ticket, write, commit));
         self.syncing.get_or_insert((now + SYNC + disk.slow, 1));
     }
 
@@ -53,17 +56,18 @@ impl Directory {
     pub(super) fn poll(&mut self, now: Duration, disk: &Disk) -> Option<Result<u64, Full>> {
         let (_, count) = self.syncing.take_if(|(due, _)| *due <= now)?;
         if disk.full {
-            self.syncing = Some((now + AGAIN, self.writes.len()));
+            self.writes.clear();
             return Some(Err(Full));
         }
-        let ticket = self.writes[count - 1].0;
+        let (ticket, _, commit) = self.writes[count - 1].clone();
+        self.commit = Some(commit);
         self.keep(count);
         self.syncing = (!self.writes.is_empty()).then_some((now + SYNC + disk.slow, self.writes.len()));
         Some(Ok(ticket))
     }
 
     fn keep(&mut self, count: usize) {
-        for (_, write) in self.writes.drain(..count) {
+        for (_, write, _) in self.writes.drain(..count) {
             match write {
                 Write::Append(bytes) => self.state.extend_from_slice(&bytes),
                 Write::Replace(bytes) => self.state = bytes.into(),
@@ -77,7 +81,7 @@ impl Directory {
         if let Some((_, count)) = self.syncing.take().filter(|_| !disk.full) {
             let whole = rng.random_range(0..=count);
             self.keep(whole);
-            if let Some((_, Write::Append(bytes))) = self.writes.first().filter(|_| whole < count) {
+            if let Some((_, Write::Append(bytes), _)) = self.writes.first().filter(|_| whole < count) {
                 self.state.extend_from_slice(&bytes[..rng.random_range(0..bytes.len())]);
             }
         }
@@ -95,11 +99,12 @@ mod tests {
     fn only_what_was_synchronised_is_sure_to_survive() {
         let left = |seed| {
             let (mut directory, disk) = (Directory::default(), Disk::default());
-            directory.write(Duration::ZERO, &disk, 1, Write::Replace("a".into()));
-            directory.write(Duration::ZERO, &disk, 2, Write::Append("bc".into()));
+            directory.write(Duration::ZERO, &disk, 1, Write::Replace("a".into()), "1".into());
+            directory.write(Duration::ZERO, &disk, 2, Write::Append("bc".into()), "2".into());
             assert_eq!(directory.poll(SYNC, &disk), Some(Ok(1)));
-            directory.write(SYNC, &disk, 3, Write::Append("d".into()));
+            directory.write(SYNC, &disk, 3, Write::Append("d".into()), "3".into());
             directory.interrupt(&disk, &mut rand::rngs::ChaCha8Rng::seed_from_u64(seed));
+            assert_eq!(directory.commit(), Some("1".into()));
             directory.open()
         };
         assert_eq!((0..40).map(left).collect::<SortedSet<_>>(), ["a", "ab", "abc"].map(Bytes::from).into());

@@ -1,0 +1,154 @@
+//! Bounded queues from the loop to a subscription or a watch. The loop never waits for a reader.
+
+use super::{Bytes, Change, News, Position};
+use sorted_runs::{SortedMap, SortedSet};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError};
+use tokio::sync::mpsc;
+
+/// Bytes that may wait for one reader.
+const LIMIT: usize = 16 << 20;
+/// What an item takes beside its content.
+const OVERHEAD: usize = 160;
+
+/// What waits for one reader.
+pub(super) trait Buffer: Default {
+    type Item;
+
+    fn push(&mut self, item: Self::Item);
+    fn pop(&mut self) -> Option<Self::Item>;
+}
+
+pub(super) struct Sender<B> {
+    buffer: Arc<Mutex<B>>,
+    wake: mpsc::Sender<()>,
+}
+
+#[derive(Debug)]
+pub(super) struct Receiver<B> {
+    buffer: Arc<Mutex<B>>,
+    woken: mpsc::Receiver<()>,
+}
+
+pub(super) fn channel<B: Buffer>() -> (Sender<B>, Receiver<B>) {
+    let (buffer, (wake, woken)) = (Arc::<Mutex<B>>::default(), mpsc::channel(1));
+    (Sender { buffer: buffer.clone(), wake }, Receiver { buffer, woken })
+}
+
+impl<B: Buffer> Sender<B> {
+    pub(super) fn send(&self, item: B::Item) {
+        self.buffer.lock().unwrap_or_else(PoisonError::into_inner).push(item);
+        // Otherwise the reader has been woken already, or is gone.
+        let _ = self.wake.try_send(());
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.wake.is_closed()
+    }
+}
+
+impl<B: Buffer> Receiver<B> {
+    /// The next item; `None` when the sender is gone. Cancelled, it has taken nothing.
+    pub(super) async fn next(&mut self) -> Option<B::Item> {
+        tokio::task::consume_budget().await;
+        loop {
+            let item = self.buffer.lock().unwrap_or_else(PoisonError::into_inner).pop();
+            if item.is_some() {
+                return item;
+            }
+            self.woken.recv().await?;
+        }
+    }
+}
+
+/// Events beyond the limit become a gap.
+#[derive(Debug, Default)]
+pub(super) struct Events {
+    queue: VecDeque<News>,
+    bytes: usize,
+}
+
+fn size_of_news(news: &News) -> usize {
+    OVERHEAD + if let News::Event { topic, payload, .. } = news { topic.len() + payload.len() } else { 0 }
+}
+
+impl Buffer for Events {
+    type Item = News;
+
+    fn push(&mut self, mut news: News) {
+        if self.bytes >= LIMIT {
+            let end = match news {
+                News::Event { mut at, .. } => {
+                    at.number += 1;
+                    at
+                }
+                News::Gap { to, .. } => to,
+            };
+            let from = match self.queue.back_mut() {
+                Some(News::Gap { to, .. }) => return *to = end,
+                Some(News::Event { at, .. }) => *at,
+                None => Position::default(),
+            };
+            news = News::Gap { from, to: end };
+        }
+        self.bytes += size_of_news(&news);
+        self.queue.push_back(news);
+    }
+
+    fn pop(&mut self) -> Option<News> {
+        self.queue.pop_front().inspect(|news| self.bytes -= size_of_news(news))
+    }
+}
+
+/// Beyond the limit only the last change of each key is kept, so no more waits than the map has held.
+#[derive(Debug, Default)]
+pub(super) struct Changes {
+    queue: VecDeque<Change>,
+    bytes: usize,
+    /// The keys that exist for a reader at the end of the queue.
+    keys: SortedSet<Bytes>,
+    overflow: SortedMap<Bytes, Change>,
+    /// Changes in the overflow were left out.
+    skipped: bool,
+}
+
+fn size_of_change(change: &Change) -> usize {
+    OVERHEAD + change.key.len() + change.entry.as_ref().map_or(0, |entry| entry.value.len())
+}
+
+impl Changes {
+    fn enqueue(&mut self, mut change: Change) {
+        match change.entry {
+            // A copy, because the key is part of a whole message.
+            Some(_) if !self.keys.contains(&change.key) => drop(self.keys.insert(Bytes::copy_from_slice(&change.key))),
+            Some(_) => {}
+            None => drop(self.keys.remove(&change.key)),
+        }
+        change.lagged = std::mem::take(&mut self.skipped);
+        self.bytes += size_of_change(&change);
+        self.queue.push_back(change);
+    }
+}
+
+impl Buffer for Changes {
+    type Item = Change;
+
+    fn push(&mut self, change: Change) {
+        if self.bytes < LIMIT && self.overflow.is_empty() {
+            return self.enqueue(change);
+        }
+        self.skipped |= self.overflow.remove(&change.key).is_some();
+        if change.entry.is_some() || self.keys.contains(&change.key) {
+            self.overflow.insert(change.key.clone(), change);
+        }
+    }
+
+    fn pop(&mut self) -> Option<Change> {
+        if self.queue.is_empty() {
+            let mut latest: Vec<Change> = std::mem::take(&mut self.overflow).into_values().collect();
+            latest.sort_by_key(|change| change.at);
+            latest.into_iter().for_each(|change| self.enqueue(change));
+        }
+        self.queue.pop_front().inspect(|change| self.bytes -= size_of_change(change))
+    }
+}

@@ -1,0 +1,51 @@
+//! Reads wait until the member has the state: before that, they would see initial values.
+
+use super::engine::{Core, Wish};
+use super::{BEGINNING, Fleet, Primary};
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// The reads that wait, each with a test whether its caller is still there. Watches have none, and wait for any time.
+#[derive(Default)]
+pub(super) struct Reads(Vec<(Wish, Option<oneshot::Sender<()>>)>);
+
+impl Core {
+    pub(super) fn when_state_is_here(&mut self, wish: Wish) {
+        if self.services.has_state() { wish(self) } else { self.reads.0.push((wish, None)) }
+    }
+
+    /// Carries the reads out, or drops them if the state is not on its way.
+    pub(super) fn serve_reads(&mut self, now: Duration) -> bool {
+        if self.reads.0.is_empty() {
+            return false;
+        }
+        if self.services.has_state() {
+            std::mem::take(&mut self.reads.0).into_iter().for_each(|(read, _)| read(self));
+            return true;
+        }
+        let standing = self.shared.view.borrow().as_ref().map(|view| view.standing);
+        let is_coming = match standing {
+            Some(Primary::Yes | Primary::Transferring) => true,
+            _ => now < self.started + BEGINNING.min(self.config.patience),
+        };
+        let before = self.reads.0.len();
+        self.reads.0.retain(|(_, caller)| caller.as_ref().is_none_or(|caller| is_coming && !caller.is_closed()));
+        self.reads.0.len() < before
+    }
+}
+
+impl Fleet {
+    /// As [`ask`](Fleet::ask), when the member has the state; `None` if it does not get it.
+    pub(super) async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&mut Core) -> T + Send + 'static,
+    ) -> Option<T> {
+        let ((tell, answer), (caller, _waiting)) = (oneshot::channel(), oneshot::channel());
+        let read = move |core: &mut Core| _ = tell.send(read(core));
+        self.line.order(move |core| match core.services.has_state() {
+            true => read(core),
+            false => core.reads.0.push((Box::new(read), Some(caller))),
+        });
+        answer.await.ok()
+    }
+}
