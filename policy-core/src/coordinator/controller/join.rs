@@ -155,6 +155,8 @@ impl Controller {
             return;
         }
         if self.peers.in_phase(JoinPhase::Integrated) + self.peers.in_phase(JoinPhase::Nack) == 0 {
+            // The node for which the CIB was to be distributed has left, and those that have joined have the same.
+            self.join.consistent |= self.syncing.is_none() && self.my_peer().phase == JoinPhase::Confirmed;
             self.join_check();
             return;
         }
