@@ -193,10 +193,12 @@ impl Store {
         let (path, mut file, mut appended) = (self.path.join(STATE), self.state.take(), Vec::new());
         // What comes before a snapshot is part of it.
         let first = writes.iter().rposition(|(write, _)| matches!(write, Write::Replace(_))).unwrap_or(0);
-        for (write, _) in &writes[first..] {
+        for (write, commit) in &writes[first..] {
             if let Write::Replace(bytes) = write {
                 self.keep_discarded();
                 file = Some(replace(&path, |file| file.write_all(bytes))?);
+                // At once: without its record, the new file is not vouched for after a crash.
+                self.write_commit(*commit)?;
             } else if let Write::Append(bytes) = write {
                 appended.extend_from_slice(bytes);
             }
@@ -209,7 +211,9 @@ impl Store {
             self.commit = None;
             return Err(StoreError::at(&path)(io::Error::other("it was deleted or replaced while in use")));
         }
-        self.write_commit(*commit)?;
+        if self.commit.as_ref().is_none_or(|(_, _, last)| last != commit) {
+            self.write_commit(*commit)?;
+        }
         self.state = Some(file);
         Ok(true)
     }

@@ -116,7 +116,7 @@ pub(super) fn recover(
         },
         (Some(_), None) => Some(Defect::Commit),
         (Some((_, here)), Some((_, there))) if replay.reached_commit => (here != there).then_some(Defect::Unverified),
-        (Some(_), Some((commit, _))) if is_newer(commit) && !replay.looks_damaged() => Some(Defect::Unverified),
+        (Some(_), Some((commit, _))) if is_newer(commit) => Some(Defect::Unverified),
         (Some(_), Some(_)) => Some(damage),
     };
     Ok(Recovered { remembers: replay.snapshot.is_some(), commit: decoded.map(|(commit, _)| commit), defect })
