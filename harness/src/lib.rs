@@ -76,4 +76,6 @@ mod pages {
     mod readme {}
     #[doc = include_str!("../../docs/embedding.md")]
     mod embedding {}
+    #[doc = include_str!("../../docs/fleet-operations.md")]
+    mod fleet_operations {}
 }

@@ -3,7 +3,10 @@
 //! These tests wait for real timers nine tenths of the time. So they are a program of their own, which runs more of them at once than a small machine has cores.
 
 mod production;
+mod readers;
 mod starved;
+mod states;
+mod storage;
 
 use agents::native::{Agent, Context, Progress};
 use agents::standard::ExitStatus;
@@ -50,6 +53,16 @@ fn main() -> ExitCode {
     let mut trials = trials![read:
         // Before any failure of another test turns retries off.
         starved::a_deadline_is_retried_only_on_a_starved_machine,
+        states::a_member_whose_state_panics_or_diverges_says_so_and_loses_its_turn,
+        states::a_deploy_can_be_rolled_back_until_its_first_new_command,
+        states::a_corrected_program_recovers_from_a_command_that_panics_everywhere,
+        states::a_new_member_reads_nothing_before_it_has_the_state,
+        states::senders_wait_for_a_member_that_falls_behind,
+        storage::a_damaged_or_old_directory_makes_no_majority_and_is_repaired,
+        storage::a_foreign_directory_is_refused_untouched,
+        storage::a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a_backup,
+        readers::readers_that_lag_are_told_so_and_get_the_latest_values,
+        readers::a_cancelled_wait_for_a_message_counts_no_attempt,
         two_of_three_begin_although_the_third_is_not_there_yet,
         without_the_others_nothing_changes,
         a_list_changes_from_process_to_process,
@@ -75,6 +88,7 @@ fn main() -> ExitCode {
         starved::a_safety_failure_is_not_retried,
     ];
     trials.extend(trials![write:
+        storage::a_member_is_not_ready_while_its_disk_fails_or_hangs,
         the_example_goes_on_in_another_process_when_one_is_killed,
         the_example_of_the_map_runs_to_its_end,
     ]);
