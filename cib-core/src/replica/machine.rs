@@ -1,6 +1,7 @@
 //! The state machine.
 
 mod acknowledge;
+mod cluster;
 mod held;
 mod numbers;
 mod pacemaker;
@@ -14,9 +15,11 @@ use std::sync::Arc;
 use sorted_runs::{Arrange, SortedMap};
 
 use self::acknowledge::Unconfirmed;
+use self::cluster::Cluster;
 use self::held::Held;
 use self::pacemaker::Company;
 use super::choice::{self, Choice};
+use super::identity::Claim;
 use super::message::{Decoded, Message, MessageError, Offer};
 use super::progress::Progress;
 use super::store::{self, Finding, Stored};
@@ -42,6 +45,7 @@ pub struct Replica {
     trusted: Option<Arc<Cib>>,
     protects_status: bool,
     company: Company,
+    cluster: Cluster,
     phase: Phase,
     peers: Vec<MemberId>,
     quorate: bool,
@@ -91,10 +95,11 @@ pub struct Replica {
 impl Replica {
     /// A replica with the document found among `files`, and the problems that were found with them.
     pub fn recover(config: Config, files: &[Stored], _now: Duration) -> (Replica, Vec<Finding>) {
-        let store::Recovered { cib, findings, next } = store::recover(files);
+        let store::Recovered { cib, label, findings, next } = store::recover(files);
         let usable = !findings.contains(&Finding::Invalid);
         let of_peers = files.iter().any(|file| file.name == store::PEERS);
         let replica = Replica {
+            cluster: Cluster::stored_as(label),
             next_number: (u64::from(config.incarnation) << 32) + 1,
             config,
             cib: Arc::new(cib),
@@ -178,7 +183,9 @@ impl Replica {
         if self.outputs.is_empty() {
             // Everything that was handled since the last drain is written to disk together.
             if core::mem::take(&mut self.unsaved) {
-                let steps = store::write(&self.cib, self.next_backup).into_iter().chain(self.company.steps());
+                self.cluster.stored.clone_from(&self.cluster.label);
+                let label = self.cluster.label.as_ref();
+                let steps = store::write(&self.cib, label, self.next_backup).into_iter().chain(self.company.steps());
                 self.outputs.extend(steps.map(Output::Persist));
                 self.last_backup = self.next_backup;
                 self.next_backup = store::following(self.next_backup);
@@ -203,10 +210,11 @@ impl Replica {
         self.answer_confirmed(now);
         if self.check_at.is_some_and(|at| at <= now) {
             self.check_at = None;
+            self.unsaved |= self.usable && self.cluster.label != self.cluster.stored;
             if self.phase == Phase::Synchronized && self.primary() == Some(self.config.member) && self.peers.len() > 1 {
                 let message = Message::Check { version: self.cib.version(), digest: self.cib.digest() };
                 let fingerprint = (self.cib.table_len() > SMALL).then(|| fingerprint(&self.cib));
-                self.outputs.push_back(Output::Broadcast(Decoded { message, fingerprint }.encode()));
+                self.outputs.push_back(Output::Broadcast(Decoded { message, fingerprint, claim: None }.encode()));
             }
         }
     }
@@ -333,6 +341,8 @@ impl Replica {
     fn begin_round(&mut self, now: Duration) {
         self.offers.clear();
         self.choice = None;
+        self.cluster.claims.clear();
+        self.cluster.verdict = None;
         self.ask_again();
         self.held.iter_mut().for_each(|h| h.passed_on = false);
         self.phase = Phase::Exchanging;
@@ -342,7 +352,8 @@ impl Replica {
         }
         let (version, digest, authority) = (self.cib.version(), self.cib.digest(), self.authority);
         let offer = Offer { round: self.round, version, digest, authority, applied: self.applied.clone() };
-        self.broadcast(&Message::Offer(offer));
+        let offer = Decoded { message: Message::Offer(offer), fingerprint: None, claim: self.cluster.claim() };
+        self.outputs.push_back(Output::Broadcast(offer.encode()));
     }
 
     /// Handles a message at its place of the ordered stream, including this member's own messages.
@@ -370,13 +381,13 @@ impl Replica {
         }
     }
 
-    fn take(&mut self, now: Duration, from: MemberId, Decoded { message, fingerprint }: Decoded) {
+    fn take(&mut self, now: Duration, from: MemberId, Decoded { message, fingerprint, claim }: Decoded) {
         match message {
             Message::Request { origin, view, number, request } => {
                 self.arrived(now, from, (origin, view, number), Cow::Owned(*request));
             }
             Message::Stored { round, origin, number } => self.stored(now, from, round, origin, number),
-            Message::Offer(offer) => self.offer(now, from, offer),
+            Message::Offer(offer) => self.offer(now, from, offer, claim),
             Message::Sync { round, document, applied } => self.sync(now, from, round, *document, applied),
             Message::Check { version, digest } => self.check(from, version, &digest, fingerprint),
             Message::Diverged { version, .. } => {
@@ -463,6 +474,7 @@ impl Replica {
             self.unsaved |= writes;
             self.check_later(now);
             if outcome.configuration {
+                self.cluster.configured |= self.needs_quorum(request);
                 self.make_room();
             }
             if self.has_say() {
@@ -498,13 +510,14 @@ impl Replica {
 
     // --- bringing copies to one state
 
-    fn offer(&mut self, now: Duration, from: MemberId, offer: Offer) {
+    fn offer(&mut self, now: Duration, from: MemberId, offer: Offer, claim: Option<Claim>) {
         if self.phase != Phase::Exchanging || offer.round != self.round || !self.peers.contains(&from) {
             return;
         }
         self.go_beyond(&offer.applied);
         self.offers.insert(from, offer);
-        if self.offers.len() < self.peers.len() {
+        self.cluster.claims.extend(claim.filter(|_| self.cluster.label.is_some()).map(|claim| (from, claim)));
+        if self.offers.len() < self.peers.len() || !self.compare_clusters() {
             return;
         }
         // All members see the same offers, and so choose the same.
@@ -575,6 +588,7 @@ impl Replica {
 
     fn synchronized(&mut self, now: Duration, owner: Option<MemberId>) {
         self.phase = Phase::Synchronized;
+        self.take_identity(now);
         self.offers.clear();
         self.choice = None;
         self.make_room();

@@ -3,6 +3,7 @@
 use thiserror::Error;
 
 use super::MemberId;
+use super::identity::Claim;
 use super::progress::{Numbers, Progress};
 use crate::cib::{Code, Request, Version};
 use crate::xml::{Document, Limits, Style, XmlError, XmlNode};
@@ -78,11 +79,16 @@ pub struct Decoded {
     pub(super) message: Message,
     /// Beside a [`Message::Check`]: the [fingerprint](crate::patch::digest::fingerprint) of the document. Older releases pass over it.
     pub(super) fingerprint: Option<u64>,
+    /// Beside a [`Message::Offer`]. Older releases ignore it.
+    pub(super) claim: Option<Claim>,
 }
 
 impl Decoded {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut doc = self.message.to_document();
+        if let Some(claim) = self.claim {
+            doc.set_attr(doc.root(), "cluster", &claim.encode());
+        }
         if let Some(fingerprint) = self.fingerprint {
             doc.set_attr(doc.root(), "fingerprint", &format!("{fingerprint:016x}"));
         }
@@ -92,7 +98,8 @@ impl Decoded {
     pub(super) fn decode(bytes: &[u8], max: usize) -> Result<Decoded, MessageError> {
         let doc = Document::parse_bytes(bytes, &Limits::file().with_bytes(max).with_depth(512))?;
         let fingerprint = doc.attr(doc.root(), "fingerprint").and_then(|text| u64::from_str_radix(text, 16).ok());
-        Ok(Decoded { message: Message::of_document(doc)?, fingerprint })
+        let claim = doc.attr(doc.root(), "cluster").and_then(Claim::decode);
+        Ok(Decoded { message: Message::of_document(doc)?, fingerprint, claim })
     }
 }
 

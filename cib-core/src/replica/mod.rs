@@ -6,6 +6,7 @@
 //! - It broadcasts requests that change something, and applies all requests, its own too, when they are delivered in order.
 //! - After a membership change it finds the newest copy, and makes all others equal to it. The status is taken from the members
 //!   that last changed it with quorum, because a member that has just started has none.
+//! - It keeps copies of different clusters apart, if the driver calls [`Replica::identify`].
 //! - While nothing changes, it compares digests.
 //! - It tells the driver what to write to disk, so that an acknowledged change survives a crash at any point. If changes of the
 //!   configuration need quorum ([`Config::quorum_for_configuration`]), one is acknowledged only when all present members have it
@@ -50,11 +51,13 @@
 //! [`poll_output`]: Replica::poll_output
 
 mod choice;
+mod identity;
 mod machine;
 mod message;
 mod progress;
 pub mod store;
 
+pub use identity::{ClusterId, Conflict, Label};
 pub use machine::Replica;
 pub use message::{Decoded, Message, MessageError, Offer};
 pub use progress::Progress;
@@ -193,6 +196,9 @@ pub enum Output {
         /// The version.
         version: Version,
     },
+    /// The members hold copies of different clusters. If this one is refused, the driver must take it out of the group:
+    /// the others wait for that. Only after [`Replica::identify`].
+    Conflict(Conflict),
     /// A request hit a bug of this crate. It was refused on all members alike, and changed nothing.
     Failed {
         /// The member that it came from.

@@ -1,5 +1,6 @@
 //! The document on disk: the order of writing, and reading it again after a crash [CB-12].
 
+use super::Label;
 use crate::cib::{Cib, Code, Version, empty};
 use crate::patch::digest;
 use crate::schema;
@@ -112,8 +113,9 @@ pub fn stored_form(doc: &Document) -> Document {
 
 /// The steps that write a document. After a crash at any point, with the loss of everything that was not synchronised by
 /// then, either this document or the previous one can be read again.
-pub(super) fn write(doc: &Document, number: u32) -> Vec<Step> {
-    let (content, digest) = digest::written_and_on_disk(&stored_form(doc));
+pub(super) fn write(doc: &Document, label: Option<&Label>, number: u32) -> Vec<Step> {
+    let (mut content, digest) = digest::written_and_on_disk(&stored_form(doc));
+    content.extend(label.map(Label::to_string));
     let (file, signature) = backup(number);
     let link = |from: &str, to: &str| Step::Link { from: from.into(), to: to.into() };
     let write = |name: &str, content: String| Step::Write { name: name.into(), content };
@@ -144,6 +146,7 @@ pub(super) fn following(number: u32) -> u32 {
 /// The result of reading the files.
 pub(super) struct Recovered {
     pub(super) cib: Cib,
+    pub(super) label: Option<Label>,
     pub(super) findings: Vec<Finding>,
     /// The number of the next backup.
     pub(super) next: u32,
@@ -156,17 +159,17 @@ pub(super) fn recover(files: &[Stored]) -> Recovered {
     let next = next.filter(|&n: &u32| n < BACKUPS).unwrap_or(0);
     let mut doc = None;
     if let Some(file) = find(files, FILE) {
-        doc = read(files, file, &mut findings);
+        doc = read(files, file, &mut findings).map(|doc| (doc, Label::of_file(&file.content)));
     }
-    let mut doc = doc.or_else(|| newest_backup(files, &mut findings)).unwrap_or_else(|| {
+    let (mut doc, label) = doc.or_else(|| newest_backup(files, &mut findings)).unwrap_or_else(|| {
         findings.push(Finding::Empty);
-        empty(None, 0)
+        (empty(None, 0), None)
     });
     prepare(&mut doc);
     if schema::validate(&doc).is_err() {
         findings.push(Finding::Invalid);
     }
-    Recovered { cib: Cib::from_document(doc), findings, next }
+    Recovered { cib: Cib::from_document(doc), label, findings, next }
 }
 
 /// Why a text cannot be the document of a new cluster.
@@ -219,7 +222,7 @@ fn read(files: &[Stored], file: &Stored, findings: &mut Vec<Finding>) -> Option<
 }
 
 /// The good backup of the newest version; among equals, the one that changed last.
-fn newest_backup(files: &[Stored], findings: &mut Vec<Finding>) -> Option<Document> {
+fn newest_backup(files: &[Stored], findings: &mut Vec<Finding>) -> Option<(Document, Option<Label>)> {
     let mut best: Option<(Version, u64, &str, Document)> = None;
     for file in files.iter().filter(|f| f.name.starts_with("cib-") && !f.name.ends_with(".sig")) {
         let Some(doc) = read(files, file, findings) else { continue };
@@ -231,7 +234,7 @@ fn newest_backup(files: &[Stored], findings: &mut Vec<Finding>) -> Option<Docume
     }
     let (version, _, name, doc) = best?;
     findings.push(Finding::Backup { name: name.into(), version });
-    Some(doc)
+    Some((doc, Label::of_file(&find(files, name)?.content)))
 }
 
 /// The changes that every start makes to the document.

@@ -78,6 +78,19 @@ pub enum NodeError {
         /// The newest one of this release.
         newest: u32,
     },
+    /// The state directory was written under another `cluster_name`.
+    #[error(
+        "the state directory belongs to cluster '{stored}', but corosync.conf is of cluster '{configured}'. \
+         If the cluster was renamed, delete the last line of cib.xml in that directory. Otherwise {}",
+        super::foreign::REMEDY
+    )]
+    #[non_exhaustive]
+    OtherCluster {
+        /// The name in the state directory.
+        stored: String,
+        /// The name in `corosync.conf`.
+        configured: String,
+    },
 }
 
 impl NodeConfig {
@@ -238,6 +251,7 @@ impl Services {
         self.remember_names(&before);
         self.fencer.set_node_ids(self.names.clone());
         self.controller.set_nodes(self.config.whole_cluster());
+        self.replica.set_nodes(self.config.whole_cluster().len());
         self.replica.set_voters(self.config.voters());
     }
 }

@@ -40,6 +40,7 @@ mod event;
 pub mod feeder;
 mod fence;
 mod fence_tools;
+mod foreign;
 #[doc(hidden)]
 pub mod guardian;
 mod histories;
@@ -195,6 +196,7 @@ impl Node {
         let files = stored.cib_files(config.initial_cib.as_deref())?;
         let ring = RingMember::new(config.member(&stored, now)?, stored.usable_sequence(), config.observed);
         let mut node = Node { ring, services: Services::new(config, &files, releases, now) };
+        node.services.check_cluster_name()?;
         if node.services.config.lacks_member_of(node.services.cib()) {
             node.ring.member().with_votes(totem_core::quorum::VoteQuorum::doubt_node_list);
         }

@@ -144,6 +144,9 @@ impl Services {
             .with_quorum_for_configuration();
         let (mut replica, findings) = Replica::recover(replica_config, files, now);
         replica.protect_status();
+        // The time is mixed in for drivers that leave the seed at its default.
+        replica.identify(&config.cluster_name, config.seed ^ config.epoch.as_nanos() as u64);
+        replica.set_nodes(config.whole_cluster().len());
         if config.plays_pacemaker() {
             replica.handle_copy(MemberId(config.id), None);
         }
@@ -285,6 +288,11 @@ impl Services {
     }
 
     pub(super) fn take_shutdown(&mut self, now: Duration) {
+        if self.replica.conflict().is_some() && !self.executor.may_hold_something() {
+            // No coordinator can give its permission, and there is nothing to stop.
+            self.ending.get_or_insert(0);
+            return;
+        }
         self.controller.shutdown(now);
     }
 

@@ -23,6 +23,7 @@ mod many_members;
 mod node_control;
 #[cfg(feature = "drive")]
 mod node_disk;
+mod node_foreign;
 mod node_ring;
 #[cfg(feature = "shell")]
 mod playground;

@@ -59,6 +59,8 @@ impl Replica {
         for id in unanswered.chain(self.postponed.drain(..).filter_map(|(id, _)| id)) {
             self.replies.push(Output::Reply { id, result: Err(Code::Ecomm), output: None });
         }
+        self.cluster.set_id(None);
+        self.cluster.verdict = None;
         self.sent.clear();
         self.held.clear();
         self.waiting.clear();

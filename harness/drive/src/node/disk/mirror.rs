@@ -5,6 +5,7 @@
 
 use super::format::remove;
 use crate::threads;
+use cib_core::replica::Label;
 use cib_core::replica::store::{FILE, SIGNATURE, first_files};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File};
@@ -119,7 +120,10 @@ impl Places {
         }
         let text = cib_core::encoding::xml(&found).map_err(io::Error::other)?;
         let document = cib_core::xml::Document::parse_with(&text, &cib_core::xml::Limits::file());
-        let files = first_files(&document.map_err(io::Error::other)?.write()).map_err(io::Error::other)?;
+        let mut text = document.map_err(io::Error::other)?.write();
+        // The directory stays that of its cluster, wherever the file comes from.
+        text.extend(own.as_deref().and_then(Label::of_file).map(|label| label.to_string()));
+        let files = first_files(&text).map_err(io::Error::other)?;
         if let Some(own) = own {
             put(&self.state.join(NOTES), REPLACED, &own)?;
         }

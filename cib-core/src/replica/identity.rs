@@ -1,0 +1,164 @@
+//! Which cluster a copy belongs to, and what follows when copies of different clusters meet [CB-14.9].
+
+use core::fmt;
+
+use sorted_runs::SortedMap;
+
+use super::MemberId;
+use super::message::Offer;
+
+/// The random identity of a cluster.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct ClusterId(pub(super) u64);
+
+impl ClusterId {
+    fn parse(text: &str) -> Option<ClusterId> {
+        u64::from_str_radix(text, 16).ok().map(ClusterId)
+    }
+}
+
+impl fmt::Display for ClusterId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+const LABEL_START: &str = "<!-- cluster ";
+const LABEL_END: &str = " -->";
+
+/// The cluster that has stored a document. It is displayed as the last line of the file: a comment outside of the root
+/// element, which is written atomically with the document, is in no digest, and is ignored by older releases.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Label {
+    /// The cluster's name, with `_` for what a comment cannot hold.
+    pub name: String,
+    /// Its identity, once it has one.
+    pub id: Option<ClusterId>,
+}
+
+impl Label {
+    /// The label of a cluster that has no identity yet.
+    pub fn named(name: &str) -> Label {
+        let name = name.replace(|c: char| !c.is_alphanumeric() && !c.is_ascii_graphic(), "_");
+        Label { name: name.replace("--", "-_"), id: None }
+    }
+
+    /// The label of a stored file, if it has one.
+    pub fn of_file(content: &[u8]) -> Option<Label> {
+        let line = content.trim_ascii_end().rsplit(|&byte| byte == b'\n').next()?;
+        let text = core::str::from_utf8(line).ok()?.strip_prefix(LABEL_START)?.strip_suffix(LABEL_END)?;
+        let (name, id) = text.split_once(' ').unwrap_or((text, ""));
+        Some(Label { id: ClusterId::parse(id), ..Label::named(name) })
+    }
+}
+
+impl fmt::Display for Label {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let id = self.id.map(|id| format!(" {id}")).unwrap_or_default();
+        writeln!(f, "{LABEL_START}{}{id}{LABEL_END}", self.name)
+    }
+}
+
+/// The members hold copies of different clusters. No copy is taken and no request is applied in this membership.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Conflict {
+    /// The clusters, each with the members that hold its copies. `None` stands for copies without an identity.
+    pub clusters: Vec<(Option<ClusterId>, Vec<MemberId>)>,
+    /// The members that must leave. Empty if it is not known which cluster is the right one.
+    pub refused: Vec<MemberId>,
+}
+
+/// What a member says about its cluster beside its offer. Older releases say nothing.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Claim {
+    /// The identity of its copy, or the one that it proposes.
+    pub(super) id: ClusterId,
+    pub(super) standing: Standing,
+    /// The number of nodes that it lists; 0 without a list.
+    pub(super) nodes: usize,
+}
+
+/// How far a copy is tied to a cluster. The values are those of the wire format.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Standing {
+    /// It has no identity.
+    New = 0,
+    /// It has none, but a client has changed its configuration since the member started.
+    Configured = 1,
+    /// It has an identity.
+    Identified = 2,
+}
+
+impl Claim {
+    pub(super) fn encode(self) -> String {
+        format!("{} {} {}", self.id, self.standing as u8, self.nodes)
+    }
+
+    pub(super) fn decode(text: &str) -> Option<Claim> {
+        let mut words = text.split(' ');
+        let id = ClusterId::parse(words.next()?)?;
+        let mut number = || words.next()?.parse::<usize>().ok();
+        let standing = *[Standing::New, Standing::Configured, Standing::Identified].get(number()?)?;
+        Some(Claim { id, standing, nodes: number()? })
+    }
+
+    pub(super) fn identity(self) -> Option<ClusterId> {
+        (self.standing == Standing::Identified).then_some(self.id)
+    }
+}
+
+/// The members whose copies have one identity, or none.
+#[derive(Default)]
+struct Side {
+    members: Vec<MemberId>,
+    /// The highest `admin_epoch` and `epoch`.
+    newest: (i32, i32),
+    /// One of the copies has changed with quorum since it was read from disk.
+    running: bool,
+    configured: bool,
+}
+
+/// The identity that all members have once their copies are equal. All see the same offers, and so decide alike.
+pub(super) fn agree(
+    offers: &SortedMap<MemberId, Offer>,
+    claims: &SortedMap<MemberId, Claim>,
+) -> Result<Option<ClusterId>, Conflict> {
+    let nodes = claims.values().map(|claim| claim.nodes).max().unwrap_or(0);
+    let mut sides: SortedMap<Option<ClusterId>, Side> = SortedMap::new();
+    for (&member, offer) in offers {
+        let Some(claim) = claims.get(&member) else { continue };
+        let side = sides.entry(claim.identity()).or_default();
+        side.members.push(member);
+        side.newest = side.newest.max((offer.version.admin_epoch, offer.version.epoch));
+        side.running |= offer.authority > 0;
+        side.configured |= claim.standing == Standing::Configured;
+    }
+    let rank = |side: &Side| (side.members.len() * 2 > nodes.max(offers.len()), side.running);
+    let unidentified = sides.remove(&None);
+    let Some(best) = sides.values().max_by_key(|side| rank(side)) else {
+        // With a node absent, that one could have an identity already, and the cluster would get two.
+        let complete = nodes > 0 && claims.len() >= nodes.max(offers.len());
+        return Ok(claims.values().next().filter(|_| complete).map(|claim| claim.id));
+    };
+    // Copies without an identity are usually this cluster's: of a new node, or of one that ran an older release.
+    let competes = |side: &Side| {
+        let ((is_majority, running), (is_outvoted, _)) = (rank(side), rank(best));
+        if side.newest > best.newest {
+            is_outvoted || !(is_majority || running)
+        } else {
+            side.newest < best.newest && is_majority && side.configured
+        }
+    };
+    if let Some(side) = unidentified.filter(competes) {
+        sides.insert(None, side);
+    }
+    if sides.len() == 1 {
+        return Ok(sides.keys().next().copied().flatten());
+    }
+    let highest = sides.values().map(rank).max();
+    let refused = sides.values().filter(|side| Some(rank(side)) < highest).flat_map(|side| side.members.clone());
+    let clusters = sides.iter().map(|(&id, side)| (id, side.members.clone())).collect();
+    Err(Conflict { clusters, refused: refused.collect() })
+}

@@ -1,0 +1,46 @@
+//! Keeps a node whose state directory comes from another cluster out of this one ([CB-14.9]).
+
+use super::timeline::ATTENTION;
+use super::upgrade::STAY_DOWN;
+use super::{Event, NodeError, Services};
+use cib_core::replica::{ClusterId, Conflict, Label, MemberId};
+
+/// What to do on a node that has another cluster's state directory.
+pub(super) const REMEDY: &str =
+    "move the state directory away and start the node again: it then takes the configuration from the other members";
+
+impl Services {
+    /// Refuses a CIB that was stored under another cluster name, unless its option `cluster-name` has the present one.
+    pub(super) fn check_cluster_name(&self) -> Result<(), NodeError> {
+        let (doc, configured) = (self.cib(), &self.config.cluster_name);
+        let other = self.replica.stored_label().filter(|label| label.name != Label::named(configured).name);
+        let Some(other) = other else { return Ok(()) };
+        let options = doc.select("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
+        if options.into_iter().filter_map(|found| doc.attr(found.element()?, "value")).any(|name| name == configured) {
+            return Ok(());
+        }
+        Err(NodeError::OtherCluster { stored: other.name.clone(), configured: configured.clone() })
+    }
+
+    /// Reports that the members have CIBs of different clusters, and ends this node if it is refused.
+    pub(super) fn take_conflict(&mut self, conflict: &Conflict) {
+        let names = |members: &[MemberId]| members.iter().map(|m| self.name_of(m.0)).collect::<Vec<_>>().join(", ");
+        let cluster = |(id, members): &(Option<ClusterId>, Vec<MemberId>)| match id {
+            Some(id) => format!("cluster {id} on {}", names(members)),
+            None => format!("a cluster without an identity on {}", names(members)),
+        };
+        let clusters = conflict.clusters.iter().map(cluster).collect::<Vec<_>>().join("; ");
+        let outcome = match &conflict.refused[..] {
+            [] => "None has a majority, so these nodes wait. Start the other nodes, or stop the wrong one".to_owned(),
+            refused => format!("{} cannot join and will stay down", names(refused)),
+        };
+        self.tell(Event::Warning(format!(
+            "{ATTENTION}the nodes of '{}' have state directories of different clusters: {clusters}. \
+             No configuration was replaced. {outcome}. There, {REMEDY}",
+            self.config.cluster_name
+        )));
+        if conflict.refused.contains(&MemberId(self.config.id)) {
+            self.ending = Some(STAY_DOWN);
+        }
+    }
+}
