@@ -136,6 +136,7 @@ pub(super) fn agree(
         side.configured |= claim.standing == Standing::Configured;
     }
     let rank = |side: &Side| (side.members.len() * 2 > nodes.max(offers.len()), side.running);
+    let is_mixed = claims.len() < offers.len();
     let unidentified = sides.remove(&None);
     let Some(best) = sides.values().max_by_key(|side| rank(side)) else {
         // With a node absent, that one could have an identity already, and the cluster would get two.
@@ -146,7 +147,7 @@ pub(super) fn agree(
     let competes = |side: &Side| {
         let ((is_majority, running), (is_outvoted, _)) = (rank(side), rank(best));
         if side.newest > best.newest {
-            is_outvoted || !(is_majority || running)
+            is_outvoted || !(is_majority || running || is_mixed)
         } else {
             side.newest < best.newest && is_majority && side.configured
         }
@@ -161,4 +162,59 @@ pub(super) fn agree(
     let refused = sides.values().filter(|side| Some(rank(side)) < highest).flat_map(|side| side.members.clone());
     let clusters = sides.iter().map(|(&id, side)| (id, side.members.clone())).collect();
     Err(Conflict { clusters, refused: refused.collect() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cib::Version;
+    use crate::replica::Progress;
+
+    /// The identity, or the refused members, in a cluster of three. Each word is a member: its cluster (`a`, `b`, `-`
+    /// for none, `?` for an older release), its epoch, and `*` if it is running.
+    fn verdict(members: &str) -> Result<Option<u64>, Vec<u32>> {
+        let (mut offers, mut claims) = (SortedMap::new(), SortedMap::new());
+        for (member, word) in (1..).map(MemberId).zip(members.split(' ')) {
+            let (version, authority) = (Version::new(0, word[1..2].parse().unwrap(), 0), word.ends_with('*').into());
+            let (digest, applied) = (String::new(), Progress::default());
+            offers.insert(member, Offer { round: 1, version, digest, authority, applied });
+            let claim = if word.starts_with('-') { format!("{member} 0 3") } else { format!("{} 2 3", &word[..1]) };
+            claims.extend(Claim::decode(&claim).map(|claim| (member, claim)));
+        }
+        let refused = |conflict: Conflict| conflict.refused.iter().map(|member| member.0).collect();
+        agree(&offers, &claims).map(|id| id.map(|id| id.0)).map_err(refused)
+    }
+
+    #[test]
+    fn an_identity_is_chosen_only_by_all_nodes() {
+        assert_eq!(["-1 -1 -1", "-1 -1", "-1 -1 ?1"].map(verdict), [Ok(Some(1)), Ok(None), Ok(None)]);
+    }
+
+    #[test]
+    fn own_copies_are_accepted() {
+        for members in ["a9 a5* a5*", "-0 a5", "a5 -9*", "a5 -9 -9", "a5* a5* ?9", "a5 -9 ?9"] {
+            assert_eq!(verdict(members), Ok(Some(0xa)), "{members}");
+        }
+    }
+
+    #[test]
+    fn a_majority_stays_or_else_running_members() {
+        for members in ["b9* a5 a5", "b1 a5 a5", "b9 a5*", "b9 a5* ?5*", "-9* a5 a5", "-9 a5*"] {
+            assert_eq!(verdict(members), Err(vec![1]), "{members}");
+        }
+        for members in ["b9 a5", "b9* a5*", "-9 a5", "b9 a5 -0"] {
+            assert_eq!(verdict(members), Err(vec![]), "{members}");
+        }
+    }
+
+    #[test]
+    fn any_name_gives_a_label_that_can_be_read() {
+        for name in ["", "a b\n", "--->", "ä-", "\0\u{ffff}"] {
+            for label in [None, Some(ClusterId(7))].map(|id| Label { id, ..Label::named(name) }) {
+                let file = format!("<cib/>\n{label}");
+                assert!(crate::xml::Document::parse(&file).is_ok(), "{file}");
+                assert_eq!(Label::of_file(file.as_bytes()), Some(label));
+            }
+        }
+    }
 }

@@ -195,6 +195,18 @@ mod tests {
     }
 
     #[test]
+    fn a_restored_file_gets_the_label_of_the_state_directory() {
+        let root = tempfile::tempdir().unwrap();
+        let places = places(root.path());
+        let file = |epoch, name| format!("{}{}", empty(None, epoch).write(), Label::named(name));
+        store(&places.state, &file(1, "ours"));
+        places.copy(&|text| panic!("{text}")).unwrap();
+        fs::write(places.folder.join(FILE), file(2, "theirs")).unwrap();
+        assert!(places.take().unwrap());
+        assert_eq!(document(&places.state), file(2, "ours"));
+    }
+
+    #[test]
     fn a_restored_file_is_taken_once_and_a_late_copy_never() {
         let root = tempfile::tempdir().unwrap();
         let (places, [first, second]) = (places(root.path()), [1, 2].map(|epoch| empty(None, epoch).write()));
