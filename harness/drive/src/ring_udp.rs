@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, IntoRawFd};
+use totem_core::member::Symptom;
 
 /// The size of a batch, in datagrams.
 const BATCH: usize = 512;
@@ -59,6 +60,8 @@ pub struct RingSockets {
     queue: Vec<(SocketAddr, Bytes)>,
     /// Whether datagrams to one node are sent as segments; false after the system has refused that.
     segments: bool,
+    /// Whether the paths carry them.
+    segments_allowed: bool,
     slots: Vec<BytesMut>,
     /// Slots that were passed on, oldest first: used again when nobody looks at them any more.
     lent: VecDeque<Bytes>,
@@ -70,6 +73,7 @@ pub struct RingSockets {
     received: u64,
     dropped: u64,
     refused: Vec<SocketAddr>,
+    blocked: Vec<(SocketAddr, Symptom)>,
     /// How often receiving has failed in a row, without a report that explains it.
     failures: usize,
     /// Why the sockets must be [opened again](Self::renew).
@@ -216,6 +220,7 @@ impl RingSockets {
             sender,
             queue: Vec::with_capacity(BATCH),
             segments: true,
+            segments_allowed: true,
             slots: vec![BytesMut::new(); SLOTS],
             lent: VecDeque::new(),
             offered: FEW,
@@ -224,6 +229,7 @@ impl RingSockets {
             received: 0,
             dropped: 0,
             refused: Vec::new(),
+            blocked: Vec::new(),
             failures: 0,
             broken: None,
         })
@@ -329,7 +335,7 @@ impl RingSockets {
         let mut rest = &queue[..];
         let mut failures = 0;
         while let Some((to, first)) = rest.first() {
-            let run = if self.segments { run_length(rest) } else { 1 };
+            let run = if self.segments && self.segments_allowed { run_length(rest) } else { 1 };
             let (now, later) = rest.split_at(run);
             let slices: Vec<IoSlice<'_>> = now.iter().map(|(_, d)| IoSlice::new(d)).collect();
             let size = first.len() as u16;
@@ -353,6 +359,10 @@ impl RingSockets {
                 Err(e) => {
                     self.dropped += run as u64;
                     self.check(e == nix::Error::EPIPE);
+                    // Linux says this when its packet filter drops an outgoing packet.
+                    if e == nix::Error::EPERM {
+                        note_blocked(&mut self.blocked, *to, Symptom::NotPermitted);
+                    }
                 }
             }
             failures = 0;
@@ -389,6 +399,16 @@ impl RingSockets {
         std::mem::take(&mut self.refused)
     }
 
+    /// Addresses to which a firewall has refused datagrams since the last call.
+    pub(super) fn take_blocked(&mut self) -> Vec<(SocketAddr, Symptom)> {
+        std::mem::take(&mut self.blocked)
+    }
+
+    /// Sets whether datagrams may be sent as segments of one packet.
+    pub(super) fn allow_segments(&mut self, allowed: bool) {
+        self.segments_allowed = allowed;
+    }
+
     /// Whether a call has failed because a socket is dead, or was `shut` down.
     fn check(&mut self, shut: bool) {
         let dead = self.receivers.iter().chain(&self.sender).find_map(|socket| socket.take_error().err());
@@ -414,15 +434,21 @@ impl RingSockets {
                     break;
                 };
                 any = true;
-                let closed = report.cmsgs().is_ok_and(|mut all| {
-                    all.any(|c| match c {
-                        ControlMessageOwned::Ipv4RecvErr(error, _) => error.ee_errno == ECONNREFUSED,
-                        ControlMessageOwned::Ipv6RecvErr(error, _) => error.ee_errno == ECONNREFUSED,
-                        _ => false,
+                let error = report.cmsgs().ok().and_then(|mut all| {
+                    all.find_map(|c| match c {
+                        ControlMessageOwned::Ipv4RecvErr(error, _) | ControlMessageOwned::Ipv6RecvErr(error, _) => {
+                            Some(error)
+                        }
+                        _ => None,
                     })
                 });
-                let news = report.address.as_ref().and_then(address).filter(|to| closed && !refused.contains(to));
-                refused.extend(news.filter(|_| refused.len() < REPORTS));
+                let (Some(error), Some(to)) = (error, report.address.as_ref().and_then(address)) else { continue };
+                if is_prohibited(&error) {
+                    note_blocked(&mut self.blocked, to, Symptom::Rejected);
+                }
+                if error.ee_errno == ECONNREFUSED && !refused.contains(&to) && refused.len() < REPORTS {
+                    refused.push(to);
+                }
             }
         }
         any
@@ -504,6 +530,21 @@ impl RingSockets {
 }
 
 const ECONNREFUSED: u32 = nix::Error::ECONNREFUSED as u32;
+
+/// Whether a report says "administratively prohibited" (RFC 1812, 5.2.7.1; RFC 4443, 3.1).
+fn is_prohibited(error: &nix::libc::sock_extended_err) -> bool {
+    use nix::libc::{SO_EE_ORIGIN_ICMP, SO_EE_ORIGIN_ICMP6};
+    matches!(
+        (error.ee_origin, error.ee_type, error.ee_code),
+        (SO_EE_ORIGIN_ICMP, 3, 9 | 10 | 13) | (SO_EE_ORIGIN_ICMP6, 1, 1 | 5)
+    )
+}
+
+fn note_blocked(blocked: &mut Vec<(SocketAddr, Symptom)>, to: SocketAddr, symptom: Symptom) {
+    if blocked.len() < REPORTS && !blocked.contains(&(to, symptom)) {
+        blocked.push((to, symptom));
+    }
+}
 
 /// The largest datagram that can be a segment: an Ethernet frame without IP and UDP headers.
 fn segment_limit(to: &SocketAddr) -> usize {

@@ -2,6 +2,7 @@
 
 mod changing;
 mod link_local;
+mod tcp_probes;
 
 use super::interfaces::Interface;
 use super::keys;
@@ -20,8 +21,9 @@ use std::io::{self, Read};
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
+use tcp_probes::TcpProbes;
 use totem_core::config::{Config, Host, HostAddress, MAX_LINK, Problem, Transport as Configured};
-use totem_core::link::{Guard, Settings};
+use totem_core::link::{Guard, Knet, Settings};
 use totem_core::member::{self, LinkIx, Member};
 use totem_core::quorum::{Level, LogLine};
 
@@ -161,6 +163,7 @@ pub struct Transport {
     interface: Option<Interface>,
     /// Tell when a member on redundant links has ended.
     lifelines: Option<Lifelines>,
+    tcp_probes: TcpProbes,
     /// Links whose sockets are broken and cannot be opened again yet.
     lost: SortedSet<u8>,
     /// When to look after the sockets again.
@@ -189,6 +192,7 @@ impl Transport {
             seal: None,
             interface: None,
             lifelines: None,
+            tcp_probes: TcpProbes::default(),
             lost,
             look_at,
             empty: false,
@@ -380,6 +384,8 @@ impl Transport {
         if is_due(member, now) {
             member.handle_timeout(now);
         }
+        let batching = member.status().links.is_none_or(Knet::may_batch);
+        self.sockets.values_mut().for_each(|sockets| sockets.allow_segments(batching));
         Ok(())
     }
 
@@ -394,9 +400,18 @@ impl Transport {
                 lifelines.ended().for_each(|host| member.handle_hang_up(now, host));
                 lifelines.follow(now, member);
             }
+            self.diagnose(member, now);
             self.close_former(member);
             self.look_after_sockets();
         }
+    }
+
+    /// Tells the member what the system knows about addresses that it does not reach.
+    fn diagnose(&mut self, member: &mut Member, now: Duration) {
+        for (at, symptom) in self.sockets.values_mut().flat_map(RingSockets::take_blocked) {
+            member.handle_symptom(now, at, symptom);
+        }
+        self.tcp_probes.poll(now, member, |link| self.sockets.get(&link).map(RingSockets::own));
     }
 
     /// Opens sockets again that are broken, or whose interface was made anew.

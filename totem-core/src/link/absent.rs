@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::strange::Unusable;
 use super::{Lapse, Output, Strange};
 use crate::config::Config;
 use crate::wire::NodeId;
@@ -21,6 +22,10 @@ impl Knet {
         _from: SocketAddr,
         _datagram: &Bytes,
     ) -> Option<Strange> {
+        match *self {}
+    }
+
+    pub(crate) fn unusable(&self) -> Vec<Unusable> {
         match *self {}
     }
 

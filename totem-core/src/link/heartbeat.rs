@@ -107,6 +107,11 @@ impl Heartbeats {
         self.timers.interval.saturating_mul(self.timers.pongs.saturating_add(2))
     }
 
+    /// The configured time between pings.
+    pub(super) fn interval(&self) -> Duration {
+        self.timers.interval
+    }
+
     /// How long to wait for answers on this link.
     pub(super) fn effective_timeout(&self) -> Duration {
         self.effective

@@ -39,6 +39,12 @@ impl Overhead {
         self.salt + self.hash + clear + padding
     }
 
+    /// The probe for a data MTU: its size as an IP packet with `path` bytes of headers, and before encryption.
+    pub(super) fn probe(self, data: u32, path: u32) -> (u32, u32) {
+        let clear = data + PING_LEN as u32;
+        (self.wire(clear) + path, clear)
+    }
+
     /// The smallest data MTU that any link may have.
     pub(super) fn minimum(self) -> u32 {
         // Subtracts the IPv6 header and the largest header of any transport.
@@ -100,9 +106,9 @@ impl Search {
             return Step::Failed;
         }
         self.attempts += 1;
-        let clear = self.overhead.data(self.current.saturating_sub(self.path)) + PING_LEN as u32;
-        self.current = self.overhead.wire(clear) + self.path;
-        Step::Probe { size: self.current, clear }
+        let (size, clear) = self.overhead.probe(self.overhead.data(self.current.saturating_sub(self.path)), self.path);
+        self.current = size;
+        Step::Probe { size, clear }
     }
 
     fn halve(&mut self) -> Step {

@@ -1,6 +1,7 @@
 //! Packets that cannot be used, and what that says about whoever sends them.
 
 use crate::wire::NodeId;
+use std::net::SocketAddr;
 
 /// What is known of somebody who sends, although no link to them is up.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -14,10 +15,20 @@ pub(crate) enum Strange {
     Unlisted(Option<NodeId>),
 }
 
+/// A link to a host that cannot be reached over any.
+pub(crate) struct Unusable {
+    pub(crate) host: NodeId,
+    pub(crate) remote: SocketAddr,
+    /// Whether pings are answered.
+    pub(crate) connected: bool,
+    /// Whether the host is known to have ended.
+    pub(crate) ended: bool,
+}
+
 #[cfg(feature = "links")]
 mod examine {
-    use super::Strange;
-    use crate::link::Knet;
+    use super::{Strange, Unusable};
+    use crate::link::{Knet, LinkStatus};
     use crate::wire::NodeId;
     use bytes::Bytes;
     use std::net::SocketAddr;
@@ -47,6 +58,18 @@ mod examine {
                 }
                 host => host.map(Strange::Unanswered),
             }
+        }
+
+        /// The links to all hosts that cannot be reached.
+        pub(crate) fn unusable(&self) -> Vec<Unusable> {
+            let links = self.links().filter(|link| !self.is_reachable(link.host));
+            let unusable = |LinkStatus { host, remote, connected, .. }| Unusable {
+                host,
+                remote,
+                connected,
+                ended: self.is_closed(host),
+            };
+            links.map(unusable).collect()
         }
 
         /// Where a host is.

@@ -20,7 +20,7 @@ mod stock;
 pub use config::{Config, Identity, LinkIx, Peer, Transport};
 pub use lead::ShortWay;
 pub(crate) use lead::Signal;
-pub use lists::{DIFFERENCES, Difference, Listed, Lists, NodeList};
+pub use lists::{DIFFERENCES, Difference, Listed, Lists, NodeList, Symptom, Unreachable};
 pub use output::{GroupChange, Output, QuorumChange};
 pub use signs::Signs;
 pub use stock::STOCK;

@@ -1,5 +1,7 @@
 //! Nodes that were started with different node lists, in virtual time: who does not fit costs the others no ring, and all can say why.
 
+mod unreachable;
+
 use bytes::Bytes;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -55,6 +57,8 @@ struct World {
     lists: usize,
     /// From whom to whom packets are lost that tell which list somebody has.
     words_lost: Option<(u32, u32)>,
+    /// The largest datagram that reaches a node, if there is a limit.
+    largest: BTreeMap<u32, usize>,
 }
 
 impl World {
@@ -83,6 +87,9 @@ impl World {
                     let IpAddr::V4(ip) = to.ip() else { panic!("{to}") };
                     let from = SocketAddr::from(([10, 0, 0, node as u8], 5405));
                     if datagram.ends_with(b"mtl") && self.words_lost == Some((node, ip.octets()[3].into())) {
+                        continue;
+                    }
+                    if self.largest.get(&ip.octets()[3].into()).is_some_and(|largest| datagram.len() > *largest) {
                         continue;
                     }
                     self.order += 1;

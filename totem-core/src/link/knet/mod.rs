@@ -1,5 +1,6 @@
 //! Redundant links: heartbeats on every link, and messages over links that are up [LK-3, LK-5, LK-10, LK-12].
 
+mod black_hole;
 mod block;
 mod ending;
 mod follow;
@@ -20,6 +21,7 @@ use rand::rngs::ChaCha12Rng;
 use rand::{Rng, SeedableRng};
 use sorted_runs::SortedMap;
 
+use self::black_hole::Detection;
 use self::ending::Doubt;
 use self::listing::FORMER;
 use self::rekey::Rekeying;
@@ -65,6 +67,7 @@ struct Path {
     search_at: Duration,
     patience: u32,
     largest: u32,
+    detection: Detection,
     stamps: VecDeque<Duration>,
     /// The TCP port at which the host takes lifelines.
     lifeline: Option<u16>,
@@ -88,6 +91,7 @@ impl Path {
             search_at: now,
             patience: *PATIENCE.start(),
             largest,
+            detection: Detection::default(),
             stamps: VecDeque::new(),
             lifeline: None,
         }
@@ -249,6 +253,7 @@ pub struct Knet {
     data_mtu: u32,
     manual_mtu: u32,
     search_interval: Duration,
+    detects_black_holes: bool,
     block_unlisted: bool,
     /// Whether hosts may be at other ports than listed.
     follows: bool,
@@ -308,6 +313,7 @@ impl Knet {
             search_interval: Duration::from_secs(config.totem.knet.pmtud_interval.into()),
             block_unlisted: config.totem.block_unlisted_ips,
             follows: false,
+            detects_black_holes: false,
             greeted: Duration::ZERO,
             refusals: Refusals::default(),
             offered: BTreeMap::new(),

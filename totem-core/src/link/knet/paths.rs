@@ -97,6 +97,9 @@ impl Knet {
 
     pub(super) fn handle_reply(&mut self, now: Duration, id: NodeId, link: u8, size: u32) {
         let Some(path) = self.hosts.get_mut(&id).and_then(|h| h.paths.get_mut(&link)) else { return };
+        if self.detects_black_holes && !path.detection.take_reply(size) {
+            return;
+        }
         let Some((search, _)) = path.search.as_mut() else { return };
         let step = if search.size() == size { search.answered() } else { search.unanswered() };
         if path.patience > *PATIENCE.start() {
@@ -105,37 +108,45 @@ impl Knet {
         self.search_step(now, id, link, step);
     }
 
-    fn search_step(&mut self, now: Duration, id: NodeId, link: u8, step: Step) {
+    pub(super) fn send_probe(&mut self, id: NodeId, link: u8, size: u32, clear: u32) {
+        let fill = (clear as usize).saturating_sub(packet::PROBE_LEN);
+        let body = Body::Probe { link: number_of(link), size: (size as u16).to_le_bytes(), fill };
+        let clear = Packet { from: self.me, max_version: packet::VERSION, body }.encode();
+        self.transmit(id, link, &clear);
+    }
+
+    pub(super) fn search_step(&mut self, now: Duration, id: NodeId, link: u8, step: Step) {
         let overhead = self.slots.overhead();
         let encrypted = self.slots.sending().is_some();
         let interval = self.search_interval;
         let manual = self.manual_mtu > 0;
         let Some(path) = self.hosts.get_mut(&id).and_then(|h| h.paths.get_mut(&link)) else { return };
         match step {
+            Step::Probe { size, clear } if self.detects_black_holes => self.begin_probe(now, id, link, size, clear),
             Step::Probe { size, clear } => {
                 let patience = if encrypted { path.patience } else { 1 };
                 if let Some((_, at)) = path.search.as_mut() {
                     *at = now + path.beats.effective_timeout() * patience;
                 }
-                let fill = (clear as usize).saturating_sub(packet::PROBE_LEN);
-                let body = Body::Probe { link: number_of(link), size: (size as u16).to_le_bytes(), fill };
-                let clear = Packet { from: self.me, max_version: packet::VERSION, body }.encode();
-                self.transmit(id, link, &clear);
+                self.send_probe(id, link, size, clear);
             }
             Step::Found(found) => {
                 let valid = found >= overhead.minimum();
                 path.search = None;
+                path.detection.note_search_ended();
+                let pause =
+                    if self.detects_black_holes { path.beats.interval() * 4 } else { path.beats.effective_timeout() };
                 // Lost probes look like a smaller MTU, so the search is repeated before that is believed.
                 let less = !valid || (path.discovered && found < path.mtu);
                 if less && !manual && !std::mem::replace(&mut path.doubted, true) {
-                    path.search_at = now + path.beats.effective_timeout();
+                    path.search_at = now + pause;
                     return;
                 }
                 let old = std::mem::replace(&mut path.mtu, found);
                 path.mtu_valid = valid;
                 path.discovered = true;
                 path.doubted = false;
-                path.search_at = now + if valid || manual { interval } else { path.beats.effective_timeout() };
+                path.search_at = now + if valid || manual { interval } else { pause };
                 if old != found && link < FORMER {
                     let text = format!("PMTUD link change for host: {id} link: {link} from {old} to {found}");
                     self.log(Level::Info, text);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::listing::number_of;
-use super::{COMPLAINTS, Host, Knet, Output, Path, TARGET};
+use super::{COMPLAINTS, Detection, Host, Knet, Output, Path, TARGET};
 use crate::link::crypto::{Opened, Refused};
 use crate::link::heartbeat::Change;
 use crate::link::packet::{self, Body, Data, Heartbeat, Packet};
@@ -227,12 +227,16 @@ impl Knet {
             path.mtu_valid = true;
             path.search = None;
             path.search_at = now;
+            path.detection = Detection::default();
             self.link_changed(id, link, true);
         }
         if let Some(host) = self.hosts.get_mut(&id) {
             host.questions.answered(latency);
         }
         self.answered(id, stamp);
+        if self.detects_black_holes && self.manual_mtu == 0 {
+            self.check_path(now, id, link, stamp);
+        }
     }
 
     fn handle_data(&mut self, id: NodeId, link: u8, data: &Data) {

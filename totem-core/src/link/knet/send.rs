@@ -51,8 +51,9 @@ impl Knet {
         for id in targets {
             let version = self.sentry.version(id);
             for link in self.links_to(now, id) {
-                let Some((socket, remote)) = self.way(id, link) else { continue };
-                let link = number_of(link);
+                let Some(path) = self.path_mut(id, link) else { continue };
+                path.detection.note_message(message.len());
+                let (socket, remote, link) = (path.socket, path.remote, number_of(link));
                 let datagrams: &[Bytes] = if plain {
                     &packets
                 } else {

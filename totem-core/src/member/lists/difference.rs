@@ -1,5 +1,6 @@
 //! What two members were told differently.
 
+use super::Unreachable;
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -65,6 +66,8 @@ pub enum Difference {
         /// The other.
         other: String,
     },
+    /// Datagrams do not pass between this member and a node. A node that is merely off is not reported so.
+    Blocked(Unreachable),
 }
 
 impl fmt::Display for Difference {
@@ -93,6 +96,7 @@ impl fmt::Display for Difference {
                     "{node} is heard, but does not answer: it lists this member under another name or address, or not at all"
                 )
             }
+            Self::Blocked(unreachable) => unreachable.fmt(f),
             Self::Apart { node, other } => {
                 write!(f, "{node} and {other} cannot be in one ring until that is mended")
             }

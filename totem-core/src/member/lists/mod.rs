@@ -10,9 +10,11 @@
 
 mod difference;
 mod list;
+mod unreachable;
 
 pub use difference::Difference;
 pub use list::{Listed, NodeList};
+pub use unreachable::{Symptom, Unreachable};
 
 use super::{ANNOUNCEMENT, Member, Output, Transport};
 use crate::config::Value;
@@ -27,6 +29,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use unreachable::Outages;
 
 /// The run-time key that says what differs, with "; " between the differences; empty if nothing does any more.
 pub const DIFFERENCES: &str = "runtime.config.differences";
@@ -133,6 +136,7 @@ pub struct Lists {
     /// When to ask those of the ring again that were never heard.
     unheard: Duration,
     strange: SortedMap<SocketAddr, Stranger>,
+    outages: Outages,
     /// Counts what users may want to know, and how far they and the log do.
     news: u64,
     polled: u64,
@@ -207,6 +211,10 @@ impl Lists {
         }
         let strange = self.strange.values().filter(|strange| strange.last >= strange.first + STRANGE);
         all.extend(strange.map(|strange| strange.what.clone()));
+        for fault in self.outages.faults() {
+            all.remove(&Difference::Unanswered { node: fault.node.clone() });
+            all.insert(Difference::Blocked(fault.clone()));
+        }
         all
     }
 
@@ -592,6 +600,7 @@ impl Member {
     pub(super) fn review_lists(&mut self) {
         self.ask();
         self.ask_unheard();
+        self.review_outages();
         let (now, lists) = (self.now, &mut self.lists);
         let before = lists.strange.len();
         lists.strange.retain(|_, strange| now < strange.last + STRANGE);

@@ -1,5 +1,6 @@
 //! The link layer between machines on a network that cuts, loses and repeats.
 
+mod black_hole;
 mod ending;
 mod guest;
 mod keys;

@@ -52,6 +52,10 @@ pub(crate) struct Net {
     pub(crate) sent: u64,
     /// Largest UDP payload that passes.
     pub(crate) room: usize,
+    /// Larger payloads are dropped without a report.
+    pub(crate) black_hole: usize,
+    /// Whether large datagrams are dropped that their sender passes on as a batch.
+    pub(crate) drops_batches: bool,
     /// Probes of sizes are lost before then.
     pub(crate) no_probes_until: Duration,
     pub(crate) delivered: BTreeMap<u32, Vec<Bytes>>,
@@ -70,6 +74,8 @@ impl Net {
             thin: 1,
             sent: 0,
             room: 1472,
+            black_hole: usize::MAX,
+            drops_batches: false,
             no_probes_until: Duration::ZERO,
             delivered: BTreeMap::new(),
             carried: BTreeMap::new(),
@@ -106,6 +112,12 @@ impl Net {
             if moving.is_empty() {
                 return;
             }
+            if self.drops_batches {
+                let large: Vec<_> =
+                    moving.iter().filter(|sent| sent.3.len() > 1000).map(|sent| (sent.0, sent.2)).collect();
+                let is_batch = |way| large.iter().filter(|other| **other == way).count() > 1;
+                moving.retain(|(from, _, to, _)| !(self.nodes[from].may_batch() && is_batch((*from, *to))));
+            }
             for (from, link, to, datagram) in moving {
                 let std::net::IpAddr::V4(ip) = to.ip() else { continue };
                 let target = u32::from(ip.octets()[3]);
@@ -113,6 +125,9 @@ impl Net {
                     format!("10.{}.0.{from}:{}", 96 - link, 5405 + u16::from(link)).parse().unwrap();
                 if datagram.len() > self.room {
                     self.nodes.get_mut(&from).unwrap().handle_too_long(self.now, link, to, None);
+                    continue;
+                }
+                if datagram.len() > self.black_hole {
                     continue;
                 }
                 if datagram.first() == Some(&1) && datagram.get(1) == Some(&0) {
