@@ -299,7 +299,7 @@ impl Core {
             first_asked: OnceLock::new(),
             troubles: troubles.subscribe(),
             position: position.subscribe(),
-            seen: Mutex::new(Seen { voters: services.voters(), waits: Vec::new() }),
+            seen: Mutex::new(Seen { voters: services.voters(), ..Seen::default() }),
             roster: members,
         });
         let core = Core {
@@ -512,7 +512,8 @@ impl Core {
                     _ => Begun::Not,
                 };
                 self.vote();
-                *self.shared.seen() = Seen { voters: self.services.voters(), waits: Vec::new() };
+                self.shared.seen().voters = self.services.voters();
+                self.shared.seen().waits.clear();
                 self.view.send_replace(Some(view));
                 self.begun.send_modify(|before| *before = begun.max(*before));
                 self.shared.keeping.fetch_or(begun == Begun::Keeping, Ordering::Release);

@@ -115,7 +115,7 @@ pub use roster::ChangeError;
 #[doc(hidden)]
 pub use stepped::{Effect, Start, Stepped};
 pub use store::StoreError;
-pub use totem_core::member::Difference;
+pub use totem_core::member::{Difference, Symptom, Unreachable};
 pub use totem_core::services::{
     Batch, Context, Entry, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Services, Snapshot, State,
     Token,
@@ -380,6 +380,8 @@ fn enter(
     member.set_receive_room(room);
     member.introduce(list);
     member.with_links(now, Knet::follow_ports);
+    member.with_links(now, Knet::detect_black_holes);
+    member.diagnose_links();
     services.join(&mut member).map_err(|error| wrong(&format!("the group of the services: {error:?}")))?;
     Ok(member)
 }

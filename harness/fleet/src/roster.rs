@@ -276,6 +276,7 @@ impl Core {
             ));
             self.leave(None);
         }
+        self.shared.seen().unanswered = lists.unanswered().cloned().collect();
         let differences: Vec<_> = lists.differences().into_iter().collect();
         self.differences.send_if_modified(|before| {
             *before != differences && {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
 use tokio::sync::watch;
-use totem_core::member::Difference;
+use totem_core::member::{Difference, Unreachable};
 use totem_core::services;
 use totem_core::wire::NodeId;
 
@@ -32,6 +32,9 @@ pub struct View {
     pub differences: Vec<Difference>,
     /// Names of the members that count for the majority and are not here; ascending.
     pub missing: Vec<String>,
+    /// Addresses of members that have not answered for some seconds, and may simply be off. [`Views`] does not wake for
+    /// them. With evidence of a fault in the network, they are a [`Difference::Blocked`] instead.
+    pub unanswered: Vec<Unreachable>,
     /// What else stands in the way.
     pub troubles: Vec<Trouble>,
     /// Why the turns and locks that this member has waited for longest do not come, in a fleet that can act: sixteen at most, and up to half a second old.
@@ -96,6 +99,7 @@ impl fmt::Display for Trouble {
 #[derive(Default)]
 pub(super) struct Seen {
     pub(super) voters: BTreeSet<NodeId>,
+    pub(super) unanswered: Vec<Unreachable>,
     pub(super) waits: Vec<Why>,
 }
 
@@ -125,6 +129,7 @@ impl fmt::Display for View {
             write!(f, "; {}", awaited(&self.awaited))?;
         }
         self.differences.iter().try_for_each(|difference| write!(f, "; {difference}{}", setting(difference)))?;
+        self.unanswered.iter().try_for_each(|address| write!(f, "; {address}"))?;
         self.troubles.iter().try_for_each(|trouble| write!(f, "; {trouble}"))?;
         self.waits.iter().try_for_each(|why| write!(f, "; {why}"))
     }
@@ -135,7 +140,8 @@ fn setting(difference: &Difference) -> &'static str {
     match difference {
         Difference::Key { .. } => " (compare `secret` and `cluster`)",
         Difference::Token { .. } => " (compare `suspect_after`)",
-        Difference::Apart { .. } => "",
+        Difference::Unanswered { .. } => " (compare `members`), or UDP to it is blocked",
+        Difference::Apart { .. } | Difference::Blocked(_) => "",
         _ => " (compare `members`)",
     }
 }
@@ -193,7 +199,8 @@ impl Shared {
         let (differences, troubles) = (self.differences.borrow().clone(), self.troubles.borrow().clone());
         let seen = self.seen();
         let missing = sorted(&mut seen.voters.iter().copied().filter(|node| !is_here(node)));
-        let around = View { differences, missing, troubles, waits: seen.waits.clone(), ..View::default() };
+        let (unanswered, waits) = (seen.unanswered.clone(), seen.waits.clone());
+        let around = View { differences, missing, unanswered, troubles, waits, ..View::default() };
         let Some(view) = view else { return around };
         View {
             members: sorted(&mut view.members.iter().map(|member| member.node)),
