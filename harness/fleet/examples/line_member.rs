@@ -1,0 +1,109 @@
+//! A member that takes commands on standard input, and answers each with one line. Its log goes to standard error.
+//!
+//! ```text
+//! line_member NAME STATE_DIR SECRET NAME=ADDRESS...      an empty SECRET is none
+//!
+//! put KEY BYTES   writes an entry of this size, filled with its key
+//! send WORD       adds a message to the queue
+//! append WORD     adds a word to the replicated state
+//! keys            the keys of all entries that are intact
+//! drain           takes all messages from the queue
+//! words           the replicated state
+//! token           the fencing token, if this member holds the turn
+//! view            who is here
+//! ```
+//!
+//! At the end of its input it leaves. `.ci/fleet_processes.py` also compiles it against an older release, so it may
+//! only use what release 0.3.0 has.
+
+use harness_fleet::{Bytes, Config, Context, ExactlyOne, Fleet, Replicated, Snapshot, State};
+use std::error::Error;
+use std::time::Duration;
+
+#[derive(Default)]
+struct Words(Vec<u8>);
+
+impl State for Words {
+    fn apply(&mut self, command: Bytes, _: &Context) -> Result<Bytes, Bytes> {
+        self.0.extend_from_slice(&command);
+        self.0.push(b' ');
+        Ok(Bytes::new())
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        self.0.clone().into()
+    }
+
+    fn restore(&mut self, snapshot: Bytes) -> Result<(), String> {
+        self.0 = snapshot.to_vec();
+        Ok(())
+    }
+}
+
+fn filled(key: &[u8], size: usize) -> Vec<u8> {
+    let mut value = key.repeat(size.div_ceil(key.len().max(1)));
+    value.truncate(size);
+    value
+}
+
+struct Member {
+    fleet: Fleet,
+    words: Replicated<Words>,
+    leader: ExactlyOne,
+}
+
+impl Member {
+    async fn answer(&mut self, line: &str) -> Result<String, Box<dyn Error>> {
+        let (map, queue) = (self.fleet.map("map"), self.fleet.queue("queue"));
+        let mut found: Vec<Bytes> = Vec::new();
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            ["put", key, size] => drop(map.put(key, filled(key.as_bytes(), size.parse()?)).await.done()?),
+            ["send", word] => drop(queue.send(word.to_owned()).await.done()?),
+            ["append", word] => drop(self.words.command(word.to_owned()).await.done()?),
+            ["keys"] => {
+                let entries = map.current().await?.entries("").await.into_iter();
+                let intact = entries.filter(|(key, entry)| entry.value == filled(key, entry.value.len().max(1)));
+                found.extend(intact.map(|(key, _)| key));
+            }
+            ["drain"] => {
+                self.fleet.current().await?;
+                while !queue.is_empty().await {
+                    let job = queue.next().await.ok_or("this member has left")?;
+                    found.push(job.payload().clone());
+                    job.done().await.done()?;
+                }
+            }
+            ["words"] => found.push(self.words.read_current(|words| words.0.clone()).await?.into()),
+            ["token"] => {
+                let turn = tokio::time::timeout(Duration::from_millis(50), self.leader.turn()).await?;
+                return Ok(turn.ok_or("this member has left")?.token().to_string());
+            }
+            ["view"] => return Ok(self.fleet.view().to_string()),
+            _ => return Err("unknown command".into()),
+        }
+        Ok(String::from_utf8(found.join(&b' '))?)
+    }
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let [name, directory, secret, members @ ..] = &arguments[..] else {
+        return Err("usage: line_member NAME STATE_DIR SECRET NAME=ADDRESS...".into());
+    };
+    let members: Option<Vec<_>> = members.iter().map(|member| member.split_once('=')).collect();
+    let config = Config::new(name).members(members.ok_or("a member is NAME=ADDRESS")?);
+    let config = config.state_dir(directory).log(|line| eprintln!("{line}"));
+    let fleet = Fleet::join(if secret.is_empty() { config } else { config.secret(secret) }).await?;
+    let words = fleet.replicated("words", Words::default()).await?;
+    let mut member = Member { leader: fleet.exactly_one("leader"), words, fleet };
+
+    while let Some(line) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await? {
+        match member.answer(&line?).await {
+            Ok(answer) => println!("ok {answer}"),
+            Err(error) => println!("error {error}"),
+        }
+    }
+    member.fleet.leave().await;
+    Ok(())
+}
