@@ -2,25 +2,35 @@
 
 use super::engine::{Core, Wish};
 use super::{BEGINNING, Fleet, Primary};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// The reads that wait, each with a test whether its caller is still there. Watches have none, and wait for any time.
+/// A read, with a test whether its caller is still there. Watches have none, and wait for any time.
+type Read = (Wish, Option<oneshot::Sender<()>>);
+
+/// The reads that wait. The mutex is never locked: it keeps a `Simulation`, which owns members, `Sync`.
 #[derive(Default)]
-pub(super) struct Reads(Vec<(Wish, Option<oneshot::Sender<()>>)>);
+pub(super) struct Reads(Mutex<Vec<Read>>);
+
+impl Reads {
+    fn waiting(&mut self) -> &mut Vec<Read> {
+        self.0.get_mut().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 impl Core {
     pub(super) fn when_state_is_here(&mut self, wish: Wish) {
-        if self.services.has_state() { wish(self) } else { self.reads.0.push((wish, None)) }
+        if self.services.has_state() { wish(self) } else { self.reads.waiting().push((wish, None)) }
     }
 
     /// Carries the reads out, or drops them if the state is not on its way.
     pub(super) fn serve_reads(&mut self, now: Duration) -> bool {
-        if self.reads.0.is_empty() {
+        if self.reads.waiting().is_empty() {
             return false;
         }
         if self.services.has_state() {
-            std::mem::take(&mut self.reads.0).into_iter().for_each(|(read, _)| read(self));
+            std::mem::take(self.reads.waiting()).into_iter().for_each(|(read, _)| read(self));
             return true;
         }
         let standing = self.shared.view.borrow().as_ref().map(|view| view.standing);
@@ -28,9 +38,11 @@ impl Core {
             Some(Primary::Yes | Primary::Transferring) => true,
             _ => now < self.started + BEGINNING.min(self.config.patience),
         };
-        let before = self.reads.0.len();
-        self.reads.0.retain(|(_, caller)| caller.as_ref().is_none_or(|caller| is_coming && !caller.is_closed()));
-        self.reads.0.len() < before
+        let before = self.reads.waiting().len();
+        self.reads
+            .waiting()
+            .retain(|(_, caller)| caller.as_ref().is_none_or(|caller| is_coming && !caller.is_closed()));
+        self.reads.waiting().len() < before
     }
 }
 
@@ -44,7 +56,7 @@ impl Fleet {
         let read = move |core: &mut Core| _ = tell.send(read(core));
         self.line.order(move |core| match core.services.has_state() {
             true => read(core),
-            false => core.reads.0.push((Box::new(read), Some(caller))),
+            false => core.reads.waiting().push((Box::new(read), Some(caller))),
         });
         answer.await.ok()
     }
