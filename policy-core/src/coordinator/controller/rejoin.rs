@@ -31,11 +31,14 @@ impl LastQuorum {
 impl Controller {
     /// A controller has joined the group.
     pub(super) fn note_arrival(&mut self, id: NodeId) {
-        self.forget_shutdown(id);
-        self.arrived.insert(id);
         if !self.quorate {
             self.joined_inquorate.insert(id);
+            // The coordinator is fenced last, and so never if the others boot faster than it fences them.
+            let was_down = self.peers.iter().any(|peer| peer.id == id && peer.expected == Some(Expected::Down));
+            self.last_quorum.counts &= !was_down;
         }
+        self.forget_shutdown(id);
+        self.arrived.insert(id);
     }
 
     /// Only the present coordinator learns that a node is a member again, and writes that to the CIB. A later one must
