@@ -91,6 +91,7 @@ mod config;
 mod door;
 mod engine;
 mod errands;
+mod event_loop;
 mod events;
 mod feed;
 mod guest;
@@ -145,7 +146,8 @@ pub use trouble::Trouble;
 pub use view::{View, Views};
 pub use why::Why;
 
-use engine::{Begun, Core, Engine, Line};
+use engine::{Begun, Core, Line};
+use event_loop::Engine;
 #[cfg(feature = "placement")]
 use harness_drive::node::StartError;
 use harness_drive::ring::RingError;

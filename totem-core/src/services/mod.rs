@@ -118,6 +118,7 @@ mod term;
 mod transfer;
 mod usage;
 mod versions;
+mod view_change;
 mod watch;
 
 pub use apart::Step;

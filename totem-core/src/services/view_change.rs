@@ -1,0 +1,196 @@
+//! A view change: the members tell each other what they know, and open the state when enough of them have it.
+
+use super::agreement::Agreement;
+use super::compaction::Compaction;
+use super::extension::Extension;
+use super::ledger::Change;
+use super::message::{Hello, Message};
+use super::screening::{Details, Screening};
+use super::{Defect, Event, Participant, Primary, Services, View};
+use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee};
+use crate::wire::{NodeId, RingId};
+use std::collections::VecDeque;
+
+impl Services {
+    pub(super) fn on_configuration(&mut self, change: &ConfigurationChange) {
+        if change.kind == ConfigurationKind::Transitional {
+            self.stretch = true;
+            return;
+        }
+        self.ring = change.ring;
+        self.synchronised = false;
+        self.disperse();
+        self.stretch = false;
+        self.lease.enter_ring(self.now);
+    }
+
+    /// The view is over: nothing changes until the members of the next one have agreed.
+    pub(super) fn disperse(&mut self) {
+        (self.agreement, self.term, self.unsettled) = (None, None, false);
+        self.hellos.clear();
+        self.hello_details.clear();
+        (self.refused, self.sends) = (None, VecDeque::new());
+        (self.inbound, self.outbound) = (None, None);
+        self.forget_stores();
+        self.checks.end_view();
+        self.compaction = Compaction::default();
+        self.faults.behind.clear();
+    }
+
+    /// Tells the others what this member knows.
+    pub(super) fn gather(&mut self) {
+        if !self.synchronised {
+            return;
+        }
+        self.disperse();
+        if !self.participants.contains(&self.me) {
+            return;
+        }
+        self.serial += 1;
+        let ledger = &self.replica.ledger;
+        let (voters, limits) = match self.remembers {
+            true => (ledger.voters.clone(), ledger.limits),
+            false => (self.config.voters.iter().copied().collect(), self.config.limits),
+        };
+        let history = self.replica.history;
+        let history = if self.provisional { history.provisional() } else { history };
+        let hello = Hello {
+            ring: self.ring,
+            members: self.participants.clone(),
+            serial: self.serial,
+            run: self.run,
+            timing: self.config.timing,
+            limits,
+            voters,
+            history: (self.remembers && self.defect.is_none()).then_some(history),
+            unbroken: self.unbroken,
+            remember: self.config.recovery == super::Recovery::Remember,
+            found: self.found,
+            failures: self.failures,
+        };
+        let details = Details {
+            cluster: self.cluster,
+            nonce: self.nonce,
+            unverified: (self.remembers && self.defect.is_some()).then_some(history),
+            damaged: self.is_damaged(),
+            diverged: self.faults.diverged,
+            slow: self.faults.slow,
+            existing: self.config.existing,
+            state_version: self.config.state_version,
+        };
+        self.send_extension(&Extension::Details { serial: self.serial, details });
+        self.send(&Message::Hello { hello: Box::new(hello) }, Guarantee::Safe);
+    }
+
+    pub(super) fn on_hello(&mut self, from: NodeId, hello: Hello) {
+        let details = self.details.remove(&from).filter(|(serial, _)| *serial == hello.serial);
+        let current = hello.ring == self.ring && hello.members == self.participants;
+        if self.agreement.is_some() || !current || !self.participants.contains(&from) {
+            return;
+        }
+        self.hellos.insert(from, hello);
+        self.hello_details.insert(from, details.map(|(_, details)| details));
+        if self.hellos.len() < self.participants.len() {
+            return;
+        }
+        let Some(agreement) = self.agree() else { return };
+        self.in_step = agreement.has_future() && agreement.ready.contains(&self.me);
+        self.agreement = Some(agreement);
+        self.refuse_unsent();
+        self.activate();
+        self.begin_transfer();
+        self.tell_view();
+        self.begin_term();
+    }
+
+    /// All members have said what they know.
+    fn agree(&mut self) -> Option<Agreement> {
+        let details: Option<_> = self.hello_details.iter().map(|(node, details)| Some((*node, (*details)?))).collect();
+        let is_screened = details.is_some();
+        self.screening = details.map(|all| Screening::of(self.me, &mut self.hellos, all)).unwrap_or_default();
+        let mut agreement = Agreement::of(&self.hellos, &self.screening)?;
+        // Older releases take this member for one without memory, and would go on without what it has.
+        if !is_screened && self.defect.is_some() && agreement.founding.is_some() {
+            agreement.standing = Primary::NoMemory { remember: 0, needed: self.voters().len() / 2 + 1 };
+        }
+        Some(agreement)
+    }
+
+    fn is_damaged(&self) -> bool {
+        self.defect.is_some_and(|defect| defect != Defect::Unverified)
+    }
+
+    /// The copy is, or is about to be replaced by, the one that the members have agreed on.
+    pub(super) fn adopt_cluster(&mut self) {
+        let own = self.screening.details.get(&self.me).and_then(|details| details.unverified);
+        let best = self.hellos.values().filter_map(|hello| hello.history).max();
+        if self.is_damaged() || (!self.in_step && own > best) {
+            self.tell(Event::Discarded);
+        }
+        (self.defect, self.cluster) = (None, self.screening.cluster.or(self.cluster));
+    }
+
+    /// Opens the state as soon as enough voters have it.
+    fn activate(&mut self) {
+        if let Some(agreement) = &mut self.agreement
+            && let Some(change) = agreement.activate()
+        {
+            self.found = false;
+            if self.in_step {
+                self.provisional = agreement.provisional;
+                // If it has diverged, there is no better copy.
+                self.faults.diverged = false;
+                self.adopt_cluster();
+            }
+            // Holders may have renewed their leases in this very ring, so the wait for them counts from here.
+            if self.screening.regrant {
+                self.lease.enter_ring(self.now);
+            }
+            self.step(change.into());
+        }
+    }
+
+    pub(super) fn on_ready(&mut self, from: NodeId, serial: u64) {
+        let Some(agreement) = &mut self.agreement else { return };
+        if agreement.source.1 != serial || !agreement.members.iter().any(|member| member.node == from) {
+            return;
+        }
+        if !agreement.ready.insert(from) {
+            return;
+        }
+        if agreement.is_active() {
+            self.step(Change::Ready { node: from }.into());
+        } else {
+            self.activate();
+            if self.agreement.as_ref().is_some_and(Agreement::is_active) {
+                self.tell_view();
+            }
+        }
+        self.begin_term();
+    }
+
+    /// One event for each view, and one more when its state opens later. [SV-3]
+    fn tell_view(&mut self) {
+        let Some(agreement) = &self.agreement else { return };
+        if self.stretch {
+            return;
+        }
+        let members: Vec<_> = agreement.members.iter().map(|m| Participant { node: m.node, run: m.run }).collect();
+        let view = self.next_view(agreement.ring, members, agreement.standing, agreement.awaited());
+        self.tell(Event::View(view));
+    }
+
+    /// A view, with who came and went since the last one.
+    pub(super) fn next_view(
+        &mut self,
+        ring: RingId,
+        members: Vec<Participant>,
+        standing: Primary,
+        awaited: Vec<NodeId>,
+    ) -> View {
+        let less = |a: &[Participant], b: &[Participant]| a.iter().filter(|m| !b.contains(m)).map(|m| m.node).collect();
+        let (came, went) = (less(&members, &self.last_members), less(&self.last_members, &members));
+        self.last_members.clone_from(&members);
+        View { ring, members, came, went, standing, awaited }
+    }
+}
