@@ -339,7 +339,7 @@ impl Services {
 
     /// A majority is lost for good: whoever is in this view goes on, with the best state that is left, and as the only voters. **Make sure first
     /// that the others are off**: if they live, there are two clusters. Does nothing where a majority is there that remembers. Where a majority is there and nobody
-    /// remembers anything, it only ends the wait for those who might ([`View::awaited`]).
+    /// remembers anything, it only ends the wait for those who might ([`View::awaited`](super::View::awaited)).
     pub fn found(&mut self, now: Duration) {
         self.enter(now);
         self.found = true;
