@@ -59,8 +59,8 @@ pub(crate) struct Judge {
     /// Lines whose fate is open, with the last place that anybody had been told of when they were asked for.
     asked: BTreeMap<(usize, RequestId), (u64, Position)>,
     told: Position,
-    /// Messages whose work is done, and those whose confirmation is under way.
-    finished: BTreeSet<Position>,
+    /// Messages whose work is done, with the place of the confirmation, and those whose confirmation is under way.
+    finished: BTreeMap<Position, Position>,
     finishing: BTreeMap<(usize, RequestId), Position>,
     /// Lock requests that may be held, by node: which lock, and whether others may share it.
     locks: BTreeMap<(usize, RequestId), (usize, bool)>,
@@ -147,8 +147,8 @@ impl Judge {
                     _ => 2,
                 };
                 self.answered[kind] += 1;
-                if let (Some(message), Outcome::Done { .. }) = (self.finishing.remove(&(node, request)), &outcome) {
-                    self.finished.insert(message);
+                if let (Some(message), Outcome::Done { at, .. }) = (self.finishing.remove(&(node, request)), &outcome) {
+                    self.finished.entry(message).and_modify(|first| *first = (*first).min(*at)).or_insert(*at);
                 }
                 match (self.asked.remove(&(node, request)), outcome) {
                     // what was answered before another was asked for stands before it
@@ -179,7 +179,10 @@ impl Judge {
                 self.forgetful.remove(&node);
                 self.check_state(node, services)
             }
-            Output::Event(Event::Taken(taken)) if self.finished.contains(&taken.message) => {
+            // A paused member may learn at any later time of a delivery that was ordered before the confirmation.
+            Output::Event(Event::Taken(taken))
+                if self.finished.get(&taken.message).is_some_and(|at| *at <= services.position()) =>
+            {
                 Err(format!("node {node} gets message {} again, whose work is done", taken.message))
             }
             Output::Event(Event::Taken(taken)) => {

@@ -133,6 +133,21 @@ fn without_commit_records_the_sweep_finds_a_loss() {
 }
 
 #[test]
+#[should_panic = "again, whose work is done"]
+fn the_sweep_finds_a_confirmed_message_that_comes_back() {
+    let mut world = founded(1, 3, |_| {});
+    world.request(0, Request::send("queue", "job"));
+    world.request(0, Request::receive("queue"));
+    world.run(ms(1000));
+    let message = world.judge.taken[0].1.message;
+    let instead_of_confirming = world.request(0, Request::give_back("queue", message)).unwrap();
+    world.judge.asked_to_finish(0, instead_of_confirming, message);
+    world.run(ms(1000));
+    world.request(1, Request::receive("queue"));
+    world.run(ms(1000));
+}
+
+#[test]
 fn damage_beyond_a_minority_stops_the_cluster_until_somebody_decides() {
     for seed in 0..number("SERVICES_SEEDS", 30) {
         let nodes = 1 + seed as usize % 5;
