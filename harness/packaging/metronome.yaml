@@ -40,6 +40,12 @@ contents:
   - src: ${STAGE}/command-names
     dst: /usr/lib/metronome/command-names
     file_info: { mode: 0755 }
+  - src: ${STAGE}/ocf/
+    dst: /usr/lib/metronome/ocf/
+    type: tree
+  - dst: /usr/lib/ocf/resource.d/pacemaker
+    type: dir
+    file_info: { mode: 0755 }
   - src: ${STAGE}/commands
     dst: /usr/share/metronome/commands
     file_info: { mode: 0644 }
@@ -92,7 +98,7 @@ overrides:
 deb:
   # When another program with these names comes or goes.
   triggers:
-    interest_noawait: [/usr/sbin/crm, /usr/sbin/crm_mon, /usr/sbin/corosync-cfgtool]
+    interest_noawait: [/usr/sbin/crm, /usr/sbin/crm_mon, /usr/sbin/corosync-cfgtool, /usr/sbin/fence_legacy]
 rpm:
   summary: High-availability cluster engine
   group: System/Management
