@@ -90,7 +90,7 @@ scripts:
 overrides:
   deb:
     depends: ["libc6 (>= ${LIBC})", libgcc-s1, passwd]
-    recommends: [resource-agents, fence-agents]
+    recommends: [resource-agents, fence-agents, procps]
     suggests: [pacemaker-resource-agents]
   rpm:
     depends: ["glibc >= ${LIBC}", libgcc, shadow-utils]

@@ -21,6 +21,12 @@ contents:
   - dst: /etc/corosync/uidgid.d
     type: dir
     file_info: { mode: 0755 }
+  - dst: /var/lib/corosync
+    type: dir
+    file_info: { mode: 0755 }
+  - dst: /var/log/corosync
+    type: dir
+    file_info: { mode: 0755 }
   - src: ${STAGE}/copyright
     dst: /usr/share/doc/metronome-corosync/copyright
     file_info: { mode: 0644 }

@@ -22,6 +22,15 @@ contents:
     dst: /usr/libexec/pacemaker
     type: symlink
     packager: rpm
+  - dst: /etc/corosync/uidgid.d
+    type: dir
+    file_info: { mode: 0755 }
+  - dst: /var/lib/corosync
+    type: dir
+    file_info: { mode: 0755 }
+  - dst: /var/log/corosync
+    type: dir
+    file_info: { mode: 0755 }
   - src: ${STAGE}/copyright
     dst: /usr/share/doc/metronome-in-place/copyright
     file_info: { mode: 0644 }
@@ -35,14 +44,14 @@ scripts:
   postremove: harness/packaging/in-place/after-removal
 overrides:
   deb:
-    depends: ["metronome (>= ${VERSION})"]
-    # Schemas and sample alerts that crmsh reads.
-    recommends: [pacemaker-common]
+    # What pacemaker depends on, and `apt autoremove` would take away: the bus for systemd resources, the schemas and
+    # directories that crmsh and pcs use, and the agents (with resource-agents and cluster-glue).
+    depends: ["metronome (>= ${VERSION})", dbus, pacemaker-common, pacemaker-resource-agents, procps]
     provides: ["pacemaker (= ${LIKE_PACEMAKER})", "pacemaker-cli-utils (= ${LIKE_PACEMAKER})", "corosync (= ${LIKE_COROSYNC})"]
     conflicts: [pacemaker, pacemaker-cli-utils, pacemaker-remote, corosync]
     replaces: [pacemaker, pacemaker-cli-utils, corosync]
   rpm:
-    depends: ["metronome >= ${VERSION}"]
+    depends: ["metronome >= ${VERSION}", procps-ng, resource-agents]
     recommends: [pacemaker-schemas]
     provides: ["pacemaker = ${LIKE_PACEMAKER}", "pacemaker-cli = ${LIKE_PACEMAKER}", "corosync = ${LIKE_COROSYNC}"]
     conflicts: [pacemaker, pacemaker-cli, pacemaker-remote, corosync]

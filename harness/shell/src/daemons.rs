@@ -133,7 +133,7 @@ impl Daemon {
     }
 }
 
-fn describe(doc: &mut Document, parent: XmlNode, long: &str, short: &str) {
+pub(crate) fn describe(doc: &mut Document, parent: XmlNode, long: &str, short: &str) {
     for (name, text) in [("longdesc", long), ("shortdesc", short)] {
         let element = doc.append(parent, name);
         doc.set_attr(element, "lang", "en");

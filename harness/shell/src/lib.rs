@@ -20,6 +20,8 @@ pub mod conformance;
 pub mod daemons;
 #[doc(hidden)]
 pub mod difference;
+#[doc(hidden)]
+pub mod fence_agents;
 pub mod history;
 #[doc(hidden)]
 pub mod output;

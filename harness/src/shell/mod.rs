@@ -15,6 +15,7 @@ pub use simulate as simulation;
 
 use clap::CommandFactory;
 use harness_shell::daemons;
+use harness_shell::fence_agents::{legacy, watchdog};
 use std::process::ExitCode;
 
 /// A subcommand.
@@ -74,6 +75,8 @@ commands! {
     "crm_verify", "check a configuration", cib_tools::crm_verify, cib_tools::CRM_VERIFY.described();
     "crm_rule", "evaluate rules of a CIB", cib_tools::crm_rule, cib_tools::CRM_RULE.described();
     "iso8601", "parse and show dates, durations and intervals", cib_tools::iso8601, cib_tools::ISO8601.described();
+    "fence_legacy", "fence with a plugin of cluster-glue", legacy::run, legacy::Arguments::command();
+    "fence_watchdog", "describe the device for watchdog fencing", watchdog::run, watchdog::Arguments::command();
     "convert", "take over the configuration of an older cluster", convert::convert, convert::Args::command();
     "ra", "list and describe resource agents", resource_agents::ra, guide::described::agents();
     "setup", "make machines a cluster", setup::setup, setup::Arguments::command();
@@ -165,9 +168,11 @@ mod tests {
 
     #[test]
     fn agents_find_all_tools() {
-        let is_tool =
-            |name: &str| ["crm", "cib", "attrd", "corosync-", "stonith"].iter().any(|begin| name.starts_with(begin));
-        let tools: Vec<&str> = COMMANDS.iter().map(|command| command.name).filter(|name| is_tool(name)).collect();
+        let is_tool = |name: &str| {
+            ["crm", "cib", "attrd", "corosync-", "stonith", "iso"].iter().any(|begin| name.starts_with(begin))
+        };
+        let tools: Vec<&str> =
+            COMMANDS.iter().map(|command| command.name).filter(|name| is_tool(name)).chain(["pacemakerd"]).collect();
         assert_eq!(tools, cluster::TOOLS);
     }
 }

@@ -4,7 +4,7 @@ use agents::process::Places;
 use std::io;
 use std::path::Path;
 
-/// The commands that agents may call. Those of the simulator and the daemons are not for them.
+/// The commands that agents may call. Those that run a simulation or a node are not for them.
 pub const TOOLS: &[&str] = &[
     "crm",
     "crm_mon",
@@ -27,6 +27,7 @@ pub const TOOLS: &[&str] = &[
     "crm_diff",
     "crm_verify",
     "crm_rule",
+    "iso8601",
     "corosync-cfgtool",
     "corosync-quorumtool",
     "corosync-cpgtool",
@@ -34,6 +35,8 @@ pub const TOOLS: &[&str] = &[
     "corosync-keygen",
     "corosync-notifyd",
     "corosync-qnetd",
+    // `ocf_local_nodename` asks the cluster for the node's name only if this tells a version.
+    "pacemakerd",
 ];
 
 /// Fills `directory` with links to this program, and sets the agents' environment: their shell library finds tools by `HA_SBIN_DIR` [RA-10.2], others

@@ -12,7 +12,9 @@ use super::{COMMANDS, Command};
 
 /// Whether a command can also be called by its own name, not only as a subcommand of `metronome`.
 fn has_own_name(command: &Command) -> bool {
-    ["crm", "cib", "attrd", "corosync", "stonith", "iso8601"].iter().any(|start| command.name.starts_with(start))
+    ["crm", "cib", "attrd", "corosync", "stonith", "iso8601", "fence_"]
+        .iter()
+        .any(|start| command.name.starts_with(start))
 }
 
 /// The names of these commands.
