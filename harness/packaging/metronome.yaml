@@ -40,6 +40,15 @@ contents:
   - src: ${STAGE}/command-names
     dst: /usr/lib/metronome/command-names
     file_info: { mode: 0755 }
+  - src: ${STAGE}/sbd/run-sbd
+    dst: /usr/lib/metronome/run-sbd
+    file_info: { mode: 0755 }
+  - src: ${STAGE}/sbd/sbd.conf
+    dst: /usr/lib/metronome/sbd.conf
+    file_info: { mode: 0644 }
+  - src: ${STAGE}/sbd/sbd_remote.conf
+    dst: /usr/lib/metronome/sbd_remote.conf
+    file_info: { mode: 0644 }
   - src: ${STAGE}/ocf/
     dst: /usr/lib/metronome/ocf/
     type: tree
