@@ -63,7 +63,7 @@ struct Script {
     calls: Vec<String>,
     /// `ActiveState`, one after the other; the last one stays.
     states: BTreeMap<String, VecDeque<&'static str>>,
-    /// How jobs end; `done` where nothing stands.
+    /// How jobs end; `done` where nothing stands. One that is `lost` is done without a signal.
     jobs: BTreeMap<String, &'static str>,
     /// Method and unit, and the D-Bus error (name without `org.freedesktop.`, text) that answers it.
     errors: BTreeMap<(&'static str, String), (&'static str, &'static str)>,
@@ -79,7 +79,7 @@ impl Script {
     /// A unit's state after a job, unless the test has said more of it.
     fn follow(&mut self, method: &str, unit: &str, result: &str) {
         let told = self.states.get(unit).is_some_and(|states| states.len() > 1);
-        if result == "done" && !told {
+        if matches!(result, "done" | "lost") && !told {
             let starts = method != "StopUnit" && !self.conditions.contains(&unit);
             self.states.insert(unit.to_owned(), [if starts { "active" } else { "inactive" }].into());
         }
@@ -151,6 +151,10 @@ impl Manager {
                 let value = match text[0].as_str() {
                     "ActiveState" => Variant::from(self.state(&unit)),
                     "ConditionResult" => Variant::from(!self.with(|script| script.conditions.contains(&unit.as_str()))),
+                    "Job" => {
+                        let queued = self.with(|script| script.jobs.get(&unit) == Some(&"never"));
+                        Variant::from((u32::from(queued), object_of(&unit)))
+                    }
                     _ => Variant::from(load_state(&unit)),
                 };
                 on.reply(&header, &(value,)).await
@@ -167,10 +171,10 @@ impl Manager {
                 self.with(|script| script.follow(&method, &unit, result));
                 // The end of another job comes first, with a result that must not count.
                 for (number, path, result) in [(9000, job(9000), "canceled"), (*jobs, job(*jobs), result)] {
-                    if result == "never" {
+                    if matches!(result, "never" | "lost") {
                         return Ok(());
                     }
-                    let body = (number, path, unit.as_str(), result);
+                    let body = (number, path, unit.replace("mysql", "mariadb"), result);
                     on.emit_signal(None::<&str>, MANAGER_PATH, MANAGER, "JobRemoved", &body).await?;
                 }
                 Ok(())
@@ -274,6 +278,7 @@ async fn starting_and_stopping_wait_for_their_jobs() {
     let calls = [
         "Subscribe()",
         "LoadUnit(httpd.service)",
+        "After(httpd.service)",
         "Reload()",
         "StartUnit(httpd.service, replace)",
         "ActiveState(httpd.service)",
@@ -335,6 +340,38 @@ async fn a_crowd_of_other_jobs_delays_no_start() {
 }
 
 #[tokio::test]
+async fn a_job_is_known_by_its_path_even_if_the_unit_has_another_name() {
+    let Some(mut stage) = Stage::new().await else { return };
+    stage.manager.with(|script| script.jobs.insert("mysql.service".into(), "dependency"));
+    let reason = "systemd start job for mysql.service failed with result 'dependency'";
+    assert_eq!(ended(&stage.run("mysql", "start").await), (1, ExecutionStatus::Error, Some(reason)));
+}
+
+#[tokio::test]
+async fn a_manager_that_executes_itself_anew_fails_no_job() {
+    let Some(mut stage) = Stage::new().await else { return };
+    stage.manager.with(|script| script.jobs.insert("db.service".into(), "lost"));
+    stage.fails("StartUnit", "db.service", "DBus.Error.ServiceUnknown", "");
+    let manager = stage.manager.clone();
+    tokio::spawn(async move {
+        while !manager.calls().iter().any(|call| call.starts_with("StartUnit")) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        manager.with(|script| script.errors.clear());
+    });
+    assert_eq!(ended(&stage.run("db", "start").await), (0, ExecutionStatus::Done, None));
+}
+
+#[tokio::test]
+async fn a_unit_with_a_queued_job_or_an_unknown_state_is_not_stopped() {
+    let Some(mut stage) = Stage::new().await else { return };
+    stage.manager.with(|script| script.jobs.insert("db.service".into(), "never"));
+    assert_eq!(stage.local.run(operation("db", "monitor").timeout_ms(1000)).await.rc.0, 1);
+    stage.fails("Get", "web.service", "DBus.Error.NoReply", "Remote peer disconnected");
+    assert_eq!(stage.local.run(operation("web", "stop").timeout_ms(500)).await.rc.0, 1);
+}
+
+#[tokio::test]
 async fn a_job_that_never_ends_is_given_up() {
     let Some(mut stage) = Stage::new().await else { return };
     stage.manager.with(|script| script.jobs.insert("slow.service".into(), "never"));
@@ -366,7 +403,7 @@ async fn monitors_by_state() {
         let report = stage.run("db", "monitor").await;
         assert_eq!(ended(&report), expected, "{state:?}");
     }
-    assert_eq!(stage.manager.calls()[1..3], ["LoadUnit(db.service)", "ActiveState(db.service)"]);
+    assert_eq!(stage.manager.calls()[1..4], ["LoadUnit(db.service)", "Job(db.service)", "ActiveState(db.service)"]);
     // Between two states a probe looks again, and reports once.
     stage.states("db.service", &["activating", "activating", "active"]);
     let report = stage.run("db", "monitor").await;

@@ -8,8 +8,11 @@ use zbus::{Connection, DBusError, MatchRule, Message, MessageStream, OwnedObject
 const SYSTEMD: &str = "org.freedesktop.systemd1";
 const MANAGER_PATH: &str = "/org/freedesktop/systemd1";
 const MANAGER: &str = "org.freedesktop.systemd1.Manager";
-/// How many ended jobs of one unit are remembered while the number of the newest is not known.
-const KEPT: usize = 16;
+/// How many ended jobs are remembered while the number of the awaited one is not known.
+const KEPT: usize = 256;
+/// How often to check that an awaited job still exists.
+const POLL: Duration = Duration::from_secs(1);
+const SERVICE: &str = "org.freedesktop.systemd1.Service";
 const UNIT: &str = "org.freedesktop.systemd1.Unit";
 
 /// Why a call has failed.
@@ -19,6 +22,8 @@ pub(super) enum BusError {
     Call(zbus::Error),
     /// There was no answer in time.
     Silent,
+    /// The connection has ended.
+    Closed,
 }
 
 impl BusError {
@@ -32,6 +37,29 @@ impl BusError {
             }
             _ => (String::new(), String::new()),
         }
+    }
+
+    /// Whether the error's D-Bus name ends in one of these.
+    pub(super) fn is_any(&self, names: &[&str]) -> bool {
+        self.name_and_text().0.rsplit('.').next().is_some_and(|name| names.contains(&name))
+    }
+
+    /// Whether the manager has left the bus, as it does during `systemctl daemon-reexec`.
+    pub(super) fn is_manager_away(&self) -> bool {
+        self.is_any(&["NoReply", "ServiceUnknown", "NameHasNoOwner", "TimedOut", "ChildExited"])
+    }
+
+    /// Whether the manager or the bus may be restarting.
+    pub(super) fn is_transient(&self) -> bool {
+        matches!(self, Self::Closed | Self::Call(zbus::Error::InputOutput(_))) || self.is_manager_away()
+    }
+}
+
+/// `None` if the manager has answered with an error.
+pub(super) fn unless_refused<T>(result: Result<T, BusError>) -> Result<Option<T>, BusError> {
+    match result {
+        Err(error @ BusError::Call(_)) if !error.is_transient() => Ok(None),
+        result => result.map(Some),
     }
 }
 
@@ -85,21 +113,53 @@ impl Bus {
         Ok(self.manager("LoadUnit", &(unit,)).await?.body().deserialize()?)
     }
 
-    async fn value(&self, unit: &OwnedObjectPath, name: &str) -> Result<OwnedVariant, BusError> {
+    /// The object of a unit that the manager has in memory.
+    pub(super) async fn loaded(&self, unit: &str) -> Result<OwnedObjectPath, BusError> {
+        Ok(self.manager("GetUnit", &(unit,)).await?.body().deserialize()?)
+    }
+
+    async fn value(&self, unit: &OwnedObjectPath, interface: &str, name: &str) -> Result<OwnedVariant, BusError> {
         let properties = Some("org.freedesktop.DBus.Properties");
-        let wanted = (UNIT, name);
+        let wanted = (interface, name);
         let call = self.connection.call_method(Some(SYSTEMD), unit, properties, "Get", &wanted);
         Ok(within(self.limit, call).await?.body().deserialize()?)
     }
 
     /// A unit's property; empty if it is no text.
     pub(super) async fn property(&self, unit: &OwnedObjectPath, name: &str) -> Result<String, BusError> {
-        Ok(String::try_from(self.value(unit, name).await?).unwrap_or_default())
+        Ok(String::try_from(self.value(unit, UNIT, name).await?).unwrap_or_default())
+    }
+
+    /// A unit's property that lists other units.
+    pub(super) async fn names(&self, unit: &OwnedObjectPath, name: &str) -> Result<Vec<String>, BusError> {
+        Ok(Vec::try_from(self.value(unit, UNIT, name).await?).unwrap_or_default())
+    }
+
+    /// Whether a job of the unit is queued or running.
+    pub(super) async fn has_job(&self, unit: &OwnedObjectPath) -> Result<bool, BusError> {
+        let job = <(u32, OwnedObjectPath)>::try_from(self.value(unit, UNIT, "Job").await?);
+        Ok(job.is_ok_and(|(number, _)| number != 0))
+    }
+
+    /// Whether the manager has given up stopping a service whose processes still run: it may not kill them, or cannot.
+    pub(super) async fn has_survivors(&self, unit: &str, path: &OwnedObjectPath) -> Result<bool, BusError> {
+        let text = |value| String::try_from(value).unwrap_or_default();
+        if !unit.ends_with(".service") || text(self.value(path, SERVICE, "Result").await?) != "timeout" {
+            return Ok(false);
+        }
+        // Then the main process was killed, and the others are meant to stay (systemd.kill(5)).
+        if text(self.value(path, SERVICE, "KillMode").await?) == "process"
+            && bool::try_from(self.value(path, SERVICE, "SendSIGKILL").await?) == Ok(true)
+        {
+            return Ok(false);
+        }
+        let answer = self.manager("GetUnitProcesses", &(unit,)).await?;
+        Ok(!answer.body().deserialize::<Vec<(String, u32, String)>>()?.is_empty())
     }
 
     /// Whether a unit's property is false.
     pub(super) async fn denies(&self, unit: &OwnedObjectPath, name: &str) -> bool {
-        self.value(unit, name).await.is_ok_and(|value| bool::try_from(value) == Ok(false))
+        self.value(unit, UNIT, name).await.is_ok_and(|value| bool::try_from(value) == Ok(false))
     }
 
     /// `StartUnit`, `StopUnit` or `RestartUnit`: the object of the job.
@@ -107,13 +167,9 @@ impl Bus {
         Ok(self.manager(method, &(unit, "replace")).await?.body().deserialize()?)
     }
 
-    /// Tells the manager to read its files again. The bus keeps the order of messages, so there is no need to wait for the answer.
-    pub(super) async fn reload(&self) {
-        let message = Message::method_call(MANAGER_PATH, "Reload").destination(SYSTEMD).interface(MANAGER).build(&());
-        if let Ok(message) = message {
-            // If the bus is gone, the next call reports it.
-            let _ = within(self.limit, self.connection.send(&message)).await;
-        }
+    /// Has the manager read its files again. It may refuse that (`ReloadLimitBurst=`), which fails no operation.
+    pub(super) async fn reload(&self) -> Result<(), BusError> {
+        unless_refused(self.manager("Reload", &()).await).map(drop)
     }
 
     /// The base names of all unit files.
@@ -138,21 +194,25 @@ impl Jobs {
         Ok(Self(within(bus.limit, MessageStream::for_match_rule(rule, &bus.connection, None)).await?))
     }
 
-    /// Starts a job of a unit and waits for its result.
+    /// Starts a job of a unit and waits for its result. `None` if it has ended without a signal, as it may while the
+    /// manager executes itself anew.
     ///
-    /// Signals are read from the first moment on: as soon as some dozens of them are waiting, the connection delivers nothing more, not even answers to
-    /// calls, and at boot that many jobs end at once. The jobs of other units are skipped.
+    /// Only its path identifies a job: the signal has the unit's primary name, even if the job was started by an alias
+    /// (org.freedesktop.systemd1(5)). Signals are read all the time: as soon as some dozens of them are waiting, the
+    /// connection delivers nothing more, not even answers to calls, and at boot that many jobs end at once.
     pub(super) async fn result_of(
         mut self,
-        unit: &str,
+        bus: &Bus,
+        unit: &OwnedObjectPath,
         start: impl Future<Output = Result<OwnedObjectPath, BusError>>,
-    ) -> Result<String, BusError> {
+    ) -> Result<Option<String>, BusError> {
         tokio::pin!(start);
         let mut ended = VecDeque::new();
         let job = loop {
             tokio::select! {
+                biased;
                 job = &mut start => break job?,
-                end = self.next_of(unit) => {
+                end = self.next() => {
                     // The signal of the job's end may be read before the answer that names the job.
                     ended.truncate(KEPT - 1);
                     ended.push_front(end?);
@@ -160,24 +220,35 @@ impl Jobs {
             }
         };
         if let Some((_, result)) = ended.into_iter().find(|(path, _)| *path == job) {
-            return Ok(result);
+            return Ok(Some(result));
         }
+        let mut idle = std::pin::pin!(until_idle(bus, unit));
         loop {
-            let (path, result) = self.next_of(unit).await?;
+            let (path, result) = tokio::select! {
+                biased;
+                end = self.next() => end?,
+                () = &mut idle => return Ok(None),
+            };
             if path == job {
-                return Ok(result);
+                return Ok(Some(result));
             }
         }
     }
 
-    /// The next job of a unit that ends, and its result.
-    async fn next_of(&mut self, unit: &str) -> Result<(OwnedObjectPath, String), BusError> {
-        while let Some(signal) = self.0.next().await {
-            let (_, path, of, result): (u32, OwnedObjectPath, String, String) = signal?.body().deserialize()?;
-            if of == unit {
-                return Ok((path, result));
-            }
+    /// The next job that ends, and its result.
+    async fn next(&mut self) -> Result<(OwnedObjectPath, String), BusError> {
+        let signal = self.0.next().await.ok_or(BusError::Closed)??;
+        let (_, path, _, result): (u32, OwnedObjectPath, String, String) = signal.body().deserialize()?;
+        Ok((path, result))
+    }
+}
+
+/// Waits until the manager says that a unit has no job.
+async fn until_idle(bus: &Bus, unit: &OwnedObjectPath) {
+    loop {
+        tokio::time::sleep(POLL).await;
+        if matches!(bus.has_job(unit).await, Ok(false)) {
+            return;
         }
-        Err(zbus::Error::Failure("the bus went away".to_owned()).into())
     }
 }

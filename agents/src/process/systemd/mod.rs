@@ -1,6 +1,7 @@
 //! Units, over the service manager's D-Bus interface [RA-5.2].
 
 mod bus;
+mod ordering;
 mod overrides;
 
 use super::listing::unit_names;
@@ -10,12 +11,15 @@ use bus::{Bus, BusError, Jobs};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 use zbus::{Connection, OwnedObjectPath, connection};
 
 /// How long after an operation's timeout its job is given up [RA-5.3].
 const GRACE: Duration = Duration::from_secs(5);
 /// The longest time between two looks at a unit's state.
 const PAUSE: Duration = Duration::from_secs(1);
+/// The time between two attempts to reach a manager that has left the bus.
+const RETRY: Duration = Duration::from_millis(200);
 /// This directory exists if systemd manages the machine.
 const RUNS_HERE: &str = "/run/systemd/system";
 /// For questions that belong to no operation.
@@ -46,10 +50,35 @@ impl Units {
             return Exit::missing(call.agent.type_name.as_str());
         }
         let limit = (call.timeout_ms > 0).then(|| Duration::from_millis(call.timeout_ms));
-        Exit::Answered(match self.connect(limit).await {
-            Err(_) => Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Error, "No DBus connection"),
-            Ok(bus) => self.act(&bus, call).await,
-        })
+        // One limit for all calls, so that no job is started after the operation was given up.
+        let work = async { Ok::<_, BusError>(self.act_with_retries(call, limit).await) };
+        Exit::Answered(bus::within(limit.map(|limit| limit.saturating_add(GRACE)), work).await.unwrap_or_else(|_| {
+            let (action, name) = (&call.action, &call.agent.type_name);
+            let reason = format!("{action} action for systemd unit {name} did not complete in time");
+            Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Timeout, reason)
+        }))
+    }
+
+    /// Repeats an action while the manager is away. A second job for a unit is merged with the first.
+    async fn act_with_retries(&self, call: &Call, limit: Option<Duration>) -> Answer {
+        let (began, mut was_connected) = (Instant::now(), false);
+        loop {
+            let result = match self.connect(limit).await {
+                Ok(bus) => self.act(&bus, call).await,
+                Err(_) if was_connected => Err(BusError::Closed),
+                Err(error) if error.is_manager_away() => Err(error),
+                Err(_) => return Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Error, "No DBus connection"),
+            };
+            was_connected = true;
+            match result {
+                Ok(answer) => return answer,
+                Err(error) if error.is_transient() && is_monitor(call) => return pending(),
+                Err(error) if error.is_transient() && began.elapsed() < limit.unwrap_or(LOOK_UP) => {
+                    tokio::time::sleep(RETRY).await;
+                }
+                Err(error) => return of_error(call, &error),
+            }
+        }
     }
 
     /// Whether the service manager knows a unit of this name, even a masked one; `false` without a bus.
@@ -57,9 +86,18 @@ impl Units {
         if !self.is_here() {
             return false;
         }
-        let Ok(bus) = self.connect(Some(LOOK_UP)).await else { return false };
-        let Ok(path) = bus.load(&unit_name(name, true)).await else { return false };
-        bus.property(&path, "LoadState").await.is_ok_and(|state| state == "loaded" || state == "masked")
+        let began = Instant::now();
+        loop {
+            match self.load_state(name).await {
+                Err(error) if error.is_manager_away() && began.elapsed() < LOOK_UP => tokio::time::sleep(RETRY).await,
+                state => return state.is_ok_and(|state| state == "loaded" || state == "masked"),
+            }
+        }
+    }
+
+    async fn load_state(&self, name: &str) -> Result<String, BusError> {
+        let bus = self.connect(Some(LOOK_UP)).await?;
+        bus.property(&bus.load(&unit_name(name, true)).await?, "LoadState").await
     }
 
     /// The names of all unit files that can be resources, in the order of [`super::Listing`]; none without a bus.
@@ -86,72 +124,68 @@ impl Units {
         Ok(bus)
     }
 
-    async fn act(&self, bus: &Bus, call: &Call) -> Answer {
+    async fn act(&self, bus: &Bus, call: &Call) -> Result<Answer, BusError> {
         let (action, name) = (call.action.as_str(), call.agent.type_name.as_str());
         if !matches!(action, "start" | "stop" | "restart" | "monitor" | "status") {
             let reason = format!("Action {action} not implemented for systemd resources");
-            return Answer::failed(ExitStatus::UNIMPLEMENTED, ExecutionStatus::Error, reason);
+            return Ok(Answer::failed(ExitStatus::UNIMPLEMENTED, ExecutionStatus::Error, reason));
         }
         let unit = unit_name(name, false);
         let path = match bus.load(&unit).await {
             Ok(path) => path,
-            Err(error) => {
-                let answer = of_error(action, name, &error);
-                if answer.status == ExecutionStatus::Pending {
-                    return answer;
-                }
-                // Whatever is wrong with the unit, an operation without one ends like this.
+            Err(error) if error.is_transient() => return Err(error),
+            // No unit can have this name, such as a template without an instance. So none runs.
+            Err(error) if error.is_any(&["InvalidArgs", "InvalidName"]) => return Ok(of_unknown_unit(call)),
+            Err(_) => {
                 let reason = format!("No DBus object found for systemd unit {name}");
-                return Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Error, reason);
+                return Ok(Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Error, reason));
             }
         };
-        let result = match action {
-            "monitor" | "status" => bus.property(&path, "ActiveState").await.map(|state| of_state(name, &state)),
+        match action {
+            "start" => {
+                let before = ordering::successors(bus, &path).await?;
+                if let Err(error) = overrides::write(&self.overrides, &unit, &before) {
+                    return Ok(overrides::failure(name, &error));
+                }
+                bus.reload().await?;
+                job(bus, action, "StartUnit", &unit, &path).await
+            }
+            "stop" => self.stop(bus, &unit, &path).await,
             "restart" => bus.job("RestartUnit", &unit).await.map(|_| Answer::done(ExitStatus::OK)),
-            "start" => match overrides::write(&self.overrides, &unit) {
-                Ok(()) => {
-                    bus.reload().await;
-                    self.job(bus, call, "StartUnit", &unit, &path).await
-                }
-                Err(error) => Ok(overrides::failure(name, &error)),
-            },
-            _ => {
-                if overrides::remove(&self.overrides, &unit) {
-                    bus.reload().await;
-                }
-                self.job(bus, call, "StopUnit", &unit, &path).await
-            }
-        };
-        result.unwrap_or_else(|error| of_error(action, name, &error))
+            _ if call.interval_ms == 0 => probe(bus, name, &path).await,
+            _ => Ok(of_state(name, &bus.property(&path, "ActiveState").await?)),
+        }
     }
 
-    /// Starts a job, waits for its end, and looks at the unit's state.
-    async fn job(
-        &self,
-        bus: &Bus,
-        call: &Call,
-        method: &str,
-        unit: &str,
-        path: &OwnedObjectPath,
-    ) -> Result<Answer, BusError> {
-        let action = call.action.as_str();
-        let limit = (call.timeout_ms > 0).then(|| Duration::from_millis(call.timeout_ms).saturating_add(GRACE));
-        let work = async {
-            let jobs = Jobs::listen(bus).await?;
-            match jobs.result_of(unit, bus.job(method, unit)).await?.as_str() {
-                "done" => settled(bus, action, unit, path).await,
-                result => Ok(of_job(action, unit, result)),
-            }
-        };
-        // A call without an answer is a different error from a job that does not end.
-        match bus::within(limit, async { Ok::<_, BusError>(work.await) }).await {
-            Err(_) => {
-                let name = &call.agent.type_name;
-                let reason = format!("{action} action for systemd unit {name} did not complete in time");
-                Ok(Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Timeout, reason))
-            }
-            Ok(ended) => ended,
+    async fn stop(&self, bus: &Bus, unit: &str, path: &OwnedObjectPath) -> Result<Answer, BusError> {
+        // First, because at shutdown the override makes the job wait for the end of this very process.
+        if overrides::remove(&self.overrides, unit) {
+            bus.reload().await?;
         }
+        match job(bus, "stop", "StopUnit", unit, path).await {
+            // `RefuseManualStop=` also holds for a unit that does not run.
+            Err(error) if error.is_any(&["OnlyByDependency"]) => match probe(bus, unit, path).await? {
+                answer if answer.rc == ExitStatus::NOT_RUNNING => Ok(Answer::done(ExitStatus::OK)),
+                _ => Err(error),
+            },
+            result => result,
+        }
+    }
+}
+
+/// A unit whose start waits for another unit is still inactive. It must not count as stopped, or it would run twice.
+async fn probe(bus: &Bus, name: &str, path: &OwnedObjectPath) -> Result<Answer, BusError> {
+    // In this order, a job that ends between the two calls shows in the state.
+    let has_job = bus.has_job(path).await?;
+    let answer = of_state(name, &bus.property(path, "ActiveState").await?);
+    Ok(if has_job && answer.rc == ExitStatus::NOT_RUNNING { pending() } else { answer })
+}
+
+/// Starts a job, waits for its end, and looks at the unit's state.
+async fn job(bus: &Bus, action: &str, method: &str, unit: &str, path: &OwnedObjectPath) -> Result<Answer, BusError> {
+    match Jobs::listen(bus).await?.result_of(bus, path, bus.job(method, unit)).await?.as_deref() {
+        Some("done") | None => settled(bus, action, unit, path).await,
+        Some(result) => Ok(of_job(action, unit, result)),
     }
 }
 
@@ -163,10 +197,16 @@ async fn settled(bus: &Bus, action: &str, unit: &str, path: &OwnedObjectPath) ->
         let state = match bus.property(path, "ActiveState").await {
             Ok(state) => state,
             // A unit that has stopped may be forgotten at once.
-            Err(BusError::Call(_)) if action == "stop" => return Ok(Answer::done(ExitStatus::OK)),
+            Err(error) if action == "stop" && error.is_any(&["UnknownObject"]) => {
+                return Ok(Answer::done(ExitStatus::OK));
+            }
             Err(error) => return Err(error),
         };
-        let (is_up, is_changing) = (is_active(&state), matches!(state.as_str(), "activating" | "deactivating"));
+        let is_up = is_active(&state);
+        let is_changing = match state.as_str() {
+            "failed" if action == "stop" => bus.has_survivors(unit, path).await?,
+            state => matches!(state, "activating" | "deactivating"),
+        };
         if !is_changing && is_up == (action == "start") {
             return Ok(Answer::done(ExitStatus::OK));
         }
@@ -181,6 +221,10 @@ async fn settled(bus: &Bus, action: &str, unit: &str, path: &OwnedObjectPath) ->
         tokio::time::sleep(pause).await;
         pause = PAUSE.min(pause * 2);
     }
+}
+
+fn is_monitor(call: &Call) -> bool {
+    matches!(call.action.as_str(), "monitor" | "status")
 }
 
 fn pending() -> Answer {
@@ -218,21 +262,24 @@ fn of_job(action: &str, unit: &str, result: &str) -> Answer {
     }
 }
 
-/// The result of a call that failed: an unknown unit counts as stopped, but cannot be started.
-fn of_error(action: &str, name: &str, error: &BusError) -> Answer {
-    let (error, text) = error.name_and_text();
-    let unknown = ["InvalidName", "LoadFailed", "NoSuchUnit"].iter().any(|end| error.ends_with(end));
-    if unknown && action == "stop" {
+/// An unknown unit counts as stopped, but cannot be started.
+fn of_unknown_unit(call: &Call) -> Answer {
+    if call.action == "stop" {
         return Answer::done(ExitStatus::OK);
     }
-    if unknown {
-        let reason = format!("systemd unit {name} not found");
-        return Answer::failed(ExitStatus::INSTALLED, ExecutionStatus::NotInstalled, reason);
+    let reason = format!("systemd unit {} not found", call.agent.type_name);
+    Answer::failed(ExitStatus::INSTALLED, ExecutionStatus::NotInstalled, reason)
+}
+
+/// The result of a call that failed.
+fn of_error(call: &Call, error: &BusError) -> Answer {
+    if error.is_any(&["InvalidName", "LoadFailed", "NoSuchUnit"]) {
+        return of_unknown_unit(call);
     }
-    let monitor = matches!(action, "monitor" | "status");
-    if monitor && error == "org.freedesktop.DBus.Error.NoReply" && text.contains("disconnected") {
-        // The manager is restarting itself; it will answer the next time.
-        return pending();
-    }
-    Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Error, "Unable to invoke systemd DBus method")
+    let reason = match error.name_and_text() {
+        // Such as "Unit db.service is masked."
+        (name, text) if name.starts_with("org.freedesktop.systemd1.") && !text.is_empty() => text,
+        _ => "Unable to invoke systemd DBus method".to_owned(),
+    };
+    Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Error, reason)
 }
