@@ -2,7 +2,7 @@
 
 use super::apart::apart;
 use super::capture::Kept;
-use super::{Life, Living, Places, born, lock};
+use super::{Life, Living, Places, born, descriptors, lock};
 use crate::executor::KillScope;
 use crate::standard::call::{OsError, OsErrorKind};
 use crate::standard::invocation::Invocation;
@@ -36,15 +36,35 @@ pub(super) async fn run(
     processes: Option<&super::Processes>,
 ) -> Exit {
     let it = Arc::new(it);
-    let mut child = loop {
-        match begin(call, program, &it, places).await {
-            Err(exit) => return exit,
-            Ok(Ok(child)) => break child,
-            Ok(Err(error)) if may_retry(&error, living, call.run) => tokio::time::sleep(PAUSE).await,
-            Ok(Err(error)) => return not_started(call, program, &it, &error),
+    let exit = loop {
+        let error = match begin(call, program, &it, places).await {
+            Err(exit) => break exit,
+            Ok(Err(error)) => error,
+            Ok(Ok(child)) => {
+                let exit = wait(child, call, program, &it, living, processes).await;
+                let Some(error) = descriptors::exec_error(program, &exit) else { break exit };
+                error
+            }
+        };
+        if !may_retry(&error, living, call.run) {
+            break not_started(call, program, &it, &error);
         }
+        tokio::time::sleep(PAUSE).await;
     };
-    // The entry is removed as soon as this task has reaped the process, so a kill hits this run's own group.
+    lock(living).remove(&call.run);
+    exit
+}
+
+/// Gives a process its input, and collects its output and exit status.
+async fn wait(
+    mut child: Child,
+    call: &Call,
+    program: &Path,
+    it: &Invocation,
+    living: &Living,
+    processes: Option<&super::Processes>,
+) -> Exit {
+    // The process id is forgotten as soon as this task has reaped the process, so a kill hits this run's own group.
     if let Some(pid) = child.id().and_then(|pid| i32::try_from(pid).ok()) {
         born(living, call.run, pid);
         // An error means that the driver is gone.
@@ -60,7 +80,7 @@ pub(super) async fn run(
     let out = child.stdout.take().map(|pipe| tokio::spawn(stdout.clone().fill(pipe)));
     let err = child.stderr.take().map(|pipe| tokio::spawn(stderr.clone().fill(pipe)));
     let status = child.wait().await;
-    lock(living).remove(&call.run);
+    lock(living).insert(call.run, Life::Coming);
     for mut task in [out, err].into_iter().flatten() {
         if tokio::time::timeout(TRAIL, &mut task).await.is_err() {
             task.abort();
@@ -132,7 +152,7 @@ fn start(program: &Path, it: &Invocation, places: &Places, user: Option<&User>) 
         }
         command
     };
-    match prepare(Command::new(program)).spawn() {
+    match prepare(descriptors::command(program)).spawn() {
         // A text without an interpreter line is for /bin/sh, as the C library has it.
         Err(error) if error.raw_os_error() == Some(ENOEXEC) => {
             let mut command = Command::new("/bin/sh");

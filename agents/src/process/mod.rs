@@ -20,6 +20,7 @@
 mod apart;
 mod capture;
 mod child;
+pub mod descriptors;
 mod inherited;
 mod listing;
 mod local;

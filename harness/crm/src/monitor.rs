@@ -332,7 +332,7 @@ fn behind(words: &[String], pid_file: Option<&str>) -> ExitCode {
     if !words.iter().any(|word| word.starts_with("-i") || word.starts_with("--interval")) {
         words.push("--interval=5s".to_owned());
     }
-    let started = std::env::current_exe().and_then(|program| {
+    let started = harness_tool::program::path().and_then(|program| {
         let mut child = Command::new(program);
         child.arg0("crm_mon").args(words).process_group(0);
         child.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()

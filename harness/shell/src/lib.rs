@@ -38,6 +38,8 @@ pub mod shadow;
 pub mod signals;
 #[doc(hidden)]
 pub mod source;
+#[doc(hidden)]
+pub mod startup;
 pub mod state;
 #[doc(hidden)]
 pub mod texts;

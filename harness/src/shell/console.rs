@@ -3,6 +3,7 @@
 use clap::Parser;
 use harness_console::Console;
 use harness_shell::signals;
+use harness_shell::startup::Cause;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -84,7 +85,7 @@ pub(super) fn console(args: &[String]) -> ExitCode {
             let taken = error.kind() == std::io::ErrorKind::AddrInUse;
             let advice = if taken { "; --listen 127.0.0.1:0 takes a free port" } else { "" };
             eprintln!("console: {error}{advice}");
-            ExitCode::FAILURE
+            Cause::of_io(&error).exit()
         }
     }
 }

@@ -8,6 +8,7 @@
 pub mod file;
 pub mod options;
 pub mod packing;
+pub mod program;
 pub mod reading;
 
 use std::io::Write;

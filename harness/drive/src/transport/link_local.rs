@@ -5,6 +5,7 @@ use super::addresses;
 use crate::ring::RingError;
 use nix::net::if_::if_nametoindex;
 use sorted_runs::SortedMap;
+use std::io;
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 use totem_core::config::{Config, Link};
 
@@ -30,14 +31,18 @@ impl Zones {
                 return Ok((number, zone.to_owned()));
             }
             let mut holders = addresses().into_iter().filter(|(_, own)| own.address == bind);
-            let how_many = match (holders.next(), holders.next()) {
-                (Some((name, _)), None) => return Ok((number, name)),
-                (None, _) => "no",
-                _ => "more than one",
+            let text = |how_many| {
+                format!(
+                    "{bind} is a link-local address, and {how_many} interface of this machine has it: \
+                     write ring{number}_addr: {bind}%INTERFACE"
+                )
             };
-            Err(RingError::Config(format!(
-                "{bind} is a link-local address, and {how_many} interface of this machine has it: write ring{number}_addr: {bind}%INTERFACE"
-            )))
+            match (holders.next(), holders.next()) {
+                (Some((name, _)), None) => Ok((number, name)),
+                // The interface may still come up.
+                (None, _) => Err(RingError::Sockets(io::Error::new(io::ErrorKind::AddrNotAvailable, text("no")))),
+                _ => Err(RingError::Config(text("more than one"))),
+            }
         };
         local.map(zone).collect::<Result<_, _>>().map(Zones)
     }

@@ -273,7 +273,7 @@ impl Members {
     }
 
     fn metronome(mut self, size: usize, seconds: u64) -> Result<Option<Figures>, Box<dyn Error>> {
-        let program = std::env::current_exe()?;
+        let program = harness_tool::program::path()?;
         let base = format!(
             "exec {} bench ring --member {} --nodes {} --sizes {size} --seconds {seconds}",
             program.display(),

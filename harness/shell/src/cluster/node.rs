@@ -6,7 +6,8 @@ use super::tools;
 use crate::ring::conf;
 use crate::ring::logbook::{Logbook, Terminal};
 use crate::signals;
-use agents::process::Places;
+use crate::startup::Cause;
+use agents::process::{Places, descriptors};
 use clap::{Parser, ValueEnum};
 use harness_drive::control::socket_path;
 use harness_drive::desk::Desk;
@@ -18,7 +19,7 @@ use harness_drive::node::{
 };
 use harness_drive::notify::Manager;
 use harness_drive::priority;
-use harness_drive::remote::Key;
+use harness_drive::remote::{Key, KeyError};
 use harness_drive::ring::RingError;
 use harness_drive::transport::{Transport, random};
 use harness_node::timeline::{Kind, Line};
@@ -40,6 +41,8 @@ use totem_core::quorum::Level;
 const STATE: &str = "/var/lib/metronome";
 /// The folder of the journal in the state directory.
 const JOURNAL: &str = "journal";
+/// The limit on open files. A node may be connected to 1,000 remote hosts, beside its agents and local programs.
+const DESCRIPTORS: u64 = 16_384;
 
 /// Run a node of a high-availability cluster on this machine: ring, quorum, configuration, scheduler, resource agents and
 /// fencing in one process. If it finds Pacemaker in its ring, it joins that cluster as one of its nodes.
@@ -142,6 +145,7 @@ pub fn node(args: &[String]) -> ExitCode {
         Ok(arguments) => arguments,
         Err(code) => return code,
     };
+    descriptors::raise(DESCRIPTORS);
     if arguments.guard == Some(Role::Guardian) {
         return match stand_guard(&arguments) {
             Ok(()) => ExitCode::SUCCESS,
@@ -169,12 +173,24 @@ pub fn node(args: &[String]) -> ExitCode {
         }
         Err(error) => {
             eprintln!("node: {error}");
-            ExitCode::FAILURE
+            cause(&error).exit()
         }
     }
 }
 
 pub(super) type Problem = Box<dyn std::error::Error>;
+
+/// Why a node or a remote host cannot start. What is not known to be permanent is tried again.
+pub(super) fn cause(error: &Problem) -> Cause {
+    let permanent = error.is::<KeyError>()
+        || matches!(error.downcast_ref(), Some(RingError::Config(_)))
+        || matches!(error.downcast_ref(), Some(DiskError::Newer { .. } | DiskError::Unnumbered(_)));
+    match error.downcast_ref::<conf::Refused>() {
+        Some(refused) => refused.cause,
+        None if permanent => Cause::Configuration,
+        None => Cause::Transient,
+    }
+}
 
 /// Runs the node. The outer error is about starting it, and the inner result says how it ended.
 fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
@@ -431,6 +447,7 @@ fn other_role(role: &str, connection: UnixStream) -> tokio::process::Command {
     if let Some(place) = arguments.iter().position(|argument| argument == "--guard") {
         arguments.truncate(place);
     }
+    command.envs(descriptors::variable());
     command.args(arguments).args(["--guard", role]).stdin(Stdio::from(OwnedFd::from(connection)));
     command
 }

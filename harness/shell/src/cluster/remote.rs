@@ -1,6 +1,6 @@
 //! `metronome remote`: a host that runs agents for a cluster without being a member of it.
 
-use super::node::{Problem, StartState, listener, log};
+use super::node::{Problem, StartState, cause, listener, log};
 use super::tools;
 use crate::signals;
 use agents::process::Places;
@@ -55,7 +55,7 @@ pub fn remote(args: &[String]) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("remote: {error}");
-            ExitCode::FAILURE
+            cause(&error).exit()
         }
     }
 }

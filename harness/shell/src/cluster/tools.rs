@@ -42,7 +42,7 @@ pub const TOOLS: &[&str] = &[
 /// Fills `directory` with links to this program, and sets the agents' environment: their shell library finds tools by `HA_SBIN_DIR` [RA-10.2], others
 /// by `PATH`, and the tools find the node by `METRONOME_SOCKET`.
 pub(super) fn offer(places: &mut Places, directory: &Path, socket: &Path) -> io::Result<()> {
-    let program = std::env::current_exe()?;
+    let program = harness_tool::program::path()?;
     std::fs::create_dir_all(directory)?;
     for name in TOOLS {
         let link = directory.join(name);

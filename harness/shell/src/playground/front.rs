@@ -88,7 +88,7 @@ pub(super) fn run(seconds: Option<u64>, open: OpenConsole) -> Result<ExitCode, S
 }
 
 fn launch(place: &Place) -> io::Result<Child> {
-    let mut command = Command::new(std::env::current_exe()?);
+    let mut command = Command::new(harness_tool::program::path()?);
     command.args(["playground", "--at"]).arg(place.path()).args(["--as", "site"]);
     command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()
 }
@@ -287,7 +287,7 @@ fn status(place: &Place) -> Result<ExitCode, String> {
 
 /// Runs a part of this program, or a shell, as if on that machine.
 fn tool(place: &Place, machine: &words::Machine, words: &[&str]) -> Result<ExitCode, String> {
-    let program = std::env::current_exe().map_err(|error| error.to_string())?;
+    let program = harness_tool::program::path().map_err(|error| error.to_string())?;
     let mut command = match words {
         [] => Command::new(std::env::var_os("SHELL").unwrap_or_else(|| "/bin/sh".into())),
         _ => Command::new(program),

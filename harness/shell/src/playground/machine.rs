@@ -21,7 +21,7 @@ pub(super) fn boot(place: &Place, name: &str) -> io::Result<()> {
     fs::create_dir_all(place.run(name))?;
     let log = File::options().create(true).append(true).open(folder.join("node.log"))?;
     let kept = std::env::vars_os().filter(|(name, _)| name == "PATH" || name == "TZ" || name == "TZDIR");
-    let mut node = Command::new(std::env::current_exe()?);
+    let mut node = Command::new(harness_tool::program::path()?);
     node.env_clear().envs(kept.collect::<Vec<_>>());
     node.args(["node", "--name", name, "--config"]).arg(folder.join("corosync.conf"));
     node.arg("--state-dir").arg(folder.join("state")).arg("--socket").arg(place.socket(name));

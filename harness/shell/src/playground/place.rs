@@ -132,7 +132,7 @@ impl Place {
         let plan = Plan::find()?;
         fs::write(self.0.join("plan"), serde_json::to_vec(&plan)?)?;
         fs::create_dir(self.0.join("disk"))?;
-        let program = std::env::current_exe()?;
+        let program = harness_tool::program::path()?;
         let script = |path: PathBuf, text: &str| {
             let text = text.replace("@PROGRAM@", &quoted(&program)).replace("@PLACE@", &quoted(&self.0));
             fs::write(&path, text)?;

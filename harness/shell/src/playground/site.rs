@@ -112,7 +112,7 @@ impl Site {
 
     fn power_on(&self, machine: usize, switch: &mut Switch) -> io::Result<()> {
         let name = MACHINES[machine];
-        let mut command = Command::new(std::env::current_exe()?);
+        let mut command = Command::new(harness_tool::program::path()?);
         command.args(["playground", "--at"]).arg(self.place.path()).args(["--as", "machine", name]);
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
         let _power = process.stdin.take().expect("it was asked for");

@@ -1,5 +1,6 @@
 //! Reads `corosync.conf` of this machine, with the folder `uidgid.d` next to it, and looks up accounts and host names.
 
+use crate::startup::Cause;
 use harness_drive::names::{resolve, with_accounts};
 use harness_drive::node::{ConfFile, Reader, Rereading};
 use harness_drive::transport::{self, host, host_called};
@@ -8,7 +9,9 @@ use sorted_runs::{Arrange, SortedMap};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use totem_core::config::{Accounts, Config, DeviceSettings, Error, Host, Mode, Parsed, Problem, Remark, parse};
+use totem_core::config::{
+    Accounts, Config, DeviceSettings, Error, Host, Mode, ParseErrorKind, Parsed, Problem, Remark, parse,
+};
 use totem_core::quorum::{Options, Roster};
 
 /// A file that cannot be used.
@@ -19,6 +22,13 @@ pub(crate) struct Refused {
     pub(crate) text: String,
     /// The exit status that it ends with [QG-14.2].
     pub(crate) status: u8,
+    pub(crate) cause: Cause,
+}
+
+impl Refused {
+    pub(crate) fn new(text: String, status: u8) -> Refused {
+        Refused { text, status, cause: Cause::Configuration }
+    }
 }
 
 /// A configuration that can be run.
@@ -44,7 +54,7 @@ pub(crate) fn read(path: &Path, name: Option<&str>) -> Result<Conf, Refused> {
 
 fn check(path: &Path, parsed: Parsed, bytes: Vec<u8>, host: &Host) -> Result<Conf, Refused> {
     let config = resolve(parsed.clone(), Mode::default(), host).map_err(|error| refused(path, error.into()))?;
-    let wrong = |problem: String| Refused { text: format!("{}: {problem}", path.display()), status: 8 };
+    let wrong = |problem: String| Refused::new(format!("{}: {problem}", path.display()), 8);
     transport::check(&config).map_err(wrong)?;
     totem_core::Config::of(&config, None)
         .ring
@@ -97,7 +107,20 @@ fn refused(path: &Path, error: Error) -> Refused {
     {
         text = format!("{text} [{}, {place}]", path.display());
     }
-    Refused { text, status }
+    let cause = if depends_on_network(&error) { Cause::Transient } else { Cause::Configuration };
+    Refused { text, status, cause }
+}
+
+/// Whether the same file may be usable once this machine has its addresses and its name service.
+fn depends_on_network(error: &Error) -> bool {
+    use Problem::{BindAddress, MixedFamilies, NoAddressInNetwork, NoLocalNode, NodeAddress};
+    match error {
+        Error::Parse(error) => matches!(error.kind, ParseErrorKind::NoAccount { .. }),
+        Error::Invalid(invalid) => matches!(
+            invalid.problem,
+            NoLocalNode | NodeAddress(_) | BindAddress(_) | NoAddressInNetwork { .. } | MixedFamilies { .. }
+        ),
+    }
 }
 
 /// A warning about names that resolve to a loopback address, as installers write them to /etc/hosts: other nodes could not be reached.
@@ -113,7 +136,7 @@ fn unreachable(config: &Config) -> Option<String> {
 fn unreadable(path: &Path, error: &io::Error) -> Refused {
     let reason = error.to_string();
     let reason = reason.split(" (os error").next().unwrap_or_default();
-    Refused { text: format!("Can't read file {}: {reason}", path.display()), status: 8 }
+    Refused::new(format!("Can't read file {}: {reason}", path.display()), 8)
 }
 
 fn bytes_of(path: &Path) -> Result<Vec<u8>, Refused> {
@@ -206,7 +229,7 @@ fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -
     let (before, wanted) = (started.config.local_node().id, config.local_node().id);
     if before != wanted {
         let text = format!("this node has the id {before} and cannot become {wanted} while it runs");
-        return Err(Refused { text, status: 8 });
+        return Err(Refused::new(text, 8));
     }
     if config.local_node().name != started.config.local_node().name {
         fixed.push(format!("nodelist.node.{}.name", config.local_node().position));
@@ -300,6 +323,14 @@ mod tests {
             }
         }
         assert!(text(b"cluster_name: \xD5 # a\n").is_err());
+    }
+
+    #[test]
+    fn a_missing_address_may_pass_and_a_typing_error_does_not() {
+        let cause = |text: &str| read(&folder(text).1, Some("me")).unwrap_err().cause;
+        assert_eq!(cause("totem {\n"), Cause::Configuration);
+        assert_eq!(cause(&TEXT.replace("version: 2", "version: 3")), Cause::Configuration);
+        assert_eq!(cause(&TEXT.replace("name: me\nring0_addr: 127.0.0.1", "ring0_addr: 192.0.2.1")), Cause::Transient);
     }
 
     #[test]

@@ -71,7 +71,7 @@ pub fn corosync(args: &[String]) -> ExitCode {
     }
     let path = PathBuf::from(path);
     let read = conf::read(&path, None).and_then(|conf| {
-        let keys = keys::protection(&conf.config).map_err(|error| Refused { text: error.to_string(), status: 8 })?;
+        let keys = keys::protection(&conf.config).map_err(|error| Refused::new(error.to_string(), 8))?;
         drop(keys);
         Ok(conf)
     });
@@ -81,7 +81,7 @@ pub fn corosync(args: &[String]) -> ExitCode {
     };
     if check {
         if let Err(error) = transport::check_addresses(&conf.config) {
-            return end(&Refused { text: error.to_string(), status: 8 });
+            return end(&Refused::new(error.to_string(), 8));
         }
         conf.remarks.iter().for_each(|remark| say("warning", remark));
         say("notice", "Corosync Cluster Engine exiting normally");
@@ -108,7 +108,7 @@ fn say(level: &str, text: &str) {
 }
 
 fn end(refused: &Refused) -> ExitCode {
-    let Refused { text, status } = refused;
+    let Refused { text, status, .. } = refused;
     // Errors from reading the file come before there is a log.
     if text.starts_with("parser error: ") || text.starts_with("Can't read file ") {
         eprintln!("{text}");
@@ -129,14 +129,14 @@ fn only_one() -> Result<Option<File>, Refused> {
     let alone = FlockOperation::NonBlockingLockExclusive;
     if flock(&file, alone).and_then(|()| fcntl_lock(&file, alone)).is_err() {
         let text = "Another Corosync instance is already running.".to_owned();
-        return Err(Refused { text, status: 18 });
+        return Err(Refused::new(text, 18));
     }
     let _ = file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id()));
     Ok(Some(file))
 }
 
 fn run(path: &Path, conf: &Conf) -> Result<ExitCode, Refused> {
-    let wrong = |error: &dyn std::fmt::Display| Refused { text: error.to_string(), status: 15 };
+    let wrong = |error: &dyn std::fmt::Display| Refused::new(error.to_string(), 15);
     let only = only_one()?;
     let (mut log, trouble) = Logbook::open(&conf.config, Terminal::Ring, false);
     log.main(Level::Notice, format!("Corosync Cluster Engine ('Metronome {}') starting up", env!("CARGO_PKG_VERSION")));
@@ -165,14 +165,14 @@ fn go_to_background(path: &Path) -> ExitCode {
     let started = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
     let mut child = match started {
         Ok(child) => child,
-        Err(error) => return end(&Refused { text: format!("cannot go to the background: {error}"), status: 4 }),
+        Err(error) => return end(&Refused::new(format!("cannot go to the background: {error}"), 4)),
     };
     let begin = Instant::now();
     while begin.elapsed() < PATIENCE {
         if let Ok(Some(status)) = child.try_wait() {
             let status = status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(15);
             let text = "it ended at once; start it with -f to see why".to_owned();
-            return end(&Refused { text, status });
+            return end(&Refused::new(text, status));
         }
         if Client::connect(&socket_path()).is_ok() {
             return ExitCode::SUCCESS;

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use super::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use crate::signals;
+use crate::startup::Cause;
 use harness_drive::device::{ArbiterServer, ArbiterServerOptions, ArbiterTls};
 
 const TOOL: &str = "corosync-qnetd";
@@ -41,6 +42,8 @@ Supported message types: Preinit (0), Preinit reply (1), StartTLS (2), Init (3),
 enum Asked {
     Serve(ArbiterServerOptions, Option<ArbiterTls>),
     Say(String),
+    /// The name to listen on does not resolve: the text for standard error.
+    Unresolved(String),
 }
 
 /// Reads the options. An error is the text for standard error.
@@ -84,7 +87,10 @@ fn read(args: &[String]) -> Result<Asked, String> {
     }
     let listen = match host {
         Some(host) => {
-            let found = (host.as_str(), port).to_socket_addrs().map_err(|e| format!("{TOOL}: {host}: {e}\n"))?;
+            let found = match (host.as_str(), port).to_socket_addrs() {
+                Ok(found) => found,
+                Err(error) => return Ok(Asked::Unresolved(format!("{TOOL}: {host}: {error}\n"))),
+            };
             found.filter(|a| if a.is_ipv4() { v4 } else { v6 }).collect()
         }
         None => {
@@ -104,9 +110,13 @@ pub fn corosync_qnetd(args: &[String]) -> ExitCode {
             print!("{text}");
             return ExitCode::SUCCESS;
         }
+        Ok(Asked::Unresolved(text)) => {
+            eprint!("{text}");
+            return Cause::Transient.exit();
+        }
         Err(text) => {
             eprint!("{text}");
-            return ExitCode::FAILURE;
+            return Cause::Configuration.exit();
         }
     };
     let run = |server: &mut ArbiterServer| {
@@ -129,7 +139,7 @@ pub fn corosync_qnetd(args: &[String]) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{TOOL}: {error}");
-            ExitCode::FAILURE
+            Cause::of_io(&error).exit()
         }
     }
 }

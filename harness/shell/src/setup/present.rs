@@ -112,7 +112,7 @@ impl Cluster {
 
 /// Runs a line of the cluster shell on the running cluster. Its words have no blanks.
 pub(super) fn crm(line: &str) -> Result<(), Problem> {
-    let mut command = Command::new(std::env::current_exe()?);
+    let mut command = Command::new(harness_tool::program::path()?);
     command.arg0("crm").args(line.split(' ')).env_remove("CIB_file").env_remove("CIB_shadow");
     let done = command.stdin(Stdio::null()).output()?;
     if done.status.success() {

@@ -59,7 +59,7 @@ pub(super) struct Unit {
 impl Unit {
     fn enable(&self) -> Result<(), String> {
         if systemctl(&["cat", self.name]).is_err() {
-            let program = std::env::current_exe().map_err(|error| error.to_string())?;
+            let program = harness_tool::program::path().map_err(|error| error.to_string())?;
             let path = format!("{OWN}/{}", self.name);
             let text = self.text.replace(PACKAGED, &program.display().to_string());
             file::write(&path, text).map_err(|error| format!("{path}: {error}"))?;
