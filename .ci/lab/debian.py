@@ -5,6 +5,7 @@ import shlex
 from pathlib import Path
 
 from . import host
+from .cache import made
 from .namespaces import PATH, Lab
 from .settings import binary, package
 
@@ -19,6 +20,11 @@ class Debian(Lab):
             line = f"dpkg --force-depends --remove {shlex.join(remove)} && {line}"
         host.output(self.client(i, line, 300), f"n{i}# {line}")
         self.paths[i] = PATH
+
+    def unpack(self, name: str) -> None:
+        """Adds what a Debian package has below /usr to all nodes, without its dependencies."""
+        folder = made(f"{type(self).__name__}-{name}", "download", str(self.root()), name)
+        self.all(f"dpkg --fsys-tarfile {folder}/*.deb | tar -xC / --keep-directory-symlink ./usr")
 
     def in_place(self, *nodes: int) -> None:
         """Replaces Pacemaker and Corosync with metronome-in-place on the given nodes, or on all."""

@@ -26,6 +26,7 @@ mod operations;
 pub mod pairs;
 pub mod peer;
 mod perform;
+pub mod presence;
 mod query;
 mod request;
 pub(crate) mod score;

@@ -33,7 +33,7 @@ pub(super) fn show(session: &mut Session, arguments: &[String]) -> bool {
         }
         let id = cib.id(node).unwrap_or_default();
         let label = if id == uname { uname.to_owned() } else { format!("{uname}({id})") };
-        let offline = state(&cib, node).is_some_and(|state| cib.attr(state, "crmd") == Some("offline"));
+        let offline = state(&cib, node).is_some_and(|state| matches!(cib.attr(state, "crmd"), Some("offline" | "0")));
         let kind = cib.attr(node, "type").unwrap_or("member");
         println!("{label}: {kind}{}", if offline { "(offline)" } else { "" });
         for (name, value) in cib.attrs(node).filter(|(name, _)| !matches!(*name, "id" | "uname" | "type")) {

@@ -272,6 +272,7 @@ fn nodes_are_found_by_the_older_words_for_their_state() {
         let found = shell.out(&["cibadmin", "-Q", "--node-path", "--xpath", &format!("//node_state[{condition}]")]);
         assert_eq!(found, format!("/cib/status/node_state[@id='{id}']\n"), "{condition}");
     }
+    assert_eq!(shell.out(&["crm", "node", "show"]).matches("(offline)").count(), 1);
     assert_eq!(std::fs::read_to_string(shell.folder().join("cib.xml")).expect("a file"), text);
 }
 

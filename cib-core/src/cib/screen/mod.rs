@@ -12,7 +12,7 @@ pub use status::is_down;
 pub(crate) use status::is_same as has_same_status;
 
 use super::section::Section;
-use super::{CallOptions, Cib, Code, Holder, Operation, Request, Version};
+use super::{CallOptions, Cib, Code, Holder, Operation, Request, Version, presence};
 use crate::xml::Document;
 
 /// Attributes of the root that the cluster maintains.
@@ -46,9 +46,12 @@ impl Cib {
     /// are [down](is_down). `is_managed` tells, by the names of node and attribute, whether the attribute manager has
     /// a value. Linear in the document, unless the request names a part of the configuration.
     ///
+    /// The request may be based on a copy that has [words in the place of times](presence).
+    ///
     /// # Errors
     /// The request carries a copy of the status, and would fail.
-    pub fn screen(&self, request: Request, is_managed: &dyn Fn(&str, &str) -> bool) -> Result<Screened, Code> {
+    pub fn screen(&self, mut request: Request, is_managed: &dyn Fn(&str, &str) -> bool) -> Result<Screened, Code> {
+        presence::translate(self, &mut request);
         let unchanged = |request| Ok(Screened { request, ignored: false, reprobe: Vec::new() });
         if !may_change_status(&request) {
             return unchanged(request);

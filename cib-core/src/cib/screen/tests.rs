@@ -1,5 +1,5 @@
 use super::*;
-use crate::patch::{Ordered, diff_without_version};
+use crate::patch::{Ordered, diff, diff_without_version};
 
 /// `web` runs on n1, `db` ran on n2 when that was lost, and n3 has left with a shutdown lock.
 const LIVE: &str = "<cib admin_epoch='0' epoch='5' num_updates='7' validate-with='pacemaker-3.9' dc-uuid='1'>
@@ -113,5 +113,37 @@ fn a_later_change_is_not_undone() {
     assert_eq!(later.screen(replace.clone(), &|_, _| false).unwrap_err(), Code::OldData);
     for request in [replace, patch()] {
         assert!(later.perform(&screened(&request).request, Holder::Member).result.is_err());
+    }
+}
+
+/// What a tool is shown of a document.
+fn shown(text: &str) -> Document {
+    let mut copy = Cib::parse(text).unwrap().into_document();
+    presence::to_words(&mut copy);
+    assert!(copy.write().contains(r#"in_ccm="true" crmd="online""#));
+    copy
+}
+
+#[test]
+fn a_copy_with_words_is_written_back_with_the_times() {
+    let granted = LIVE.replace("'false'", "'true'");
+    let Screened { request, ignored, .. } = screened(&Request::new(Operation::Replace).input(shown(&granted)));
+    assert!(!ignored && has_same_status(&Cib::parse(&granted).unwrap(), &after(&request)));
+
+    let forged = shown(LIVE).write().replace("offline", "online");
+    let Screened { request, ignored, .. } = screened(&with(Operation::Replace, &forged));
+    assert!(ignored && has_same_status(&live(), &after(&request)));
+}
+
+#[test]
+fn the_digest_of_a_patch_may_be_that_of_a_copy_with_words() {
+    let text = LIVE.replace("epoch='5'", "epoch='6'").replace("<constraints/>", "<constraints/><tags/>");
+    let patch = diff(&shown(LIVE), &shown(&text), Ordered::Yes).unwrap();
+    let times = Cib::parse(&text).unwrap().into_document();
+    for (result, applies) in [(shown(&text), true), (times, true), (shown(LIVE), false)] {
+        let request = Request::new(Operation::Patch).input(patch.clone().with_digest(&result).document().clone());
+        let mut cib = live();
+        assert_eq!(cib.perform(&screened(&request).request, Holder::Member).result.is_ok(), applies);
+        assert!(has_same_status(&live(), &cib));
     }
 }

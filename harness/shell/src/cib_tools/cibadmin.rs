@@ -10,7 +10,7 @@ use crate::command_line::{Group, Opt, Takes, Tool};
 use crate::daemons::FEATURES;
 use crate::source::{Source, Unavailable};
 use cib_core::acl::{self, Marking};
-use cib_core::cib::{self, CallOptions, Cib, Code, Holder, Operation, Request, settings};
+use cib_core::cib::{self, CallOptions, Cib, Code, Holder, Operation, Request, presence, settings};
 use cib_core::patch::digest;
 use cib_core::xml::{Document, XPath, XPathError};
 use harness_drive::users::groups_of;
@@ -316,8 +316,11 @@ impl Call<'_> {
             Ok(ended) => ended,
             Err(error) => return unavailable(report, &error),
         };
-        if let Some(output) = &ended.output {
-            self.print(&mut report, output, &request);
+        if let Some(mut output) = ended.output {
+            if source.is_live() {
+                presence::to_words(&mut output);
+            }
+            self.print(&mut report, &output, &request);
         }
         match ended.result {
             Ok(()) => settled(report, &source, before),

@@ -2,13 +2,11 @@
 //!
 //! Later feature sets store the time since when a node is there, or 0 [CT-4.7]. Such a query would find no node in them.
 
+use cib_core::cib::presence::{WORDS, word};
 use cib_core::xml::Document;
 
-/// Attributes of `node_state`, with their words for a node that is there and for one that is not.
-const WORDS: [(&str, [&str; 2]); 2] = [("crmd", ["online", "offline"]), ("in_ccm", ["true", "false"])];
-
 /// The attributes that an XPath compares with their older words.
-pub(super) struct OlderWords(Vec<(&'static str, [&'static str; 2])>);
+pub(super) struct OlderWords(Vec<&'static str>);
 
 impl OlderWords {
     /// `None` if the XPath has no such comparison.
@@ -18,7 +16,7 @@ impl OlderWords {
             let forms = words.iter().flat_map(|word| [format!("@{name}='{word}'"), format!("'{word}'=@{name}")]);
             forms.into_iter().any(|form| bare.contains(&form))
         };
-        let compared: Vec<_> = WORDS.into_iter().filter(is_compared).collect();
+        let compared: Vec<_> = WORDS.into_iter().filter(is_compared).map(|(name, _)| name).collect();
         (!compared.is_empty()).then_some(OlderWords(compared))
     }
 
@@ -27,9 +25,9 @@ impl OlderWords {
         let status = cib.child(cib.root(), "status");
         let states: Vec<_> = status.into_iter().flat_map(|status| cib.children_named(status, "node_state")).collect();
         for state in states {
-            for &(name, [there, away]) in &self.0 {
-                if let Some(since) = cib.attr(state, name).and_then(|value| value.parse::<i64>().ok()) {
-                    cib.set_attr(state, name, if since > 0 { there } else { away });
+            for &name in &self.0 {
+                if let Some(word) = cib.attr(state, name).and_then(|value| word(name, value)) {
+                    cib.set_attr(state, name, word);
                 }
             }
         }
