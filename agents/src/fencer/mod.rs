@@ -138,6 +138,8 @@ pub struct Fencer {
     next: u64,
     timers: SortedSet<(Duration, Timer)>,
     outputs: VecDeque<Output>,
+    /// The calendar time at which `now` was zero.
+    origin: Duration,
     found: VecDeque<(u64, Found)>,
     /// Messages of this fencer to itself, handled before a verb returns.
     inbox: VecDeque<Message>,
@@ -149,6 +151,7 @@ impl Fencer {
         let rng = ChaCha8Rng::seed_from_u64(options.seed);
         Self {
             rng,
+            origin: Duration::from_secs(options.epoch_at_origin),
             peers: SortedSet::from([options.node.clone()]),
             node_ids: SortedMap::new(),
             attributes: BTreeMap::new(),
@@ -177,7 +180,12 @@ impl Fencer {
 
     /// Tells the calendar time of `now`, after the wall clock was set.
     pub fn set_calendar(&mut self, now: Duration, epoch: u64) {
-        self.options.epoch_at_origin = epoch.saturating_sub(now.as_secs());
+        self.origin = Duration::from_secs(epoch.saturating_sub(now.as_secs()));
+    }
+
+    /// The same with fractions of a second. The DLM fences a node again if the history is dated before its failure.
+    pub fn set_exact_calendar(&mut self, now: Duration, calendar: Duration) {
+        self.origin = calendar.saturating_sub(now);
     }
 
     /// The nodes whose fencers are active; this node counts whether named or not.
@@ -343,8 +351,8 @@ impl Fencer {
         ))
     }
 
-    fn epoch(&self, now: Duration) -> u64 {
-        self.options.epoch_at_origin.saturating_add(now.as_secs())
+    fn epoch(&self, now: Duration) -> Duration {
+        self.origin.saturating_add(now)
     }
 
     fn send(&mut self, to: Destination, message: Message) {

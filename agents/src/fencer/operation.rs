@@ -152,7 +152,7 @@ impl Fencer {
 
     /// An equal operation that succeeded recently enough [CT-9.6] step 1.
     fn tolerated(&self, now: Duration, id: &OperationId, request: &Request) -> Option<Verdict> {
-        let since = self.epoch(now).saturating_sub(request.tolerance_s);
+        let since = self.epoch(now).as_secs().saturating_sub(request.tolerance_s);
         let recent = self.operations.values().map(|o| &o.record).any(|r| {
             r.state == OperationState::Done
                 && r.target.eq_ignore_ascii_case(&request.target)

@@ -240,7 +240,7 @@ impl Fencer {
     }
 
     pub(super) fn broadcast_end(&mut self, now: Duration, mut record: Record, merged: bool) {
-        record.completed = Some((self.epoch(now), now.subsec_nanos()));
+        record.completed = Some((self.epoch(now).as_secs(), self.epoch(now).subsec_nanos()));
         self.send(Destination::All, Message::Finished { record, merged });
     }
 

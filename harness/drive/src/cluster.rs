@@ -162,6 +162,26 @@ pub struct NodeReport {
     pub idle: bool,
 }
 
+impl NodeReport {
+    /// The state of a node's controller, as known to the node that was asked.
+    pub fn state_of(&self, node: &str) -> Option<String> {
+        let is = |name: &str| name.eq_ignore_ascii_case(node);
+        if is(&self.name) {
+            return Some(self.state.clone());
+        }
+        self.online.iter().find(|name| is(name))?;
+        let coordinates = self.dc.as_deref().is_some_and(is);
+        Some(
+            match (coordinates, self.idle) {
+                (false, _) => "S_NOT_DC",
+                (true, true) => "S_IDLE",
+                (true, false) => "S_TRANSITION_ENGINE",
+            }
+            .to_owned(),
+        )
+    }
+}
+
 /// A fencing operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingRow {

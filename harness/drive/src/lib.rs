@@ -63,6 +63,9 @@ pub mod node;
 #[doc(hidden)]
 pub mod notify;
 #[cfg(feature = "node")]
+#[doc(hidden)]
+pub mod pacemaker;
+#[cfg(feature = "node")]
 mod ports;
 #[cfg(feature = "node")]
 #[doc(hidden)]

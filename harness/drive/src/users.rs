@@ -52,6 +52,11 @@ impl RingUsers {
         RingUsers { open: !users.is_empty() || !groups.is_empty(), users, groups }
     }
 
+    /// For a socket that everybody can connect to, and that does not lead to the ring.
+    pub(super) fn without_permissions() -> RingUsers {
+        RingUsers { open: true, ..RingUsers::default() }
+    }
+
     /// Whether the socket is open to everybody.
     pub(super) fn is_open(&self) -> bool {
         self.open

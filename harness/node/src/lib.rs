@@ -59,6 +59,7 @@ mod remote;
 mod request;
 mod rights;
 mod ring;
+pub mod sbd;
 mod schedule;
 mod screening;
 mod services;
@@ -191,11 +192,24 @@ impl Node {
     /// # Errors
     /// The configuration cannot be used.
     pub fn new(config: NodeConfig, stored: Stored, now: Duration) -> Result<Node, NodeError> {
+        Node::start(config, stored, now, false)
+    }
+
+    /// The same, but only its ring runs: it does not join the cluster until [`Services::release`].
+    ///
+    /// # Errors
+    /// As [`Node::new`].
+    pub fn held(config: NodeConfig, stored: Stored, now: Duration) -> Result<Node, NodeError> {
+        Node::start(config, stored, now, true)
+    }
+
+    fn start(config: NodeConfig, stored: Stored, now: Duration, held: bool) -> Result<Node, NodeError> {
         config.check_names()?;
         let releases = config.releases(&stored)?;
         let files = stored.cib_files(config.initial_cib.as_deref())?;
         let ring = RingMember::new(config.member(&stored, now)?, stored.usable_sequence(), config.observed);
         let mut node = Node { ring, services: Services::new(config, &files, releases, now) };
+        node.services.held = held;
         node.services.check_cluster_name()?;
         if node.services.config.lacks_member_of(node.services.cib()) {
             node.ring.member().with_votes(totem_core::quorum::VoteQuorum::doubt_node_list);

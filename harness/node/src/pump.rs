@@ -146,6 +146,9 @@ impl Services {
         self.turns += 1;
         if let Some(code) = self.ending.take() {
             self.say_farewell(code);
+            if std::mem::take(&mut self.held) {
+                self.wishes.clear();
+            }
             self.wishes.push_back(Wish::Leave);
             self.outputs.push_back(Output::Exit { code });
         }

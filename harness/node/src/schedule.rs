@@ -183,7 +183,7 @@ impl Services {
         self.config.epoch = calendar.saturating_sub(now);
         self.planning.utc_offset = utc_offset;
         self.executor.set_calendar(now, calendar.as_secs());
-        self.fencer.set_calendar(now, calendar.as_secs());
+        self.fencer.set_exact_calendar(now, calendar);
         self.controller.set_calendar(now, calendar, utc_offset);
     }
 

@@ -127,6 +127,8 @@ pub struct Services {
     pub(super) records: Records,
     pub(super) outputs: VecDeque<Output>,
     pub(super) wishes: VecDeque<Wish>,
+    /// Whether they are [held](super::Node::held) back.
+    pub(super) held: bool,
     pub(super) durable: Durable,
     pub(super) differing: Differing,
     /// Whether the driver does long computations.
@@ -205,6 +207,7 @@ impl Services {
             records: Records::default(),
             outputs: VecDeque::new(),
             wishes: VecDeque::from_iter((!config.plays_pacemaker()).then_some(Wish::Join)),
+            held: false,
             durable: Durable::default(),
             differing: Differing::default(),
             lends: false,
@@ -288,7 +291,7 @@ impl Services {
     }
 
     pub(super) fn take_shutdown(&mut self, now: Duration) {
-        if self.replica.conflict().is_some() && !self.executor.may_hold_something() {
+        if (self.held || self.replica.conflict().is_some()) && !self.executor.may_hold_something() {
             // No coordinator can give its permission, and there is nothing to stop.
             self.ending.get_or_insert(0);
             return;
@@ -310,7 +313,18 @@ impl Services {
 
     /// The next request to the ring member, in order.
     pub fn poll_wish(&mut self) -> Option<Wish> {
-        self.wishes.pop_front()
+        if self.held { None } else { self.wishes.pop_front() }
+    }
+
+    /// Whether it was started [held](super::Node::held), and has not been released.
+    pub fn is_held(&self) -> bool {
+        self.held
+    }
+
+    /// Lets a node that was [held](super::Node::held) join.
+    pub fn release(&mut self, now: Duration) {
+        self.held = false;
+        self.pump(now);
     }
 
     /// When to call [`Services::handle_timeout`] at the latest.
@@ -370,6 +384,11 @@ impl Services {
     /// The ring it is in: representative and sequence.
     pub fn ring(&self) -> &str {
         &self.ring_text
+    }
+
+    /// Ids of the nodes in its ring.
+    pub fn members(&self) -> &[u32] {
+        &self.members
     }
 
     /// Ids of the nodes in its process group, ascending.

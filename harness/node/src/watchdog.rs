@@ -96,6 +96,13 @@ impl Services {
             since.zip(self.config.watchdog).is_some_and(|(since, timeout)| now >= since + self.quorum_lease(timeout));
     }
 
+    /// Nothing resets this machine any more, so the node withdraws its promise.
+    pub fn handle_watchdog_lost(&mut self, now: Duration) {
+        self.config.watchdog = None;
+        self.rely_on_watchdogs(now);
+        self.pump(now);
+    }
+
     /// Tells the fencer which nodes count as reset and when, writes this node's own promise, and warns if the setting cannot work.
     pub(super) fn rely_on_watchdogs(&mut self, now: Duration) {
         // Only the cluster can say that it has stopped relying on them.

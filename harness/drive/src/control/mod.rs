@@ -55,9 +55,15 @@ pub use words::{
 /// The version of lines that every release can read.
 pub const VERSION: u32 = 1;
 
+/// Corosync's `CS_ERR_TRY_AGAIN`.
+pub(crate) const TRY_AGAIN: Answer = Answer::Error(6);
+
+/// Where the node of this machine listens.
+pub const DEFAULT_SOCKET: &str = "/run/metronome/control.sock";
+
 /// Where a node listens: `$METRONOME_SOCKET`, or a path below `/run`.
 pub fn socket_path() -> PathBuf {
-    std::env::var_os("METRONOME_SOCKET").map_or_else(|| PathBuf::from("/run/metronome/control.sock"), PathBuf::from)
+    std::env::var_os("METRONOME_SOCKET").map_or_else(|| PathBuf::from(DEFAULT_SOCKET), PathBuf::from)
 }
 
 /// Bytes as hexadecimal digits.

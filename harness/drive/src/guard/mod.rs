@@ -9,11 +9,13 @@ mod node;
 pub(crate) mod notices;
 mod record;
 pub mod room;
+mod sbd;
 
 pub use feeding::Feeding;
 pub use guardian::guardian;
 pub use node::{Guard, step_aside};
 pub use record::Record;
+pub use sbd::Sbd;
 
 use harness_node::guardian::Message;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! The node's side: passes its messages to the guardian and the record, and starts another guardian if that ends.
 
 use super::notices::Peers;
-use super::{Feeding, Line, Record, json_line};
+use super::{Feeding, Line, Record, Sbd, json_line};
 use crate::ring::RingError;
 use crate::{ports, threads};
 use harness_node::Services;
@@ -37,6 +37,8 @@ pub struct Guard {
     pub(crate) may_disarm: bool,
     /// Resets this machine if the node hangs.
     pub watchdog: Option<Feeding>,
+    /// Watches the node from outside.
+    pub sbd: Option<Sbd>,
 }
 
 impl Guard {

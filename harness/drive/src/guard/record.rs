@@ -86,6 +86,11 @@ impl Record {
         self.header.watchdog.as_ref().filter(|(path, _)| path == device).map(|(_, timeout)| *timeout)
     }
 
+    /// Whether earlier processes have surely left no resource active.
+    pub fn is_empty(&self) -> bool {
+        self.is_complete() && self.state.resources().next().is_none()
+    }
+
     pub(super) fn is_complete(&self) -> bool {
         !self.header.incomplete
     }

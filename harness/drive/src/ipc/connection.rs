@@ -2,6 +2,7 @@
 
 use super::files::{Files, HEADER, Owner, Word};
 use super::rings::{Inbox, Outbox};
+use bytes::Bytes;
 use std::fs::Permissions;
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::ffi::OsStrExt;
@@ -27,28 +28,38 @@ const GATHER: Duration = Duration::from_micros(16);
 /// No more of them count, which makes a millisecond. A token that [waits for them](super::floor) has more patience.
 const AHEAD: u32 = 64;
 
-/// The rings of a client that has not been told of them yet.
-pub(super) struct Rings {
+/// The three rings of a client.
+pub(crate) struct Rings {
     /// The files lose their names when the client is known to have opened them, so that a crash leaves nothing behind.
     folder: Option<TempDir>,
     requests: Inbox,
-    responses: Outbox,
-    events: Outbox,
+    pub(crate) responses: Outbox,
+    pub(crate) events: Outbox,
 }
 
 impl Rings {
     /// Makes them in a new folder in `memory`, in which the client can change nothing. Returns the answer that names them, too.
-    pub(super) fn create(memory: &Path, service: Service, owner: Owner) -> io::Result<(Rings, Vec<u8>)> {
+    pub(crate) fn create(memory: &Path, service: &str, owner: Owner) -> io::Result<(Rings, Vec<u8>)> {
         let closed = Permissions::from_mode(0o700);
         let folder = tempfile::Builder::new().prefix(FOLDER).permissions(closed).tempdir_in(memory)?;
-        let stems =
-            ["request", "response", "event"].map(|ring| folder.path().join(format!("qb-{ring}-{}", service.name())));
+        let stems = ["request", "response", "event"].map(|ring| folder.path().join(format!("qb-{ring}-{service}")));
         let requests = Inbox::new(Files::create(&stems[0], HEADER + 4, owner)?);
         let responses = Outbox::new(Files::create(&stems[1], HEADER, owner)?);
         let events = Outbox::new(Files::create(&stems[2], HEADER, owner)?);
         std::fs::set_permissions(folder.path(), Permissions::from_mode(0o711))?;
         let answer = welcome(Ok(stems.each_ref().map(|stem| stem.as_os_str().as_bytes())));
         Ok((Rings { folder: Some(folder), requests, responses, events }, answer))
+    }
+
+    /// Takes the `count` requests that the client has announced.
+    pub(crate) fn take(&mut self, count: usize) -> io::Result<Vec<Bytes>> {
+        self.folder = None;
+        self.requests.take(count)
+    }
+
+    /// Bytes that wait for room.
+    pub(crate) fn backlog(&self) -> usize {
+        self.responses.backlog() + self.events.backlog()
     }
 }
 
@@ -103,7 +114,7 @@ impl Connection {
 
     /// Bytes that wait for room in its rings.
     pub(super) fn backlog(&self) -> usize {
-        self.rings.responses.backlog() + self.rings.events.backlog()
+        self.rings.backlog()
     }
 
     /// Its next requests; `None` at the end of the connection.
@@ -118,9 +129,8 @@ impl Connection {
             Ok(0) | Err(_) => return Ok(None),
             Ok(count) => count,
         };
-        self.rings.folder = None;
         let decode = |bytes| Request::decode(self.peer.service, bytes).map_err(io::Error::other);
-        let requests = self.rings.requests.take(count)?.iter().map(decode).collect::<io::Result<Vec<_>>>()?;
+        let requests = self.rings.take(count)?.iter().map(decode).collect::<io::Result<Vec<_>>>()?;
         self.unserved += requests.iter().map(Request::weight).sum::<usize>();
         if self.peer.service == Service::Cpg {
             let before = if self.rings.events.has_moved()? { self.ahead / 2 } else { self.ahead };
@@ -135,12 +145,12 @@ impl Connection {
 
     pub(super) fn respond(&mut self, response: &Message) {
         self.ahead = 0;
-        self.rings.responses.push(response);
+        self.rings.responses.push(response.pieces());
     }
 
     pub(super) fn tell(&mut self, event: &Message) {
         if !self.deaf {
-            self.rings.events.push(event);
+            self.rings.events.push(event.pieces());
         }
     }
 

@@ -21,6 +21,26 @@ const DESCRIPTORS: u64 = 7;
 const CALLERS: usize = 64;
 /// A folder of this age is not that of a connection which is being made.
 const ABANDONED: Duration = Duration::from_secs(60);
+/// Where the files of connections are.
+pub(crate) const SHARED_MEMORY: &str = "/dev/shm";
+
+fn address(name: &str) -> io::Result<SocketAddr> {
+    SocketAddr::from_abstract_name(format!("{name:\0<107}"))
+}
+
+fn bind(address: &SocketAddr) -> io::Result<UnixListener> {
+    if !cfg!(all(target_pointer_width = "64", target_endian = "little")) {
+        return Err(io::Error::new(ErrorKind::Unsupported, "they are for 64-bit little-endian machines"));
+    }
+    let listener = UnixListener::bind_addr(address)?;
+    listener.set_nonblocking(true)?;
+    Ok(listener)
+}
+
+/// Opens the non-blocking socket that the libraries know by this name.
+pub(crate) fn listen(name: &str) -> io::Result<UnixListener> {
+    bind(&address(name)?)
+}
 
 /// Where the sockets and files are, and how many there may be.
 pub(super) struct Place {
@@ -36,11 +56,11 @@ impl Place {
     pub(super) fn usual() -> Place {
         let room = getrlimit(Resource::Nofile).current.map_or(usize::MAX, |files| (files / 2 / DESCRIPTORS) as usize);
         let connections = room.min(CONNECTIONS);
-        Place { prefix: String::new(), memory: "/dev/shm".into(), connections, backlog: super::BACKLOG }
+        Place { prefix: String::new(), memory: SHARED_MEMORY.into(), connections, backlog: super::BACKLOG }
     }
 
     pub(super) fn address(&self, service: Service) -> io::Result<SocketAddr> {
-        SocketAddr::from_abstract_name(format!("{:\0<107}", format!("{}{}", self.prefix, service.name())))
+        address(&format!("{}{}", self.prefix, service.name()))
     }
 
     /// Removes the folders that a crash has left.
@@ -78,15 +98,8 @@ pub(super) struct Door {
 
 impl Door {
     pub(super) fn open(services: impl Iterator<Item = Service>, place: Place) -> io::Result<Door> {
-        if !cfg!(all(target_pointer_width = "64", target_endian = "little")) {
-            return Err(io::Error::new(ErrorKind::Unsupported, "they are for 64-bit little-endian machines"));
-        }
-        let listen = |service| {
-            let listener = UnixListener::bind_addr(&place.address(service)?)?;
-            listener.set_nonblocking(true)?;
-            Ok((service, listener))
-        };
-        let listeners = services.map(listen).collect::<io::Result<_>>()?;
+        let open = |service| Ok((service, bind(&place.address(service)?)?));
+        let listeners = services.map(open).collect::<io::Result<_>>()?;
         place.sweep();
         Ok(Door { place, listeners, guests: Guests::default(), callers: SortedMap::new(), seats: SortedMap::new() })
     }
@@ -149,7 +162,7 @@ impl Door {
             let limit = format!(": there is room for {all} connections, half of them for one user other than root");
             return Err((Refusal::Full, limit));
         }
-        Rings::create(&self.place.memory, service, owner)
+        Rings::create(&self.place.memory, service.name(), owner)
             .map_err(|error| (Refusal::Full, format!(": {}: {error}", self.place.memory.display())))
     }
 

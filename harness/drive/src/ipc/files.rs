@@ -40,9 +40,9 @@ impl Word {
 
 /// The user and the group of a client.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Owner {
-    pub(super) uid: u32,
-    pub(super) gid: u32,
+pub(crate) struct Owner {
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
 }
 
 pub(super) struct Files {

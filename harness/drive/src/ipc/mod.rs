@@ -12,6 +12,10 @@ mod rings;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use connection::Rings;
+pub(crate) use door::{SHARED_MEMORY, listen};
+pub(crate) use files::Owner;
+
 use crate::priority;
 use crate::queues::{self, ENVELOPE, Ordered, Orders};
 use crate::threads;

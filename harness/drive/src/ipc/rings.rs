@@ -4,7 +4,7 @@ use super::files::{Files, STEP, Word};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::io;
-use totem_core::ipc::{MAX_MESSAGE, Message};
+use totem_core::ipc::MAX_MESSAGE;
 
 /// The mark of a message that has been written.
 pub(super) const MARK: u32 = 0xa1a1_a1a1;
@@ -76,7 +76,7 @@ struct Batch {
 }
 
 /// A ring that the client reads, with the messages that do not fit in yet.
-pub(super) struct Outbox {
+pub(crate) struct Outbox {
     files: Files,
     position: u32,
     /// The client's position when it was last looked at.
@@ -95,8 +95,10 @@ impl Outbox {
         self.backlog
     }
 
-    pub(super) fn push(&mut self, message: &Message) {
-        let size = LEAD + message.size().next_multiple_of(4);
+    /// Queues a message, which comes in two pieces.
+    pub(crate) fn push(&mut self, [head, payload]: [&[u8]; 2]) {
+        let length = head.len() + payload.len();
+        let size = LEAD + length.next_multiple_of(4);
         let open = self.waiting.pop_back();
         let fits = |batch: &Batch| batch.bytes.len() + size <= BATCH && batch.count < STEP;
         let mut batch = match open {
@@ -106,10 +108,9 @@ impl Outbox {
                 Batch::default()
             }
         };
-        let [head, payload] = message.pieces();
         let end = batch.bytes.len() + size;
         batch.bytes.reserve(size);
-        for piece in [&(message.size() as u32).to_ne_bytes(), &MARK.to_ne_bytes(), head, payload] {
+        for piece in [&(length as u32).to_ne_bytes(), &MARK.to_ne_bytes(), head, payload] {
             batch.bytes.extend_from_slice(piece);
         }
         batch.bytes.resize(end, 0);
@@ -119,7 +120,7 @@ impl Outbox {
     }
 
     /// Writes as many messages as the ring has room for. Returns their number.
-    pub(super) fn flush(&mut self) -> io::Result<usize> {
+    pub(crate) fn flush(&mut self) -> io::Result<usize> {
         let mut written = 0;
         while let Some(words) = self.waiting.front().map(|batch| (batch.bytes.len() / 4) as u32)
             && self.has_room(words)?

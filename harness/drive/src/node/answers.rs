@@ -4,7 +4,7 @@ use super::ring_loop::Ring;
 use super::workers::Workers;
 use super::{Ask as Asked, Shelf};
 use crate::cluster::{Answer, AttributeRow, FencingRow, NodeReport, Request};
-use crate::control::{self, About, Question};
+use crate::control::{self, About, Question, TRY_AGAIN};
 use cib_core::cib::Request as CibRequest;
 use cib_core::xml::{Document, Limits};
 use harness_node::{
@@ -21,8 +21,6 @@ use tokio::sync::oneshot;
 const OUTSTANDING: usize = 1024;
 /// Marks the numbers of changes of attributes, because a program that embeds the node gets acknowledgements with numbers of its own.
 const OF_ATTRIBUTES: u64 = 1 << 63;
-/// Corosync's `CS_ERR_TRY_AGAIN`.
-const TRY_AGAIN: control::Answer = control::Answer::Error(6);
 
 /// Parts of the driver that answer some questions.
 pub(super) struct Parts<'d> {
@@ -299,7 +297,7 @@ fn status(node: &Services, now: Duration) -> When {
 }
 
 /// The report without its digest.
-fn report(node: &Services) -> NodeReport {
+pub(super) fn report(node: &Services) -> NodeReport {
     let status = node.status();
     let controller = &status.controller;
     let name_of = |id: &u32| node.names().get(id).cloned().unwrap_or_else(|| format!("node{id}"));

@@ -7,6 +7,7 @@
 //! cannot be written to any more, the node says so, tries again, and keeps its resources.
 
 mod answers;
+mod clients;
 mod device;
 mod disk;
 mod embedded;
@@ -47,7 +48,7 @@ pub use services::{kind_of, line_of};
 
 use super::calendar::Calendar;
 use super::desk::Desk;
-use super::guard::{Feeding, Guard, notices};
+use super::guard::{Feeding, Guard, Sbd, notices};
 use super::notify::Manager;
 use super::remote::{Connections, Key};
 use super::traced::{self, About};
@@ -59,6 +60,7 @@ use answers::{Answers, Parts};
 use bytes::Bytes;
 use embedded::Look;
 use harness_node::guardian::{Message, changes_resource};
+use harness_node::sbd::Handshake;
 use harness_node::timeline::{Kind, Line, headline};
 use harness_node::{Event, Node, Output, SavedInput, Series, Services};
 use policy_core::coordinator::controller::Load;
@@ -206,6 +208,8 @@ pub struct Beside {
     /// Whether to open Corosync's [local sockets](crate::ipc).
     #[doc(hidden)]
     pub local_sockets: bool,
+    /// Whether to open [those of Pacemaker](crate::pacemaker).
+    pub pacemaker_sockets: bool,
 }
 
 /// Why a node has ended.
@@ -288,6 +292,8 @@ struct Driver<'g> {
     ends: UnboundedReceiver<(RunId, Exit)>,
     running: SortedMap<RunId, Running>,
     counter: Counter,
+    clients: crate::pacemaker::Sockets,
+    handshake: Handshake,
     remotes: Connections,
     answers: Answers,
     reading: Reading,
@@ -358,6 +364,8 @@ impl<'g> Driver<'g> {
             running: SortedMap::new(),
             remotes: Connections::new(io.remote_key, counter.asks()),
             counter,
+            clients: Default::default(),
+            handshake: Handshake::default(),
             answers: Answers::default(),
             reading: Reading::default(),
             next_load: Duration::ZERO,
@@ -376,6 +384,9 @@ impl<'g> Driver<'g> {
         }
         driver.note(Kind::Fault, "boots".to_owned());
         driver.begin_supervision(&config);
+        if driver.beside.pacemaker_sockets {
+            driver.open_pacemaker_sockets();
+        }
         for output in first {
             driver.carry_out(output);
         }
@@ -391,7 +402,8 @@ impl<'g> Driver<'g> {
             let hungry = self.guard.watchdog.as_ref().map(Feeding::due);
             let unheard = self.beside.manager.as_ref().and_then(Manager::due);
             let native = self.beside.native.poll_timeout();
-            let due = [self.node.poll_timeout(), hungry, unheard, native].into_iter().flatten();
+            let sbd = self.guard.sbd.as_ref().map(Sbd::due);
+            let due = [self.node.poll_timeout(), hungry, sbd, unheard, native].into_iter().flatten();
             let due = due.fold(self.next_load, Duration::min);
             let due = self.clock.instant(due);
             tokio::select! {
@@ -400,6 +412,7 @@ impl<'g> Driver<'g> {
                 Some((run, process)) = self.processes.recv() => self.agent_started(run, process),
                 Some(datagram) = self.notices.recv() => self.hear_notice(&datagram),
                 Some(ask) = self.counter.next() => self.answer(ask),
+                Some(message) = self.clients.next() => self.serve_client(message),
                 (remote, event) = self.remotes.next() => {
                     self.remotes.take_notes().into_iter().for_each(|note| self.note(Kind::Fault, note));
                     self.feed(|node, now| node.handle_remote(now, &remote, event));
@@ -431,10 +444,12 @@ impl<'g> Driver<'g> {
             self.measure_load();
             self.tell_calendar();
             self.feed_watchdog();
+            self.watch_sbd();
             if let Some(manager) = &mut self.beside.manager {
                 manager.turn(self.clock.now(), self.ring.turns());
             }
         }
+        self.sign_off_from_sbd().await;
         // The last orders to the ring, such as leaving it, are carried out before the end.
         self.ring.end();
         self.write_last().await;
@@ -676,6 +691,7 @@ impl<'g> Driver<'g> {
     // --- the log -----------------------------------------------------------------------------------------------------
 
     fn note_leaving(&mut self) {
+        self.handshake.handle_shutdown();
         self.note(Kind::Fault, "leaves the cluster".to_owned());
         if let Some(manager) = &mut self.beside.manager {
             manager.leaves();

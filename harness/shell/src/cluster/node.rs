@@ -9,10 +9,10 @@ use crate::signals;
 use crate::startup::Cause;
 use agents::process::{Places, descriptors};
 use clap::{Parser, ValueEnum};
-use harness_drive::control::socket_path;
+use harness_drive::control::{DEFAULT_SOCKET, socket_path};
 use harness_drive::desk::Desk;
 use harness_drive::guard::room::{self, Room};
-use harness_drive::guard::{Feeding, Guard, Record, guardian, step_aside};
+use harness_drive::guard::{Feeding, Guard, Record, Sbd, guardian, step_aside};
 use harness_drive::keys;
 use harness_drive::node::{
     Adapters, Beside, Clock, Disk, DiskError, DriveError, Inputs, Journal, Listener, OnReset, Shelf, drive_guarded,
@@ -236,8 +236,11 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
             ));
         }
     }
+    // A node with another socket may be one of several on this machine, and must not answer for the real one.
+    let is_main = socket == Path::new(DEFAULT_SOCKET);
+    let sbd = is_main.then(Sbd::find).flatten();
     let node_config = NodeConfig {
-        watchdog: watchdog.as_ref().and_then(Feeding::reliable_timeout),
+        watchdog: watchdog.as_ref().map_or_else(|| sbd.as_ref()?.reliable_timeout(), Feeding::reliable_timeout),
         seed: u64::from_le_bytes(random()?[..8].try_into().expect("eight bytes")),
         life,
         initial_cib: Some(empty_cib().write()),
@@ -248,7 +251,9 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         features: vec![RECORDS.to_owned()],
         ..NodeConfig::of(config.clone(), name.as_deref().unwrap_or("localhost"), clock.epoch())
     };
-    let node = Node::new(node_config, disk.stored()?, clock.now())?;
+    // A node that inherits active resources has to look after them at once.
+    let start = if sbd.is_some() && record.is_empty() { Node::held } else { Node::new };
+    let node = start(node_config, disk.stored()?, clock.now())?;
     let own_name = node.name().to_owned();
     let places = places(arguments, &socket)?;
     priority::of_process(&config).iter().for_each(|refused| book.warn(refused));
@@ -276,6 +281,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         manager: Manager::of_environment(),
         hangup: Some(hangup),
         local_sockets: true,
+        pacemaker_sockets: is_main,
         ..Beside::default()
     };
     let adapters = Adapters {
@@ -303,7 +309,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     };
     Ok(runtime.block_on(async {
         let mut guard = Guard::open(started_by, ports, record, Arc::new(launch_guardian));
-        guard.watchdog = watchdog;
+        (guard.watchdog, guard.sbd) = (watchdog, sbd);
         let end = tokio::select! {
             end = drive_guarded(node, adapters, &mut guard, beside) => end,
             _asker = room.wanted() => {

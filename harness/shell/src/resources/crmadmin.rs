@@ -6,7 +6,6 @@ use super::state::{Failure, date};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::source::{Source, Unavailable};
 use cib_core::xml::{Document, XmlNode};
-use harness_drive::cluster::NodeReport;
 use std::process::ExitCode;
 
 /// There is no coordinator.
@@ -172,7 +171,7 @@ fn ask(args: &Arguments, source: &Source, command: &str, value: &str, output: &m
             dc.map(|_| ()).ok_or(Failure::silent(NO_DC))
         }
         "status" => {
-            let Some(state) = state_of(&report, value) else {
+            let Some(state) = report.state_of(value) else {
                 let text =
                     format!("Timed out waiting for reply from controller API on {value}: it is not in this partition");
                 return Err(Failure::new(text, UNSATISFIED));
@@ -199,27 +198,10 @@ fn ask(args: &Arguments, source: &Source, command: &str, value: &str, output: &m
     }
 }
 
-/// The state of a node's controller, as known to the node that was asked.
-fn state_of(report: &NodeReport, node: &str) -> Option<String> {
-    let is = |name: &str| name.eq_ignore_ascii_case(node);
-    if is(&report.name) {
-        return Some(report.state.clone());
-    }
-    report.online.iter().find(|name| is(name))?;
-    let coordinates = report.dc.as_deref().is_some_and(is);
-    Some(
-        match (coordinates, report.idle) {
-            (false, _) => "S_NOT_DC",
-            (true, true) => "S_IDLE",
-            (true, false) => "S_TRANSITION_ENGINE",
-        }
-        .to_owned(),
-    )
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use harness_drive::cluster::NodeReport;
 
     #[test]
     fn nodes_of_all_kinds_are_found() {
@@ -244,7 +226,7 @@ mod tests {
             idle: true,
             ..NodeReport::default()
         };
-        let state = |node| state_of(&report, node);
+        let state = |node| report.state_of(node);
         assert_eq!((state("A").as_deref(), state("b").as_deref()), (Some("S_NOT_DC"), Some("S_IDLE")));
         assert_eq!((state("c").as_deref(), state("d")), (Some("S_NOT_DC"), None));
     }

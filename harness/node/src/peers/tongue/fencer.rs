@@ -311,7 +311,7 @@ fn state_of(element: Element<'_>, name: &'static str) -> Option<OperationState> 
 }
 
 /// Adds a result, also as the negative error number that older peers go by.
-fn with_result(text: Draft, result: &FenceResult) -> Draft {
+pub fn with_result(text: Draft, result: &FenceResult) -> Draft {
     let number = match result.status {
         _ if result.is_ok() => 0,
         ExecutionStatus::Timeout => -62,

@@ -5,7 +5,8 @@
 mod action;
 mod attributes;
 mod controller;
-mod element;
+#[doc(hidden)]
+pub mod element;
 mod fencer;
 mod frame;
 mod manager;
@@ -13,6 +14,8 @@ mod manager;
 mod tests;
 
 pub use controller::{Asked, Tool};
+#[doc(hidden)]
+pub use fencer::with_result;
 pub use manager::{Client, Manager};
 
 use crate::wire::Envelope;
@@ -100,7 +103,8 @@ pub enum Unreadable {
 }
 
 impl Unreadable {
-    fn task(name: &str) -> Unreadable {
+    /// [`Unreadable::Task`], with a name that is safe to log.
+    pub fn task(name: &str) -> Unreadable {
         Unreadable::Task(name.escape_debug().take(40).collect())
     }
 }

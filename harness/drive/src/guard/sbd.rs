@@ -1,0 +1,72 @@
+//! The daemon `sbd` on this machine, and its use as the node's watchdog [CT-9.17].
+
+use crate::watchdog::Watchdog;
+use harness_node::feeder::{Action, Feeder};
+use harness_node::sbd::Settings;
+use rustix::process::{Pid, Signal, kill_process};
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+/// The file that sbd's unit names with `-p`.
+const PID_FILE: &str = "/run/sbd.pid";
+/// The packaged unit has this file until sbd feeds the watchdog, which without a disk needs the node's ring.
+const STARTING: &str = "/run/sbd.starting";
+
+/// An sbd that runs or is starting.
+#[derive(Debug)]
+pub struct Sbd {
+    pub(crate) settings: Settings,
+    feeder: Feeder,
+    /// The process that feeds the watchdog, and what was last done to it.
+    last: Option<(Pid, Action)>,
+    daemon: Option<Pid>,
+}
+
+impl Sbd {
+    /// Looks for it. The node's environment has its settings.
+    pub fn find() -> Option<Sbd> {
+        (Path::new(STARTING).exists() || daemon().is_some()).then(|| {
+            let mut settings = Settings::read(|name| std::env::var(name).ok());
+            settings.watchdog.take_if(|(device, _)| Watchdog::check(device.as_ref()).is_err());
+            Sbd { settings, feeder: Feeder::new(Duration::from_secs(1)), last: None, daemon: None }
+        })
+    }
+
+    /// Its timeout, if other nodes can rely on it.
+    pub fn reliable_timeout(&self) -> Option<Duration> {
+        self.settings.watchdog.as_ref().map(|(_, timeout)| *timeout)
+    }
+
+    pub(crate) fn due(&self) -> Duration {
+        self.feeder.poll_timeout()
+    }
+
+    /// As [`Feeder::handle_timeout`]. Returns whether sbd runs and has finished starting.
+    ///
+    /// sbd judges by the CIB, which says nothing while a ring is being formed. So a node that may not go on suspends
+    /// sbd's main process. The watchdog then expires, whatever happens to the node's own process.
+    pub(crate) fn turn(&mut self, now: Duration, ring_turns: u64, may_go_on: bool) -> bool {
+        // Signal 0 needs no descriptor, so a node that has none left does not lose sight of sbd.
+        let known = self.daemon.filter(|&pid| rustix::process::test_kill_process(pid).is_ok());
+        self.daemon = known.or_else(|| (!Path::new(STARTING).exists()).then(daemon)?);
+        let action = self.feeder.handle_timeout(now, ring_turns, may_go_on || self.settings.watchdog.is_none());
+        if let Some((pid, action)) = self.daemon.zip(action).filter(|&next| Some(next) != self.last) {
+            let signal = if action == Action::Feed { Signal::CONT } else { Signal::STOP };
+            self.last = kill_process(pid, signal).ok().map(|()| (pid, action));
+        }
+        self.daemon.is_some()
+    }
+
+    /// The node has left in order, and sbd has to outlive it.
+    pub(crate) fn resume(&self) {
+        // It may have ended.
+        let _ = self.daemon.map(|pid| kill_process(pid, Signal::CONT));
+    }
+}
+
+fn daemon() -> Option<Pid> {
+    let pid: u32 = fs::read_to_string(PID_FILE).ok()?.trim().parse().ok()?;
+    let is_sbd = fs::read_to_string(format!("/proc/{pid}/comm")).ok()? == "sbd\n";
+    Pid::from_raw(pid.try_into().ok()?).filter(|_| is_sbd)
+}
