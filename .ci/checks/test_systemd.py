@@ -1,0 +1,305 @@
+"""Units as resources, and our own units, on a real systemd."""
+import re
+import shlex
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from xml.etree import ElementTree
+
+from lab import Guests, Lab, Systemd, binary, group, needs
+
+ROOT = Path(__file__).parents[2]
+PACKAGING = ROOT / "harness/packaging"
+CONF = "/etc/corosync/corosync.conf"
+NO_FENCING = "property stonith-enabled=false\n"
+NOT_INSTALLED = 5
+
+SLEEPER = "[Service]\nExecStart=/bin/sleep 3600\n"
+SLOW = SLEEPER + "ExecStartPre=/bin/sleep 2\nExecStop=/bin/sleep 2\n"
+# It records its limit on open files, and needs one of the cluster's tools to start.
+AGENT = """#!/bin/sh
+case $1 in
+meta-data) echo '<resource-agent name="app"><version>1.1</version><parameters/><actions/></resource-agent>';;
+start) ulimit -Sn >/run/limit; "$HA_SBIN_DIR/crm_error" 0 && touch /run/app;;
+monitor) [ -e /run/app ] || exit 7;;
+stop) sleep 1; rm -f /run/app; echo app >>/run/stopped;;
+esac
+"""
+
+
+def packaged(*names: str) -> dict[str, str]:
+    texts = {f"{name}.service": (PACKAGING / f"{name}.service").read_text() for name in names}
+    return {name: text.replace("/usr/sbin/metronome", str(binary())) for name, text in texts.items()}
+
+
+class OnSystemd(unittest.TestCase):
+    def boot(self, units: dict[str, str], links: dict[str, str] | None = None, nodes: int = 1) -> None:
+        self.lab = self.enterContext(Lab(nodes))
+        self.lab.agent("app", AGENT)
+        self.lab.write(1, CONF, self.lab.conf([1]))
+        self.systemd = self.enterContext(Systemd(self.lab, units, links, [1]))
+
+    def ctl(self, words: str) -> str:
+        result = self.systemd.ctl(1, words, 60)
+        self.assertEqual(result.returncode, 0, f"systemctl {words}: {result.stderr}")
+        return result.stdout.strip()
+
+    def show(self, unit: str, name: str) -> str:
+        return self.ctl(f"show --value --property={name} {unit}")
+
+    def becomes(self, unit: str, state: str) -> None:
+        self.lab.until(lambda: self.systemd.state(1, unit) == state, 60, f"{unit} is {state}")
+
+    def eventually(self, line: str) -> None:
+        self.lab.until(lambda: self.lab.succeeds(1, line), 60, line)
+
+    def crash(self, unit: str) -> None:
+        before = self.show(unit, "MainPID")
+        self.ctl(f"kill --kill-whom=main --signal=KILL {unit}")
+        self.lab.until(lambda: self.show(unit, "MainPID") not in ("0", before), 4, f"{unit} returns at once")
+        self.becomes(unit, "active")
+
+
+class Resources(OnSystemd):
+    def setUp(self) -> None:
+        self.ids: dict[str, str] = {}
+
+    def boot(self, units: dict[str, str], links: dict[str, str] | None = None, nodes: int = 1) -> None:
+        super().boot(units, links, nodes)
+        self.lab.up(NO_FENCING)
+
+    def history(self, unit: str) -> list[dict[str, str]]:
+        """The unit's last operation and last failure."""
+        status = ElementTree.fromstring(self.lab.must(1, "cibadmin --query --scope status"))
+        return [entry.attrib for entry in status.findall(f".//lrm_resource[@id='{self.ids[unit]}']/lrm_rsc_op")]
+
+    def result(self, action: str, unit: str, status: int = 0) -> str:
+        """Waits for an operation, checks its status, and returns its exit reason."""
+        ended = self.lab.until(lambda: [entry for entry in self.history(unit)
+                                        if entry["operation"] == action and entry["op-status"] != "-1"],
+                               30, f"{action} of {unit} ends")
+        self.assertEqual({entry["rc-code"] for entry in ended}, {str(status)}, ended)
+        return ended[0].get("exit-reason", "")
+
+    def add(self, unit: str) -> None:
+        self.ids[unit] = f"r{len(self.ids)}"
+        self.lab.create("resources", f'<primitive id="{self.ids[unit]}" class="systemd" type="{unit}"/>')
+
+    def act(self, action: str, unit: str) -> None:
+        if unit in self.ids:
+            self.lab.must(1, f"crm resource {action} {self.ids[unit]}")
+        else:
+            self.add(unit)
+        self.result(action, unit)
+
+    def test_each_kind_of_unit_starts_and_stops(self) -> None:
+        self.boot({"db.service": SLEEPER, "web@.service": SLEEPER,
+                   "db.socket": "[Socket]\nListenStream=/run/db.sock\n",
+                   "db.timer": "[Timer]\nOnActiveSec=1h\n",
+                   "db.path": "[Path]\nPathExists=/run/never\n",
+                   "run-a\\x2db.mount": "[Mount]\nWhat=none\nWhere=/run/a-b\nType=tmpfs\n"},
+                  {"sql.service": "db.service", "www@.service": "web@.service"})
+        for unit in "sql", "web@a", "www@b", "db.socket", "db.timer", "db.path", "run-a\\x2db.mount":
+            with self.subTest(unit):
+                self.act("start", unit)
+                self.assertEqual(self.show(shlex.quote(unit), "ActiveState"), "active")
+                self.assertIn("metronome.service", self.show(shlex.quote(unit), "Before"))
+                self.act("stop", unit)
+                self.assertEqual(self.show(shlex.quote(unit), "ActiveState"), "inactive")
+
+    def test_a_unit_that_cannot_start_stops_cleanly(self) -> None:
+        self.boot({"web@.service": SLEEPER, "bad.service": "[Service]\n",
+                   "fails.service": SLEEPER + "ExecStartPre=/bin/false\n",
+                   "refuses.service": "[Unit]\nRefuseManualStart=yes\nRefuseManualStop=yes\n" + SLEEPER},
+                  {"hidden.service": "/dev/null"})
+        for unit, status, reason in [("hidden", 1, "is masked"), ("bad", 1, "bad unit file"), ("fails", 1, "'failed'"),
+                                     ("refuses", 1, "by dependency only"), ("missing", NOT_INSTALLED, "not found")]:
+            with self.subTest(unit):
+                self.add(unit)
+                self.assertIn(reason, self.result("start", unit, status))
+                self.result("stop", unit)
+        for no_unit in "web@", "a,b":
+            self.add(no_unit)
+            self.result("monitor", no_unit, NOT_INSTALLED)
+
+    def test_only_the_cluster_restarts_a_unit(self) -> None:
+        self.boot({"db.service": SLEEPER + "Restart=always\n"}, {"sql.service": "db.service"})
+        self.act("start", "sql")
+        self.ctl("kill --signal=KILL db")
+        self.becomes("db", "failed")
+        self.act("stop", "sql")
+        self.act("start", "sql")
+
+    def test_jobs_outlast_reloads_and_re_executions(self) -> None:
+        self.boot({"db.service": SLOW})
+        for action, state in ("start", "active"), ("stop", "inactive"):
+            with ThreadPoolExecutor() as pool:
+                operation = pool.submit(self.act, action, "db")
+                while not operation.done():
+                    for verb in "daemon-reexec", "daemon-reload":
+                        self.systemd.ctl(1, verb)
+                        time.sleep(0.1)
+                operation.result()
+            self.assertEqual(self.show("db", "ActiveState"), state)
+
+    def test_a_stop_waits_for_processes_that_systemd_gives_up(self) -> None:
+        self.boot({"db.service": "[Service]\nExecStart=/bin/sh -c 'sleep 3; touch /run/ended'\n"
+                                 "KillSignal=SIGCONT\nSendSIGKILL=no\nTimeoutStopSec=100ms\n"})
+        self.act("start", "db")
+        self.act("stop", "db")
+        self.lab.must(1, "test -e /run/ended")
+
+    def test_a_probe_waits_for_a_queued_start(self) -> None:
+        self.boot({"disk.service": SLOW, "db.service": "[Unit]\nWants=disk.service\nAfter=disk.service\n" + SLEEPER})
+        self.ctl("start --no-block db")
+        self.add("db")
+        self.result("monitor", "db")
+
+    def test_a_unit_that_follows_the_node_makes_no_cycle(self) -> None:
+        self.boot({"metronome.service": SLEEPER, "dlm.service": "[Unit]\nAfter=corosync.service\n" + SLEEPER,
+                   "locks.service": "[Unit]\nAfter=dlm.service\n" + SLEEPER},
+                  {"corosync.service": "metronome.service", "pacemaker.service": "metronome.service"})
+        self.ctl("start metronome")
+        for unit in "dlm", "locks":
+            self.act("start", unit)
+            self.assertNotIn(unit, self.show("metronome", "After"))
+
+
+class Daemons(OnSystemd):
+    def test_a_bad_configuration_is_not_retried(self) -> None:
+        self.boot(packaged("metronome", "metronome-remote", "metronome-arbiter", "metronome-console"))
+        self.lab.must(1, "rm -rf /etc/corosync/qnetd /etc/metronome")
+        for unit, file, text, status in [
+            ("metronome", CONF, "totem {\n", "78"),
+            ("metronome", CONF, self.lab.conf(totem="crypto_cipher: aes256\ncrypto_hash: sha256"), "78"),
+            ("metronome", "/etc/default/metronome", "NODE_OPTIONS=--nonsense", "2"),
+            ("metronome-remote", "/etc/pacemaker/authkey", "", "78"),
+            ("metronome-arbiter", "/etc/default/metronome", "METRONOME_ARBITER_OPTIONS=-x", "78"),
+            ("metronome-arbiter", "/etc/default/metronome", "", "78"),
+            ("metronome-console", "/etc/metronome/console.pem", "", "78"),
+        ]:
+            self.lab.write(1, file, text)
+            self.systemd.ctl(1, f"start {unit}")
+            self.becomes(unit, "failed")
+            self.assertEqual([self.show(unit, "ExecMainStatus"), self.show(unit, "NRestarts")], [status, "0"], unit)
+
+    def test_a_missing_address_is_retried_slowly_and_a_crash_at_once(self) -> None:
+        self.boot(packaged("metronome"))
+        self.lab.must(1, "ip address flush dev e0")
+        self.ctl("start --no-block metronome")
+        time.sleep(2)
+        self.assertEqual([self.show("metronome", name) for name in ("SubState", "NRestarts")], ["start", "0"])
+        self.lab.must(1, "ip address add 10.97.0.1/24 dev e0")
+        self.becomes("metronome", "active")
+        self.crash("metronome")
+
+    def test_the_guardian_stops_units(self) -> None:
+        self.boot({**packaged("metronome"), "db.service": SLOW + "Restart=always\n", "web@.service": SLEEPER},
+                  {"sql.service": "db.service"})
+        self.ctl("start metronome")
+        self.lab.until(self.lab.online, 60, "the node is online")
+        self.lab.load(NO_FENCING + "primitive web systemd:web@a\nprimitive db service:sql\ngroup both web db")
+        self.becomes("db", "active")
+        self.lab.write(1, CONF, "totem {\n")
+        self.ctl("kill --kill-whom=main --signal=KILL metronome")
+        self.becomes("db", "deactivating")
+        self.systemd.ctl(1, "daemon-reexec")
+        self.becomes("web@a", "inactive")
+        self.assertEqual(self.show("db", "ActiveState"), "inactive")
+
+    def test_a_remote_host_stops_its_resources_in_order_at_shutdown(self) -> None:
+        both = "db.service metronome-remote.service"
+        self.boot({**packaged("metronome-remote"), "down.target": f"[Unit]\nConflicts={both}\nAfter={both}\n",
+                   "db.service": SLEEPER + "ExecStopPost=/bin/sh -c 'echo db >>/run/stopped'\n"}, nodes=2)
+        self.lab.all("mkdir -p /etc/pacemaker; seq 99 >/etc/pacemaker/authkey")
+        self.ctl("start metronome-remote")
+        self.lab.start(2, conf=self.lab.conf([2]))
+        self.lab.until(lambda: self.lab.online(2), 60, "the node is online")
+        self.lab.must(2, "crm -F configure load update -", NO_FENCING +
+                      "primitive far ocf:pacemaker:remote params server=n1\nprimitive db systemd:db\n"
+                      "primitive app ocf:lab:app\ngroup both db app\n"
+                      "location there both resource-discovery=exclusive inf: far\n")
+        self.eventually("test -e /run/app")
+        self.ctl("start down.target")
+        self.assertEqual(self.lab.must(1, "cat /run/stopped").split(), ["app", "db"])
+
+    def test_agents_keep_their_tools_and_their_limit_after_an_upgrade_and_a_crash(self) -> None:
+        self.boot({})
+        install = f"cp {binary()} /run/new && mv /run/new /run/program"
+        self.lab.must(1, install)
+        node = self.lab.spawn(1, "prlimit --nofile=1024:4096 /run/program node")
+        self.lab.until(self.lab.online, 60, "the node is online")
+        self.assertRegex(Path(f"/proc/{node.pid}/limits").read_text(), "open files +4096")
+        self.lab.must(1, install)
+        node.kill()
+        self.lab.until(lambda: self.lab.log(1).count("boots") == 2 and self.lab.online(), 60, "the node is back")
+        self.lab.load(NO_FENCING + "primitive app ocf:lab:app")
+        self.eventually("test -e /run/app")
+        self.assertEqual(self.lab.must(1, "cat /run/limit"), "1024\n")
+
+
+class Sbd(OnSystemd):
+    """Debian's sbd and its unit, as with metronome-in-place. Its watchdog is a plain file."""
+
+    def boot_with(self, settings: str) -> None:
+        needs("sbd")
+        self.boot({**packaged("metronome"), "sbd.service.d/metronome.conf": (PACKAGING / "sbd/sbd.conf").read_text(),
+                   "metronome.service.d/sbd.conf": "[Unit]\nRequires=sbd.service\n",
+                   "end-sbd.service": "[Service]\nExecStart=/bin/sh -c 'kill `cat /run/sbd.pid`'\n"},
+                  {"sbd.service": "/lib/systemd/system/sbd.service",
+                   "corosync.service": "metronome.service", "pacemaker.service": "metronome.service"})
+        self.lab.write(1, "/usr/lib/metronome/run-sbd", (PACKAGING / "sbd/run-sbd").read_text())
+        self.lab.write(1, "/run/watchdog", "")
+        self.lab.write(1, "/etc/default/sbd", "SBD_WATCHDOG_DEV=/run/watchdog\nSBD_WATCHDOG_TIMEOUT=60\n"
+                       "SBD_OPTS=-T -c\n"
+                       f"SBD_MOVE_TO_ROOT_CGROUP=no\nSBD_PACEMAKER=no\nSBD_SYNC_RESOURCE_STARTUP=no\n{settings}\n")
+
+    def test_it_starts_without_a_disk_outlasts_a_crash_and_stops_last(self) -> None:
+        self.boot_with("")
+        self.ctl("start pacemaker")
+        self.eventually("test -s /run/watchdog -a ! -e /run/sbd.starting")
+        daemon = self.lab.must(1, "cat /run/sbd.pid")
+        self.crash("metronome")
+        self.lab.until(self.lab.online, 60, "the node is back")
+        self.assertEqual(self.lab.must(1, "cat /run/sbd.pid"), daemon)
+        # Writing "V" disarms a watchdog.
+        self.lab.must(1, "! grep -q V /run/watchdog")
+        self.assertIn("inquisitor", self.ctl("status"))
+        self.ctl("stop pacemaker")
+        self.becomes("sbd", "inactive")
+        self.assertNotIn("inquisitor", self.ctl("status"))
+
+    def test_the_node_restarts_when_it_ends(self) -> None:
+        self.boot_with("")
+        self.ctl("start metronome")
+        self.eventually("test ! -e /run/sbd.starting")
+        node = self.show("metronome", "MainPID")
+        self.ctl("start end-sbd")
+        self.lab.until(lambda: self.show("metronome", "MainPID") not in ("0", node), 60, "the node restarts")
+        self.eventually("test -e /run/sbd.pid -a ! -e /run/sbd.starting")
+
+    def test_the_node_does_not_run_without_it(self) -> None:
+        for settings in "SBD_DEVICE=/run/none\nSBD_OPTS=-T -s 1", "SBD_WATCHDOG_DEV=/run/none":
+            self.boot_with(settings)
+            self.systemd.ctl(1, "start metronome")
+            self.becomes("sbd", "failed")
+            self.assertEqual(self.show("metronome", "ActiveState"), "inactive")
+            self.lab.must(1, "test ! -e /run/sbd.starting")
+
+
+@group("guests")
+class SbdRecipe(unittest.TestCase):
+    def test_it_works_as_typed(self) -> None:
+        section = (ROOT / "docs/changing.md").read_text().split("### A shared disk")[1].split("\n### ")[0]
+        once, on_each = re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
+        with Guests(2, "plain") as guests:
+            guests.cluster()
+            for i, commands in (1, once), (1, on_each), (2, on_each):
+                guests.must(i, f"set -e; DISK=/dev/vdc\n{commands}", seconds=300)
+                guests.until(lambda: len(guests.online()) == 2, 300, "both nodes are online")
+            guests.must(1, "metronome setup --fencing sbd", "/dev/vdc\n", 300)
+            self.assertEqual(guests.boots(2), 1)
+            guests.must(1, "stonith_admin --reboot n2", seconds=300)
+            guests.until(lambda: guests.boots(2) == 2, 300, "sbd resets n2")
+            self.assertEqual(guests.boots(1), 1)
