@@ -29,8 +29,7 @@ esac
 
 
 def packaged(*names: str) -> dict[str, str]:
-    texts = {f"{name}.service": (PACKAGING / f"{name}.service").read_text() for name in names}
-    return {name: text.replace("/usr/sbin/metronome", str(binary())) for name, text in texts.items()}
+    return {f"{name}.service": (PACKAGING / f"{name}.service").read_text() for name in names}
 
 
 class OnSystemd(unittest.TestCase):
@@ -38,6 +37,7 @@ class OnSystemd(unittest.TestCase):
         self.lab = self.enterContext(Lab(nodes))
         self.lab.agent("app", AGENT)
         self.lab.write(1, CONF, self.lab.conf([1]))
+        self.lab.must(1, f"touch /usr/sbin/metronome && mount --bind {binary()} /usr/sbin/metronome")
         self.systemd = self.enterContext(Systemd(self.lab, units, links, [1]))
 
     def ctl(self, words: str) -> str:
@@ -168,7 +168,8 @@ class Resources(OnSystemd):
 
 class Daemons(OnSystemd):
     def test_a_bad_configuration_is_not_retried(self) -> None:
-        self.boot(packaged("metronome", "metronome-remote", "metronome-arbiter", "metronome-console"))
+        self.boot({**packaged("metronome", "metronome-remote", "metronome-arbiter", "metronome-console"),
+                   "tmp.mount": "[Mount]\nWhat=none\nWhere=/tmp\nType=tmpfs\n"})
         self.lab.must(1, "rm -rf /etc/corosync/qnetd /etc/metronome")
         for unit, file, text, status in [
             ("metronome", CONF, "totem {\n", "78"),
@@ -256,19 +257,21 @@ class Sbd(OnSystemd):
                        f"SBD_MOVE_TO_ROOT_CGROUP=no\nSBD_PACEMAKER=no\nSBD_SYNC_RESOURCE_STARTUP=no\n{settings}\n")
 
     def test_it_starts_without_a_disk_outlasts_a_crash_and_stops_last(self) -> None:
-        self.boot_with("")
+        self.boot_with("SBD_PACEMAKER=yes\nSBD_SYNC_RESOURCE_STARTUP=yes")
         self.ctl("start pacemaker")
         self.eventually("test -s /run/watchdog -a ! -e /run/sbd.starting")
+        self.lab.until(self.lab.online, 60, "the node is online")
+        self.lab.load(NO_FENCING + "primitive app ocf:lab:app")
+        self.eventually("test -e /run/app")
         daemon = self.lab.must(1, "cat /run/sbd.pid")
         self.crash("metronome")
         self.lab.until(self.lab.online, 60, "the node is back")
         self.assertEqual(self.lab.must(1, "cat /run/sbd.pid"), daemon)
         # Writing "V" disarms a watchdog.
         self.lab.must(1, "! grep -q V /run/watchdog")
-        self.assertIn("inquisitor", self.ctl("status"))
         self.ctl("stop pacemaker")
         self.becomes("sbd", "inactive")
-        self.assertNotIn("inquisitor", self.ctl("status"))
+        self.lab.must(1, "grep -q V /run/watchdog")
 
     def test_the_node_restarts_when_it_ends(self) -> None:
         self.boot_with("")

@@ -76,8 +76,7 @@ impl Places {
 
     /// `Description=` of a unit file, where there is one.
     fn unit_description(&self, name: &str) -> Option<String> {
-        let file = templates::unit_name(name, true);
-        let text = self.unit_dirs.iter().find_map(|dir| std::fs::read_to_string(dir.join(&file)).ok())?;
+        let text = std::fs::read_to_string(self.unit_file(name)?).ok()?;
         let line = text.lines().find_map(|line| line.strip_prefix("Description="))?;
         Some(line.trim().to_owned())
     }

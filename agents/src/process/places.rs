@@ -43,7 +43,17 @@ impl Default for Places {
         ];
         // Where the service manager does not run, its units cannot be used, whatever files there are.
         let unit_dirs: &[&str] = if Path::new("/run/systemd/system").is_dir() {
-            &["/etc/systemd/system", "/run/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"]
+            &[
+                "/etc/systemd/system",
+                "/run/systemd/system",
+                // Mounts of /etc/fstab, and containers.
+                "/run/systemd/generator",
+                "/usr/local/lib/systemd/system",
+                "/usr/lib/systemd/system",
+                "/lib/systemd/system",
+                // Init scripts.
+                "/run/systemd/generator.late",
+            ]
         } else {
             &[]
         };
@@ -128,10 +138,16 @@ impl Places {
         if fine && path.exists() { Found::Program(path) } else { Found::Missing(path.display().to_string()) }
     }
 
-    /// Whether there is a unit file of this name.
+    /// Whether there is a unit file of this name, or a template of which it names an instance.
     pub fn has_unit(&self, name: &str) -> bool {
-        let file = crate::standard::templates::unit_name(name, true);
-        is_name(&file) && self.unit_dirs.iter().any(|dir| dir.join(&file).exists())
+        self.unit_file(name).is_some()
+    }
+
+    /// The file of a unit. `web@a.service` may have its own, or else is made from `web@.service` (systemd.unit(5)).
+    pub(super) fn unit_file(&self, name: &str) -> Option<PathBuf> {
+        let unit = Some(crate::standard::templates::unit_name(name, true)).filter(|unit| is_name(unit))?;
+        let find = |file: &str| self.unit_dirs.iter().map(|dir| dir.join(file)).find(|path| path.exists());
+        find(&unit).or_else(|| find(&format!("{}@.{}", unit.split_once('@')?.0, unit.rsplit_once('.')?.1)))
     }
 
     pub(super) fn ocf_root_text(&self) -> String {
@@ -142,4 +158,22 @@ impl Places {
 /// Whether a text is one path component, and not `.` or `..`.
 fn is_name(text: &str) -> bool {
     !text.is_empty() && text != "." && text != ".." && !text.contains(['/', '\0'])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_instance_exists_if_its_template_does() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("postgresql@.service"), "").unwrap();
+        let places = Places { unit_dirs: vec![dir.path().to_owned()], ..Places::default() };
+        for name in ["postgresql@9.6-main", "postgresql@main.service", "postgresql@"] {
+            assert!(places.has_unit(name), "{name}");
+        }
+        for name in ["postgresql", "postgresql@main.socket", "postgresql@a/b", "other@main"] {
+            assert!(!places.has_unit(name), "{name}");
+        }
+    }
 }
