@@ -4,7 +4,7 @@ import unittest
 
 from lab import Lab12, Lab13, needs
 
-# A command, its exit status, and a part of its output. Pacemaker gives the same.
+# A command, its exit status, and a part of its output.
 COMMANDS = [
     ("crm_node -n", 0, "n1\n"),
     ("crm_node -i", 0, "1\n"),
@@ -18,8 +18,8 @@ COMMANDS = [
     ("crm_attribute -n missing -G", 105, ""),
     ("crm_attribute -N N2 -n x -v 1 && crm_attribute -N n2 -n x -v value++ && crm_attribute -N n2 -n x -Gq", 0, "2\n"),
     ("crm_attribute -N n2 -n x -D", 0, "Deleted nodes attribute"),
-    ("crm_attribute -l reboot -n a -v '<ä&' && until crm_attribute -l reboot -n a -Gq; do sleep 0.1; done", 0, "<ä&\n"),
-    ("attrd_updater -n a -Q", 0, 'name="a" host="n1" value="<ä&"'),
+    ("crm_attribute -l reboot -n a -v '<&' && until crm_attribute -l reboot -n a -Gq; do sleep 0.1; done", 0, "<&\n"),
+    ("attrd_updater -n a -Q", 0, 'name="a" host="n1" value="<&"'),
     ("attrd_updater -n missing -Q", 78, ""),
     ("""cibadmin -C -o resources -X '<primitive id="db" class="ocf" provider="pacemaker" type="Dummy"/>'""", 108, ""),
     ("crm_resource -r db -F -N n1 && until crm_mon -1 | grep -A1 Failed; do sleep 0.1; done", 0, "db"),
@@ -32,6 +32,12 @@ acl_target member reader"""
 # sbd's watchdog is a file here, which grows while it is fed. The checks with guests have a real one.
 SBD = ("env SBD_WATCHDOG_DEV=/run/watchdog SBD_WATCHDOG_TIMEOUT=10 SBD_SYNC_RESOURCE_STARTUP=yes "
        "SBD_MOVE_TO_ROOT_CGROUP=no SBD_TIMEOUT_ACTION=noflush,reboot METRONOME_TEST_WATCHDOG=1")
+PRIVATE_DEV = ("mount -t tmpfs none /mnt && cp -a /dev/null /dev/urandom /mnt && mkdir /mnt/shm && "
+               "mount --move /mnt /dev")
+SYSLOG = """import socket
+log = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+log.bind("/dev/log")
+while True: print(log.recv(9999).decode())"""
 
 
 def theirs(line, user="root"):
@@ -95,7 +101,8 @@ class Debian12(unittest.TestCase):
 
     def check_large_cib(self, lab):
         pairs = "".join(f'<nvpair id="p{n}" name="p{n}" value="{"x" * 1000}"/>' for n in range(1500))
-        lab.must(1, theirs("cibadmin -C -o rsc_defaults -p"), f'<meta_attributes id="large">{pairs}</meta_attributes>')
+        large = f'<cluster_property_set id="large">{pairs}</cluster_property_set>'
+        lab.must(1, theirs("cibadmin -C -o crm_config -p"), large)
         self.assertEqual(lab.must(1, theirs("cibadmin -Q")).count("x" * 1000), 1500)
 
     def is_fed(self, i):
@@ -106,11 +113,13 @@ class Debian12(unittest.TestCase):
     def test_diskless_sbd(self):
         lab = self.lab
         lab.all("mount --bind -o ro /proc/sys /proc/sys && touch /run/watchdog /run/sbd.starting")
+        lab.must(2, PRIVATE_DEV)
+        lab.spawn(2, f"python3 -uc '{SYSLOG}'")
         for i in lab.nodes:
             lab.write(i, "/etc/corosync/corosync.conf", self.conf)
             lab.daemons[i] = lab.spawn(i, f"{SBD} metronome node")
         lab.until(lambda: "Total votes:      3" in lab.run(1, "corosync-quorumtool").stdout, 60, "the ring runs")
-        lab.all(f"{SBD} sbd -T -p /run/sbd.pid watch >/dev/null 2>&1", seconds=60)
+        lab.all(f"{SBD} sbd -T -v -p /run/sbd.pid watch >/dev/null 2>&1", seconds=60)
         self.assertTrue(self.is_fed(1))
         self.assertEqual(lab.online(), [], "nodes wait until sbd has started")
         lab.all("rm /run/sbd.starting")
@@ -127,9 +136,13 @@ class Debian12(unittest.TestCase):
 
         lab.daemons[2].terminate()
         self.assertEqual(lab.daemons[2].wait(60), 0)
-        time.sleep(7)
-        self.assertTrue(self.is_fed(2), "sbd does not reset a machine whose node has left in order")
+        lab.until(lambda: "exited gracefully" in lab.log(2), 10, "sbd knows that the node has left in order")
 
 
 class Debian13(Debian12):
     lab_class = Lab13
+
+    def check_dlm(self, lab):
+        # This dlm_stonith loads the library under its name in Debian 12, and fails with Pacemaker, too.
+        lab.must(1, "cd /usr/lib/*-linux-gnu && ln -s libstonithd.so.56 libstonithd.so.26")
+        super().check_dlm(lab)

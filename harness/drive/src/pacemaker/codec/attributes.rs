@@ -1,17 +1,12 @@
 //! The socket `attrd` [PP-17.4].
 
-use super::{ACCEPTED, Call, Step};
+use super::{ACCEPTED, Call, Error, Step};
 use crate::cluster::{self, Answer, AttributeRow};
 use crate::control::Question;
 use cib_core::rules::parse_interval;
-use harness_node::RequestError;
 use harness_node::peers::tongue::Unreadable;
 use harness_node::peers::tongue::element::{Draft, Element};
 use policy_core::coordinator::attributes::{Request, SyncPoint, Update};
-
-/// Exit statuses of Pacemaker's tools, which acknowledgements use.
-const INVALID: u8 = 2;
-const DENIED: u8 = 4;
 
 pub(super) fn request(call: Call<'_>) -> Result<Step, Unreadable> {
     let root = call.root;
@@ -51,8 +46,8 @@ pub(super) fn request(call: Call<'_>) -> Result<Step, Unreadable> {
     Ok(Step::Ask(Question::ChangeAttributes { request, until }))
 }
 
-pub(super) fn reply(call: Call<'_>, answer: Answer) -> Step {
-    match answer {
+pub(super) fn reply(call: Call<'_>, answer: Answer) -> Result<Step, Error> {
+    Ok(match answer {
         Answer::Attributes(rows) => {
             let name = call.root.attr("attr_name").filter(|_| !rows.is_empty());
             let node =
@@ -60,10 +55,10 @@ pub(super) fn reply(call: Call<'_>, answer: Answer) -> Step {
             let reply = Draft::new("build_query_reply").with("t", "attrd").with("subt", "query");
             Step::Reply(reply.maybe("attr_name", name).children(rows.into_iter().map(node)))
         }
-        Answer::Accepted => Step::Ack(ACCEPTED, None),
-        Answer::Refused { reason } if reason == RequestError::Denied.to_string() => Step::Ack(DENIED, None),
-        _ => Step::Ack(INVALID, None),
-    }
+        // The library takes any acknowledgement for a success, whatever its status.
+        Answer::Refused { reason } => return Err(Error::Refused(reason)),
+        _ => Step::Ack(ACCEPTED, None),
+    })
 }
 
 fn host(call: Call<'_>, element: Element<'_>) -> Option<String> {

@@ -202,7 +202,7 @@ impl Session {
         let step = match self.service {
             Service::Supervisor | Service::Controller => controller::reply(call, answer(reply))?,
             Service::CibReadOnly | Service::Cib => self.cib.reply(call, answer(reply)),
-            Service::Attributes => attributes::reply(call, answer(reply)),
+            Service::Attributes => attributes::reply(call, answer(reply))?,
             Service::Fencer => self.fencer.reply(call, reply),
         };
         self.take(step, frame, view).map(drop)
