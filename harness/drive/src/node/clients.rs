@@ -1,8 +1,11 @@
 //! Connects the node's loop to Pacemaker's local sockets, and through them to sbd.
 
 use super::{Driver, answers};
+use crate::cluster;
+use crate::control::{Question, Request};
 use crate::pacemaker::codec::View;
 use crate::pacemaker::{Sockets, ToNode};
+use harness_node::Output;
 use harness_node::sbd::{Handshake, Phase};
 use harness_node::timeline::Kind;
 use std::time::Duration;
@@ -69,13 +72,33 @@ impl Driver<'_> {
         self.handshake.handle_clean_exit();
         let serve = async {
             while self.handshake.must_linger() {
+                self.pass_on_queries();
                 tokio::select! {
                     Some(message) = self.clients.next() => self.serve_client(message),
-                    // sbd may block on a query of the CIB. Without a reply, that connection ends.
-                    _ = self.counter.next() => {}
+                    // sbd sends no ping while it waits for a query of the CIB.
+                    Some(ask) = self.counter.next() => {
+                        if matches!(ask.question, Question::Request(Request::Cluster(cluster::Request::Cib { .. }))) {
+                            self.answer(ask);
+                        }
+                    }
+                    done = self.workers.next() => if let Some(done) = done {
+                        self.node.handle_done(self.clock.now(), done);
+                    },
                 }
             }
         };
         let _ = tokio::time::timeout(LAST_PING, serve).await;
+    }
+
+    /// Of a node that has ended, only computations and replies are carried out.
+    fn pass_on_queries(&mut self) {
+        while let Some(work) = self.node.poll_work() {
+            self.workers.work(work);
+        }
+        while let Some(output) = self.node.poll_output() {
+            if let Output::Reply { number, reply } = output {
+                self.answers.end(number, reply);
+            }
+        }
     }
 }
