@@ -49,6 +49,9 @@ contents:
   - src: ${STAGE}/sbd/sbd_remote.conf
     dst: /usr/lib/metronome/sbd_remote.conf
     file_info: { mode: 0644 }
+  - src: ${STAGE}/corosync-files
+    dst: /usr/lib/metronome/corosync-files
+    file_info: { mode: 0755 }
   - src: ${STAGE}/ocf/
     dst: /usr/lib/metronome/ocf/
     type: tree

@@ -49,6 +49,10 @@ overrides:
     depends: ["metronome >= ${VERSION}"]
     provides: ["corosync = ${LIKE_COROSYNC}"]
     conflicts: [corosync]
+deb:
+  # When corosync is purged.
+  triggers:
+    interest_noawait: [/etc/init.d/corosync]
 rpm:
   summary: Metronome's ring in the place of Corosync
   group: System/Management

@@ -55,6 +55,10 @@ overrides:
     recommends: [pacemaker-schemas]
     provides: ["pacemaker = ${LIKE_PACEMAKER}", "pacemaker-cli = ${LIKE_PACEMAKER}", "corosync = ${LIKE_COROSYNC}"]
     conflicts: [pacemaker, pacemaker-cli, pacemaker-remote, corosync]
+deb:
+  # When corosync is purged.
+  triggers:
+    interest_noawait: [/etc/init.d/corosync]
 rpm:
   summary: Metronome in the place of Pacemaker and Corosync
   group: System/Management
