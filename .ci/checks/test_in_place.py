@@ -1,11 +1,11 @@
 """Our packages replace everything that they remove, on Debian 12 and 13, and Pacemaker can come back."""
 import os
 import re
+import tomllib
 import unittest
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-import tomllib
 from lab import Lab, Lab12, Lab13, host, needs
 from lab.cache import CACHE
 from lab.debian import REPLACED, Debian
@@ -131,7 +131,7 @@ class InPlace(unittest.TestCase):
         lab.must(1, "cibadmin --query --scope configuration >saved.xml")
         lab.daemons[1].terminate()
         lab.daemons[1].wait(60)
-        lab.must(1, "rm /var/lib/pacemaker/cib/cib*")
+        lab.must(1, "rm /var/lib/pacemaker/cib/cib* && chown -R hacluster: /var/lib/pacemaker/pengine")
         debs = " ".join(str(debians_package(lab.root(), name)) for name in REPLACED)
         lab.must(1, f"mkdir -p /var/cache/apt/archives && cp {debs} /var/cache/apt/archives")  # a node has no network
         client(lab, f"{APT} -oDpkg::Options::=--force-confold install {debs}")
