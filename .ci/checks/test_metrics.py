@@ -12,8 +12,8 @@ node 1: n1 attributes site=a
 KNOWN = [
     r'ha_cluster_pacemaker_nodes\{node="n1",status="online",type="member"\} 1',
     r'ha_cluster_pacemaker_nodes\{node="n1",status="dc",type="member"\} 1',
-    r'ha_cluster_pacemaker_resources\{agent="ocf:+pacemaker:Dummy",clone="",group="",managed="true",'
-    r'node="n1",resource="web",role="started",status="active"\} 1',
+    (r'ha_cluster_pacemaker_resources\{agent="ocf:+pacemaker:Dummy",clone="",group="",managed="true",'
+     r'node="n1",resource="web",role="started",status="active"\} 1'),
     r'ha_cluster_pacemaker_fail_count\{node="n1",resource="web"\} 0',
     r'ha_cluster_pacemaker_migration_threshold\{node="n1",resource="web"\} ',
     r'ha_cluster_pacemaker_location_constraints\{constraint="likes",node="n1",resource="web",role=""\} 100',

@@ -9,6 +9,8 @@ STAND_INS = {
                     "cp /bin/sleep /run/dlm_controld; /run/dlm_controld 60 >/dev/null 2>&1 &",
     "dlm_tool": 'echo "$DLM"',
     "stonith_admin": 'case $1 in --reboot) echo "fence $2";; *) echo "<fence_event status=\\"$FENCING\\"/>";; esac',
+    "dlm_stonith": "# libstonithd.so.26",
+    "ldconfig": 'echo "libstonithd.so.${ABI:-26} (libc6)"',
     "sleep": "exec /bin/sleep 0.1",
 }
 
@@ -31,6 +33,8 @@ class Agents(unittest.TestCase):
                 ("ra start; DLM=stateful_merge_wait=1 ra monitor", "0 1"),
                 (f"ra start; {locks}; {waits} FENCING=pending ra monitor", "0 0"),
                 (f"ra start; {locks}; {waits} FENCING=failed ra monitor", "0 fence n1 1"),
+                ("ra start 2>&1 | grep -c libstonithd", "0"),
+                ("ABI=56 ra start 2>&1 | grep -c libstonithd", "1"),
                 ("OCF_RESKEY_CRM_meta_globally_unique=true ra start", "6"),
                 ("export OCF_RESKEY_daemon=absent; ra start; ra monitor; ra stop", "5 7 0"),
                 ("OCF_RESKEY_daemon=true ra start", "1"),

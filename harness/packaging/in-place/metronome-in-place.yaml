@@ -46,7 +46,14 @@ overrides:
   deb:
     # What pacemaker depends on, and `apt autoremove` would take away: the bus for systemd resources, the schemas and
     # directories that crmsh and pcs use, and the agents (with resource-agents and cluster-glue).
-    depends: ["metronome (>= ${VERSION})", dbus, pacemaker-common, pacemaker-resource-agents, procps]
+    depends:
+      - metronome (>= ${VERSION})
+      - dbus
+      - pacemaker-common
+      - pacemaker-resource-agents
+      - procps
+      # dlm_stonith loads it at run time.
+      - libstonithd26 | libstonithd56
     provides: ["pacemaker (= ${LIKE_PACEMAKER})", "pacemaker-cli-utils (= ${LIKE_PACEMAKER})", "corosync (= ${LIKE_COROSYNC})"]
     conflicts: [pacemaker, pacemaker-cli-utils, pacemaker-remote, corosync]
     replaces: [pacemaker, pacemaker-cli-utils, corosync]
