@@ -1,17 +1,16 @@
 //! Connects the node's loop to Pacemaker's local sockets, and through them to sbd.
 
 use super::{Driver, answers};
-use crate::cluster;
-use crate::control::{Question, Request};
 use crate::pacemaker::codec::View;
 use crate::pacemaker::{Sockets, ToNode};
-use harness_node::Output;
 use harness_node::sbd::{Handshake, Phase};
 use harness_node::timeline::Kind;
 use std::time::Duration;
 
 /// How long a node that has left waits for sbd to learn that. sbd asks every second.
 const LAST_PING: Duration = Duration::from_secs(10);
+/// The time for the threads of connections to close them.
+const CLOSING: Duration = Duration::from_millis(200);
 
 impl Driver<'_> {
     pub(super) fn open_pacemaker_sockets(&mut self) {
@@ -70,35 +69,19 @@ impl Driver<'_> {
         }
         self.guard.sbd.iter().for_each(|sbd| sbd.resume());
         self.handshake.handle_clean_exit();
+        if !self.handshake.must_linger() {
+            return;
+        }
+        // As with Pacemaker, the CIB goes first. In the other order, the sbd of Debian 13 crashes.
+        self.counter.close();
+        tokio::time::sleep(CLOSING).await;
         let serve = async {
-            while self.handshake.must_linger() {
-                self.pass_on_queries();
-                tokio::select! {
-                    Some(message) = self.clients.next() => self.serve_client(message),
-                    // sbd sends no ping while it waits for a query of the CIB.
-                    Some(ask) = self.counter.next() => {
-                        if matches!(ask.question, Question::Request(Request::Cluster(cluster::Request::Cib { .. }))) {
-                            self.answer(ask);
-                        }
-                    }
-                    done = self.workers.next() => if let Some(done) = done {
-                        self.node.handle_done(self.clock.now(), done);
-                    },
-                }
+            while self.handshake.must_linger()
+                && let Some(message) = self.clients.next().await
+            {
+                self.serve_client(message);
             }
         };
         let _ = tokio::time::timeout(LAST_PING, serve).await;
-    }
-
-    /// Of a node that has ended, only computations and replies are carried out.
-    fn pass_on_queries(&mut self) {
-        while let Some(work) = self.node.poll_work() {
-            self.workers.work(work);
-        }
-        while let Some(output) = self.node.poll_output() {
-            if let Output::Reply { number, reply } = output {
-                self.answers.end(number, reply);
-            }
-        }
     }
 }

@@ -129,6 +129,11 @@ impl Counter {
         self.sender.clone()
     }
 
+    /// Takes no more questions.
+    pub(super) fn close(&mut self) {
+        self.asks.close();
+    }
+
     /// The next question.
     pub(crate) async fn next(&mut self) -> Option<Ask> {
         self.asks.recv().await

@@ -40,6 +40,7 @@ pub(super) fn serve(client: &Client, stream: StdStream) {
         tokio::select! {
             end = Connection { client, stream, rings, session: Session::new(client.service, pid) }.run() => end,
             () = client.node.closed() => Ok(()),
+            () = client.asks.closed(), if client.service != Service::Supervisor => Ok(()),
         }
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

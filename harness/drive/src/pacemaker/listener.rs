@@ -80,6 +80,9 @@ impl Listener {
 
     async fn admit(self, mut stream: UnixStream) -> io::Result<()> {
         let Listener { service, asks, node, of_root, of_others } = self;
+        if asks.is_closed() {
+            return Ok(());
+        }
         let permits = if users::is_owner(&stream) { of_root } else { of_others };
         let permit = permits.try_acquire_owned().map_err(io::Error::other)?;
         let mut hello = [0; HELLO];
