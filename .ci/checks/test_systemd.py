@@ -282,6 +282,15 @@ class Sbd(OnSystemd):
         self.lab.until(lambda: self.show("metronome", "MainPID") not in ("0", node), 60, "the node restarts")
         self.eventually("test -e /run/sbd.pid -a ! -e /run/sbd.starting")
 
+    def test_it_follows_a_restart_and_a_node_that_leaves_by_itself(self) -> None:
+        self.boot_with("")
+        for verb in "start", "restart":
+            self.ctl(f"{verb} metronome")
+            self.eventually("test -e /run/sbd.pid -a ! -e /run/sbd.starting")
+        self.ctl("kill --kill-whom=main --signal=TERM metronome")
+        self.becomes("sbd", "inactive")
+        self.lab.must(1, "grep -q V /run/watchdog")
+
     def test_the_node_does_not_run_without_it(self) -> None:
         for settings in "SBD_DEVICE=/run/none\nSBD_OPTS=-T -s 1", "SBD_WATCHDOG_DEV=/run/none":
             self.boot_with(settings)
