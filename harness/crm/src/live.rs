@@ -1,6 +1,6 @@
 //! Commands that need a running cluster [SH-12.2, SH-13]. With a CIB in a file they fail and say so.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::others::no_cluster;
 use super::session::Session;
@@ -168,9 +168,9 @@ fn total(rows: &[AttributeRow], resource: &str) -> String {
 /// Waits until the cluster has nothing left to do; `false` if that takes too long.
 pub(super) fn wait(session: &mut Session) -> bool {
     let Some(live) = node(session) else { return true };
-    let end = Instant::now() + REST;
+    let mut timer = harness_shell::simulated::Timer::start();
     let mut quiet = 0;
-    while Instant::now() < end {
+    while timer.elapsed() < REST {
         match live.status() {
             // The cluster must be idle twice in a row, because it is also idle for a moment between a change and its transition.
             Ok(report) if report.idle => quiet += 1,
@@ -180,7 +180,7 @@ pub(super) fn wait(session: &mut Session) -> bool {
         if quiet > 1 {
             return true;
         }
-        std::thread::sleep(Duration::from_millis(250));
+        timer.sleep(Duration::from_millis(250));
     }
     session.fail("the cluster did not become idle")
 }

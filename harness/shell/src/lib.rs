@@ -37,6 +37,8 @@ pub mod shadow;
 #[doc(hidden)]
 pub mod signals;
 #[doc(hidden)]
+pub mod simulated;
+#[doc(hidden)]
 pub mod source;
 #[doc(hidden)]
 pub mod startup;

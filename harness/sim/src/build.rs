@@ -108,6 +108,7 @@ pub struct Builder {
     details: bool,
     mutation: Option<check::Mutation>,
     pub(super) bug: Option<super::Bug>,
+    pub(super) launcher: Option<crate::tools::Launcher>,
     marks_until: Option<Duration>,
     stored: Vec<(String, String)>,
     feature_sets: Vec<(String, String)>,
@@ -153,6 +154,7 @@ impl Builder {
             details: false,
             mutation: None,
             bug: None,
+            launcher: None,
             marks_until: None,
             stored: Vec::new(),
             feature_sets: Vec::new(),
@@ -520,6 +522,7 @@ impl Builder {
         let later: Vec<&Event> = self.events.iter().map(|event| &event.what).collect();
         let nodes = self.nodes.iter().chain(self.remotes.iter().map(|(name, _)| name));
         let mut known = Known::new(nodes, doc, &later, self.states.iter().map(|state| state.name.clone()).collect());
+        self.steps.iter().for_each(|step| known.learn_from_step(&step.what));
         for stored in self.stored.iter().filter_map(|(_, xml)| Document::parse(xml).ok()) {
             known.learn(&stored);
         }
@@ -639,6 +642,7 @@ impl Builder {
             next_connection: 0,
             alerts: Vec::new(),
             saved_cib: None,
+            tools: crate::tools::Tools::new(self.launcher),
             network,
             arbiter: Default::default(),
             world: agents::model::World::new("metronome"),

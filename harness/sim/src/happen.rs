@@ -62,6 +62,7 @@ impl Simulation {
             Happening::Command(number) => self.command(number),
             Happening::Supervised { node, what } => self.supervised(node, what),
             Happening::Booted { node } => self.booted(node),
+            Happening::Tool => self.resume_tool(),
             Happening::Mark { number } => self.mark(number),
         }
     }
@@ -90,6 +91,7 @@ impl Simulation {
     }
 
     pub(super) fn carry_out(&mut self, at: NodeIx, output: Output) {
+        self.tools.handle_output(at, &output);
         match output {
             // The ring member sends datagrams, and writes come from `poll_write`.
             Output::Transmit { .. } | Output::Persist(_) => {}
@@ -133,7 +135,7 @@ impl Simulation {
                 self.note(Some(at), Kind::Ring, text);
             }
             Output::Member(member::Output::Notice(notice)) => self.note(Some(at), Kind::Detail, notice.to_string()),
-            // Nothing in a simulation asks with a number, and there are no tools of the ring.
+            // Only tools wait for replies, and there are no tools of the ring.
             Output::Member(_) | Output::Reply { .. } => {}
             Output::Exit { code } => {
                 self.node_exits(at, code);

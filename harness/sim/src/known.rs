@@ -41,6 +41,13 @@ impl Known {
         }
     }
 
+    /// Any name in a command may be that of a new resource.
+    pub(super) fn learn_from_step(&mut self, step: &Step) {
+        if let Step::Command(_, line) = step {
+            self.resources.extend(line.split([' ', '"', '\'']).map(str::to_owned));
+        }
+    }
+
     /// Learns resources of another configuration, which a node may have on its disk.
     pub(super) fn learn(&mut self, cib: &Document) {
         let top = cib.path(cib.root(), &["configuration", "resources"]);
@@ -131,6 +138,7 @@ impl Known {
             Step::Process(node, _) => self.node(node),
             Step::Confirm(nodes) | Step::Suspend(nodes, _) => nodes.iter().try_for_each(|node| self.node(node)),
             Step::Arbiter(fault) => fault.node().map_or(Ok(()), |node| self.node(node)),
+            Step::Command(node, _) => node.iter().try_for_each(|node| self.node(node)),
             Step::Cib(edit) => edit.node().map_or(Ok(()), |node| self.node(node)),
             Step::List(node, listed) => std::iter::once(node).chain(listed).try_for_each(|node| self.node(node)),
         }

@@ -182,6 +182,7 @@ mod story;
 mod supervision;
 mod swarm;
 mod tampering;
+pub mod tools;
 mod total_order;
 mod trial;
 mod watchdog;
@@ -252,6 +253,8 @@ enum Happening {
     Program { node: NodeIx, boot: u32, what: programs::Running },
     /// The command of this number is sent.
     Command(usize),
+    /// The administrator's command goes on.
+    Tool,
     /// An operator writes a number, to check later that it was kept.
     Mark { number: u64 },
 }
@@ -321,6 +324,7 @@ pub struct Simulation {
     alerts: Vec<Told>,
     /// The operator's copy of the CIB.
     saved_cib: Option<cib_core::xml::Document>,
+    tools: tools::Tools,
     network: Network,
     arbiter: arbiter::ArbiterHost,
     world: agents::model::World,

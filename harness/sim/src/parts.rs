@@ -253,8 +253,14 @@ impl Simulation {
                 (Said::Output(output), None) => services.handle_ring(local, output),
             }
         } else if let Some(input) = waiting.inputs.take(now) {
-            if let Err(error) = input.reach(services, local) {
-                self.note(Some(at), Kind::Detail, format!("refused: {error}"));
+            let typed = matches!(input, Input::Request(Request::Crm(_) | Request::Configure(_)));
+            match input.reach(services, local) {
+                Ok(()) => {}
+                // A node shares only a part of the shell's commands with it.
+                Err(RequestError::Command(line)) if typed => self.launch(at, &format!("crm {line}")),
+                Err(why) => {
+                    self.note(Some(at), if typed { Kind::Fault } else { Kind::Detail }, format!("refused: {why}"))
+                }
             }
         } else if let Some(ended) = waiting.works.iter().position(|(ends, _)| *ends <= now) {
             let (_, work) = waiting.works.remove(ended);

@@ -65,6 +65,11 @@ impl Simulation {
             Step::Unreachable(name) => self.on_node(&name, &text, Self::unreachable),
             Step::Arbiter(fault) => self.arbiter_fault(&fault),
             Step::Process(name, fault) => self.on_node(&name, &text, |s, at| s.process_fault(at, fault)),
+            Step::Command(node, line) => {
+                let at = node.and_then(|name| self.index(&name)).or_else(|| self.anyone()).unwrap_or(0);
+                self.note(Some(at), Kind::Fault, &line);
+                self.launch(at, &line);
+            }
             Step::Cib(edit) => self.edit_cib(&edit),
             Step::Remove(name) => self.on_node(&name, &text, Self::remove_machine),
             Step::Add(name) => self.on_node(&name, &text, Self::add_machine),

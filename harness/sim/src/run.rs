@@ -191,7 +191,7 @@ fn builder(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]
     for &(setting, link) in &scenario.network {
         builder = builder.network(setting, link);
     }
-    builder.bug = script.bug;
+    (builder.bug, builder.launcher) = (script.bug, script.launcher);
     if let Some(mutation) = options.mutation.or(scenario.mutation) {
         builder = builder.mutation(mutation);
     }

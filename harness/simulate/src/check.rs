@@ -2,19 +2,30 @@
 
 use cib_core::xml::Document;
 use harness_node::empty_cib;
-use harness_sim::scenario::{Condition, Event, Scenario};
+use harness_sim::scenario::{Condition, Event, Scenario, Script, Step};
 use std::collections::BTreeSet;
 
-/// Checks the configuration, later changes of it, and that all resources in the scenario exist.
+/// Checks the configuration, later changes of it, and that all resources in the scenario exist. After a command that
+/// may change anything, that is left to the run.
 ///
 /// # Errors
 /// The first mistake as `LINE:COLUMN: what was expected`.
-pub(super) fn check(text: &str, scenario: &Scenario) -> Result<(), String> {
+pub(super) fn check(text: &str, script: &Script) -> Result<(), String> {
+    let scenario = &script.scenario;
     let mut doc = empty_cib();
     configure(&mut doc, &scenario.configuration, scenario.configuration_line)?;
+    if script.steps.iter().any(|step| matches!(step.what, Step::Command(..))) {
+        return Ok(());
+    }
     for event in &scenario.events {
         match &event.what {
             Event::Configure(more, line) => configure(&mut doc, more, *line)?,
+            // What these leave shows only in the run, which checks names, too.
+            Event::Crm(line)
+                if matches!(line.split_whitespace().nth(1), Some("rename" | "modgroup" | "set" | "rm")) =>
+            {
+                return Ok(());
+            }
             Event::Crm(line) => {
                 if let Some(ids) = line.strip_prefix("configure delete ") {
                     let unknown = ids.split_whitespace().find(|id| doc.find_id(doc.root(), id).is_none());
@@ -128,7 +139,7 @@ mod tests {
 
     #[test]
     fn mistakes_are_told_with_their_place() {
-        let wrong = |text: &str| check(text, &parse(text).unwrap()).unwrap_err();
+        let wrong = |text: &str| check(text, &parse(text).unwrap().into()).unwrap_err();
         let head = "nodes a b\nconfigure {\n primitive ip ocf:heartbeat:IPaddr2\n}\n";
         assert_eq!(wrong(&format!("{head}by 5s web started\n")), "5:7: expected a resource (ip), found 'web'");
         assert!(wrong("nodes a\nconfigure {\n\n primitiv ip Dummy\n}\n").starts_with("4:2: "));
@@ -138,6 +149,6 @@ mod tests {
         let stray = wrong("nodes a\nconfigure {\n primitive ip Dummy\n colocation x inf: ip nothere\n}\n");
         assert!(stray.starts_with("4:23: "), "{stray}");
         let text = format!("{head}at 5s kill ip on a\nalways at most one ip\n");
-        assert_eq!(check(&text, &parse(&text).unwrap()), Ok(()));
+        assert_eq!(check(&text, &parse(&text).unwrap().into()), Ok(()));
     }
 }

@@ -18,13 +18,14 @@ mod sweep;
 
 #[doc(hidden)]
 pub use simulate::Args as Simulate;
-pub use simulate::{replay, simulate};
+pub use simulate::{replay, simulate, simulate_with};
 #[doc(hidden)]
 pub use sweep::Args as Sweep;
-pub use sweep::sweep;
+pub use sweep::{sweep, sweep_with};
 
 use clap::ValueEnum;
-use harness_sim::scenario::Script;
+use harness_sim::scenario::{Script, Step};
+use harness_sim::tools::Launcher;
 use harness_sim::{Broken, BuildError, Faults, Ordinary, Outcome};
 use std::process::ExitCode;
 
@@ -103,7 +104,7 @@ fn record(command: &str, path: &str, story: &Script) -> Result<(), ExitCode> {
 }
 
 /// Reads a scenario file. Prints a mistake with file, line and column.
-fn read_scenario(command: &str, path: &str) -> Result<Script, ExitCode> {
+fn read_scenario(command: &str, path: &str, launcher: Option<Launcher>) -> Result<Script, ExitCode> {
     let text = harness_tool::reading::text(path).map_err(|error| {
         eprintln!("{command}: {path}: {error}");
         ExitCode::from(WRONG)
@@ -112,7 +113,14 @@ fn read_scenario(command: &str, path: &str) -> Result<Script, ExitCode> {
         eprintln!("{path}:{place}");
         ExitCode::from(WRONG)
     };
-    let script = Script::read(&text).map_err(|error| wrong(error.to_string()))?;
-    check::check(&text, &script.scenario).map_err(wrong)?;
+    let mut script = Script::read(&text).map_err(|error| wrong(error.to_string()))?;
+    check::check(&text, &script).map_err(wrong)?;
+    if let Some(step) = script.steps.iter().find(|step| launcher.is_none() && matches!(step.what, Step::Command(..))) {
+        return Err(wrong(format!(
+            "{}:1: this program lacks the cluster's tools: use `metronome {command}`",
+            step.line
+        )));
+    }
+    script.launcher = launcher;
     Ok(script)
 }

@@ -2,6 +2,7 @@
 
 use super::{FaultMix, read_scenario};
 use harness_sim::scenario::Script;
+use harness_sim::tools::Launcher;
 use harness_sim::{Bug, BuildError, Mutation, Outcome, RunOptions};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -28,8 +29,9 @@ impl<'a> Runs<'a> {
         path: Option<&'a str>,
         mix: FaultMix,
         mutation: Option<&'a str>,
+        launcher: Option<Launcher>,
     ) -> Result<Self, ExitCode> {
-        let script = path.map(|path| read_scenario(command, path)).transpose()?;
+        let script = path.map(|path| read_scenario(command, path, launcher)).transpose()?;
         let options = RunOptions {
             stable_at_end: mix.faults().is_some(),
             faults: mix.faults(),

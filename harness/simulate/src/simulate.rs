@@ -4,6 +4,7 @@ use super::runs::{Runs, mutations};
 use super::{FaultMix, WRONG, moments_before, place, record};
 use clap::Parser;
 use harness_sim::scenario::{Scenario, Script};
+use harness_sim::tools::Launcher;
 use harness_sim::{Outcome, RunOptions};
 use std::process::ExitCode;
 
@@ -50,14 +51,20 @@ pub fn replay(args: &[String]) -> ExitCode {
 
 /// `simulate`: run a scenario.
 pub fn simulate(args: &[String]) -> ExitCode {
+    simulate_with(args, None)
+}
+
+/// The same, with a launcher for the commands in the scenario.
+pub fn simulate_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
     let args: Args = match harness_tool::options::read(args) {
         Ok(args) => args,
         Err(code) => return code,
     };
-    let mut runs = match Runs::new("simulate", args.scenario.as_deref(), args.faults, args.mutation.as_deref()) {
-        Ok(runs) => runs,
-        Err(code) => return code,
-    };
+    let mut runs =
+        match Runs::new("simulate", args.scenario.as_deref(), args.faults, args.mutation.as_deref(), launcher) {
+            Ok(runs) => runs,
+            Err(code) => return code,
+        };
     runs.options.details = args.verbose;
     let seed = args.seed.or_else(|| runs.script.as_ref()?.scenario.seed).unwrap_or(1);
     let (script, outcome) = match runs.run(seed) {

@@ -4,6 +4,7 @@ use super::runs::{Runs, mutations};
 use super::{FaultMix, WRONG, moments_before, place, record};
 use clap::Parser;
 use harness_sim::scenario::Script;
+use harness_sim::tools::Launcher;
 use harness_sim::{Broken, RunOptions};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::BTreeMap;
@@ -73,11 +74,16 @@ fn shard(text: &str) -> Result<(u64, u64), String> {
 
 /// `sweep`: run a scenario with many seeds.
 pub fn sweep(args: &[String]) -> ExitCode {
+    sweep_with(args, None)
+}
+
+/// The same, with a launcher for the commands in the scenario.
+pub fn sweep_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
     let args: Args = match harness_tool::options::read(args) {
         Ok(args) => args,
         Err(code) => return code,
     };
-    let runs = match Runs::new("sweep", args.scenario.as_deref(), args.faults, args.mutation.as_deref()) {
+    let runs = match Runs::new("sweep", args.scenario.as_deref(), args.faults, args.mutation.as_deref(), launcher) {
         Ok(runs) => runs,
         Err(code) => return code,
     };

@@ -45,9 +45,9 @@ macro_rules! commands {
 }
 
 commands! {
-    "simulate", "run a scenario", simulation::simulate, simulation::Simulate::command();
-    "replay", "run what 'simulate' or 'sweep' recorded", simulation::replay, simulation::Simulate::command();
-    "sweep", "run a scenario over many seeds", simulation::sweep, simulation::Sweep::command();
+    "simulate", "run a scenario", simulate, simulation::Simulate::command();
+    "replay", "run what 'simulate' or 'sweep' recorded", simulate, simulation::Simulate::command();
+    "sweep", "run a scenario over many seeds", sweep, simulation::Sweep::command();
     "playground", "run three real nodes here, and kill them", playground::playground, playground::Arguments::command();
     "crm", "the cluster shell", crm::crm, crm::described();
     "crm_mon", "show the status of a cluster", crm::crm_mon, crm::CRM_MON.described();
@@ -160,6 +160,14 @@ fn usage() -> String {
         "\n'metronome COMMAND --help' shows more. A link to this program with the name of a command runs that command.\n",
     );
     out
+}
+
+fn simulate(args: &[String]) -> ExitCode {
+    simulation::simulate_with(args, Some(harness_shell::simulated::LAUNCHER))
+}
+
+fn sweep(args: &[String]) -> ExitCode {
+    simulation::sweep_with(args, Some(harness_shell::simulated::LAUNCHER))
 }
 
 #[cfg(test)]

@@ -35,5 +35,7 @@ mod short_pauses;
 mod sites;
 #[cfg(feature = "drive")]
 mod state_directory;
+#[cfg(feature = "shell")]
+mod typed_commands;
 #[cfg(feature = "sim")]
 mod whole_cluster;

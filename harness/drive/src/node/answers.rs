@@ -37,10 +37,13 @@ pub(super) struct Answers {
 }
 
 impl Answers {
+    pub(super) fn numbered_from(last: u64) -> Answers {
+        Answers { last, ..Answers::default() }
+    }
+
     /// Answers a tool at once, or when [`end`](Answers::end) gets the result. Questions about the ring are answered by its own loop, and those that take
-    /// long by a worker.
-    pub(super) fn ask(&mut self, node: &mut Services, parts: Parts<'_>, now: Duration, asked: Asked) {
-        let Parts { ring, workers, shelf } = parts;
+    /// long by a worker. A simulated node has no such `parts`.
+    pub(super) fn ask(&mut self, node: &mut Services, parts: Option<Parts<'_>>, now: Duration, asked: Asked) {
         let request = match asked.question {
             Question::Request(control::Request::Cluster(request)) => request,
             // The tool may have gone.
@@ -82,23 +85,31 @@ impl Answers {
                 let reason = "Permission denied: only users who may read the whole configuration can see the history";
                 return drop(asked.reply.send(control::Reply::Refused { reason: reason.to_owned() }));
             }
-            Question::Record { node: of, question } => {
-                let other = of.filter(|name| !name.eq_ignore_ascii_case(node.name()));
-                return self.ask_record(node, workers, shelf, now, other, question, asked.reply);
+            question => {
+                return match (question, parts) {
+                    (_, None) => drop(asked.reply.send(control::line::refusal("a simulated node cannot answer this"))),
+                    (Question::Record { node: of, question }, Some(Parts { workers, shelf, .. })) => {
+                        let other = of.filter(|name| !name.eq_ignore_ascii_case(node.name()));
+                        self.ask_record(node, workers, shelf, now, other, question, asked.reply);
+                    }
+                    (question, Some(parts)) => parts.ring.ask(Asked { question, ..asked }),
+                };
             }
-            _ => return ring.ask(asked),
         };
         let Asked { asker, reply, .. } = asked;
         self.waiting.retain(|_, reply| !reply.is_closed());
         let cluster = |said| control::Reply::Answer(control::Answer::Cluster(said));
-        if self.waiting.len() >= OUTSTANDING || ring.is_busy() {
+        if self.waiting.len() >= OUTSTANDING || parts.as_ref().is_some_and(|parts| parts.ring.is_busy()) {
             let _ = reply.send(control::Reply::Answer(TRY_AGAIN));
             return;
         }
         self.last += 1;
         match answer(node, now, self.last, asker, request) {
             When::Now(said) => drop(reply.send(cluster(said))),
-            When::Computed(compute) => workers.act(move || drop(reply.send(cluster(compute())))),
+            When::Computed(compute) => match parts {
+                Some(parts) => parts.workers.act(move || drop(reply.send(cluster(compute())))),
+                None => drop(reply.send(cluster(compute()))),
+            },
             When::Later => drop(self.waiting.insert(self.last, reply)),
         }
     }

@@ -17,6 +17,7 @@ mod journal;
 mod pauses;
 mod records;
 mod rereading;
+mod responder;
 mod ring_loop;
 mod server;
 mod services;
@@ -41,6 +42,8 @@ pub use records::Shelf;
 pub use rereading::Reader;
 #[doc(hidden)]
 pub use rereading::Reread as Rereading;
+#[doc(hidden)]
+pub use responder::Responder;
 pub use server::Listener;
 pub(crate) use server::{Ask, Counter};
 #[doc(hidden)]
@@ -684,7 +687,7 @@ impl<'g> Driver<'g> {
         let Some(ask) = self.asked_to_reread(ask).and_then(|ask| self.asked_for_errand(ask)) else { return };
         let now = self.clock.now();
         let parts = Parts { ring: &self.ring, workers: &mut self.workers, shelf: &self.beside.shelf };
-        self.answers.ask(&mut self.node, parts, now, ask);
+        self.answers.ask(&mut self.node, Some(parts), now, ask);
         self.drain();
     }
 

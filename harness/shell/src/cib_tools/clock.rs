@@ -11,5 +11,6 @@ pub fn local_now() -> DateTime {
         Ok(since) => i64::try_from(since.as_secs()).unwrap_or(i64::MAX),
         Err(before) => -i64::try_from(before.duration().as_secs()).unwrap_or(i64::MAX),
     };
+    let seconds = crate::simulated::calendar().unwrap_or(seconds);
     DateTime::from_epoch(seconds, utc_offset(seconds))
 }

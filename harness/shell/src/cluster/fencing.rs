@@ -273,7 +273,7 @@ fn fence(live: &Live, args: &Arguments, option: &str, target: &str, timeout_s: u
     let mut order = FencingOrder::new(target, action, timeout_s);
     // The name is the same for everybody, so that requests are merged: if two administrators reset a node at the same time, it is reset once.
     let name = args.value("tag").map_or_else(|| "stonith_admin".to_owned(), |tag| format!("stonith_admin.{tag}"));
-    order.client = format!("{name}.{}", std::process::id());
+    order.client = format!("{name}.{}", crate::simulated::process_id());
     order.tolerance_s = duration(args, "tolerance")?;
     order.delay_s = match args.value("delay") {
         Some("-1") => None,

@@ -1,5 +1,6 @@
 //! A tool's access to a running node, over its control socket.
 
+use crate::simulated::{self, Timer};
 use crate::source::literal;
 use cib_core::cib::{Code, Operation, Request as CibRequest, settings};
 use cib_core::patch::{Ordered, diff_without_version};
@@ -11,7 +12,7 @@ use policy_core::coordinator::attributes::{Request as Change, SyncPoint, Update}
 use policy_core::display::report::DISK_FAILURE;
 use std::io;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How long a tool waits for an answer. This is longer than any election and fencing that a change may have to wait for.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -125,8 +126,7 @@ impl Live {
     /// The same for a question whose answer may take this long.
     #[doc(hidden)]
     pub fn inquire_for(&self, patience: Duration, question: Question) -> Result<Reply, Silent> {
-        let mut client = self.client()?;
-        client.set_patience(patience).map_err(Silent::Broken)?;
+        let mut client = self.clone().with_patience(patience).client()?;
         client.inquire(question).map_err(|error| match error {
             Unanswered::Connection(error) => Silent::broken(error),
             Unanswered::Older { about } => Silent::Older(about),
@@ -138,7 +138,10 @@ impl Live {
     fn client(&self) -> Result<Client, Silent> {
         let nobody = |error| Silent::Nobody { socket: self.socket.clone(), error };
         let mut client = Client::reach(&self.socket).map_err(nobody)?;
-        client.set_patience(self.patience).map_err(Silent::Broken)?;
+        // A simulation has its own timeout, in virtual time.
+        if simulated::calendar().is_none() {
+            client.set_patience(self.patience).map_err(Silent::Broken)?;
+        }
         Ok(client)
     }
 
@@ -170,7 +173,7 @@ impl Live {
             request.groups = groups_of(user);
             request.user = Some(user.clone());
         }
-        if request.operation.modifies() {
+        if request.operation.modifies() && simulated::calendar().is_none() {
             request.written = Some(jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Y").to_string());
         }
         let answer = self.ask(Request::Cib { command: request.to_message().write() });
@@ -259,13 +262,13 @@ impl Live {
     pub fn await_transient(&self, node: &str, name: &str, value: Option<&str>) -> Result<(), Silent> {
         let (node, name) = (literal(node), literal(name));
         let xpath = format!("/cib/status/node_state[@uname={node}]/transient_attributes/*/nvpair[@name={name}]");
-        let begin = Instant::now();
-        while begin.elapsed() < SETTLING {
+        let mut timer = Timer::start();
+        while timer.elapsed() < SETTLING {
             let pair = self.perform(&CibRequest::new(Operation::Query).xpath(&xpath))?.output;
             if pair.as_ref().and_then(|pair| pair.attr(pair.root(), "value")) == value {
                 break;
             }
-            std::thread::sleep(Duration::from_millis(20));
+            timer.sleep(Duration::from_millis(20));
         }
         Ok(())
     }

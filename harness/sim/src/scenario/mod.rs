@@ -39,6 +39,7 @@
 //! | `until T` | end of the run; without it, 10 s after the last event or expectation |
 //! | `at T EVENT` | see [`Event`] |
 //! | `at T STEP` | a node gets another release, or something ordinary happens to it; see [`Step`] |
+//! | `at T COMMAND`, `at T on NODE COMMAND` | `crm`, `crm_resource`, `stonith_admin` and [others](crate::tools::NAMES); the timeline has their output and status |
 //! | `spared NODE... from T` | nothing happens to these nodes: they must keep their ring and their services |
 //! | `by T format N confirmed` | all nodes that are up know that the cluster was confirmed for this message format |
 //! | `by T CONDITION` | must hold at T; see [`Condition`] |

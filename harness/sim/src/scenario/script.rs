@@ -4,6 +4,7 @@ use super::parse::{node, statement};
 use super::words::Words;
 use super::write::span;
 use super::{ArbiterFault, At, CibEdit, ProcessFault, Scenario, ScenarioError, Supervision};
+use crate::tools::{self, Launcher};
 use crate::{Bug, pacemaker};
 use std::fmt::{self, Write as _};
 use std::time::Duration;
@@ -27,6 +28,7 @@ pub(super) const VERBS: &[&str] = &[
     "sigkill",
     "starts",
     "reset",
+    "on",
 ];
 
 /// Everything that a scenario file can say: a [`Scenario`], which can get no new fields, and the statements that came later.
@@ -53,6 +55,8 @@ pub struct Script {
     pub sequence: u32,
     /// Guardians and watchdogs.
     pub supervision: Supervision,
+    /// Runs each [`Step::Command`]. It is not part of the file.
+    pub launcher: Option<Launcher>,
 }
 
 /// An event that came later than [`Event`](super::Event).
@@ -86,6 +90,8 @@ pub enum Step {
     Process(String, ProcessFault),
     /// `save cib`, `push cib`, `delete history NODE` and the like.
     Cib(CibEdit),
+    /// `[on NODE] COMMAND`: an administrator types one of the [commands](tools::NAMES), by default on the coordinator.
+    Command(Option<String>, String),
 }
 
 impl fmt::Display for Step {
@@ -98,6 +104,8 @@ impl fmt::Display for Step {
             Step::Confirm(without) => write!(f, "confirm upgrade without {}", without.join(" ")),
             Step::Unreachable(node) => write!(f, "unreachable {node}"),
             Step::Process(node, fault) => fault.write(node, f),
+            Step::Command(Some(node), line) => write!(f, "on {node} {line}"),
+            Step::Command(None, line) => f.write_str(line),
             Step::Cib(edit) => edit.fmt(f),
             Step::Remove(node) => write!(f, "remove {node}"),
             Step::Arbiter(fault) => write!(f, "arbiter {fault}"),
@@ -188,6 +196,10 @@ impl Script {
                 }
                 self.spared = Some(At { time: words.duration()?, what: names, line });
             }
+            (Some("at"), _) if is_command(words) => {
+                words.next("")?;
+                self.steps.push(At { time: words.duration()?, what: command(&self.scenario, words)?, line });
+            }
             (Some("at"), Some(verb)) if VERBS.contains(&verb) => {
                 words.next("")?;
                 let time = words.duration()?;
@@ -272,6 +284,23 @@ impl Script {
         steps
             .or_else(|| (of_ring || !self.formats.is_empty() || self.supervision.nodes().next().is_some()).then_some(1))
     }
+}
+
+/// Whether a statement `at T ...` is a [`Step::Command`]. Most lines of `crm` are an [`Event`](super::Event).
+fn is_command(words: &Words<'_>) -> bool {
+    match [2, 3, 4].map(|further| words.peek_at(further).unwrap_or_default()) {
+        ["on", ..]
+        | ["crm", "configure", "assist" | "erase" | "get_property" | "schema" | "show" | "upgrade" | "verify"] => true,
+        [name, ..] => name != "crm" && tools::NAMES.contains(&name),
+    }
+}
+
+fn command(s: &Scenario, words: &mut Words<'_>) -> Result<Step, ScenarioError> {
+    let place = words.accept("on").then(|| node(s, words)).transpose()?;
+    if !words.peek().is_some_and(|name| tools::NAMES.contains(&name)) {
+        return Err(words.expected(&format!("a command: {}", tools::NAMES.join(", "))));
+    }
+    Ok(Step::Command(place, words.rest().to_owned()))
 }
 
 fn arbiter_fault(s: &Scenario, words: &mut Words<'_>) -> Result<ArbiterFault, ScenarioError> {

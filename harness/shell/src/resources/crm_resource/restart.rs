@@ -176,7 +176,7 @@ impl Restart<'_, '_> {
         while !left.is_empty() {
             let count = left.len();
             for _ in 0..self.polls(&left, if stops { Task::Stop } else { Task::Start })? {
-                std::thread::sleep(PAUSE);
+                crate::simulated::Timer::start().sleep(PAUSE);
                 // A cluster that has nothing left to do will not start what is missing after that.
                 let at_rest = !stops && pending(self.read()?).is_empty();
                 left = self.left(list, stops).map_err(|error| self.give_up(what, error))?;

@@ -2,10 +2,11 @@
 
 use super::super::state::{Failure, Reading};
 use super::Call;
+use crate::simulated::Timer;
 use cib_core::rules::parse_milliseconds;
 use policy_core::scheduler::graph::ElementKind;
 use policy_core::scheduler::model::Model;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The time between two checks.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
@@ -20,16 +21,16 @@ pub(super) fn timeout(call: &Call<'_>) -> Option<Duration> {
 }
 
 pub(super) fn wait(call: &mut Call<'_>) -> Result<(), Failure> {
-    let end = Instant::now() + timeout(call).unwrap_or(PATIENCE);
+    let (mut timer, limit) = (Timer::start(), timeout(call).unwrap_or(PATIENCE));
     loop {
-        std::thread::sleep(PAUSE.min(end.saturating_duration_since(Instant::now())));
+        timer.sleep(PAUSE.min(limit.saturating_sub(timer.elapsed())));
         let left = pending(Reading::of(&call.source)?);
         // Operations that have just begun may not be in the CIB yet.
         let busy = call.source.node().and_then(|node| node.status().ok()).is_some_and(|report| !report.idle);
         if left.is_empty() && !busy {
             return Ok(());
         }
-        if Instant::now() >= end {
+        if timer.elapsed() >= limit {
             call.output.info("Pending actions:");
             left.iter().for_each(|line| call.output.info(&format!("\t{line}")));
             return Err(Failure::silent(TOO_LATE));

@@ -1,0 +1,50 @@
+//! The time of a command that waits for its cluster: real, or that of a simulation.
+
+use harness_drive::control::socket_path;
+use std::io::{self, Read, Write};
+use std::os::unix::net::UnixStream;
+use std::time::{Duration, Instant};
+
+/// Set for a command in a simulation, to the seconds since 1970 at its start.
+pub(super) const VARIABLE: &str = "METRONOME_SIMULATED_TIME";
+/// Begins the line by which such a command lets a number of milliseconds pass.
+pub(super) const SLEEP: &str = "sleep ";
+
+/// The seconds since 1970, if this command runs in a simulation.
+pub(crate) fn calendar() -> Option<i64> {
+    std::env::var(VARIABLE).ok()?.parse().ok()
+}
+
+/// Measures the time of a wait.
+#[derive(Debug)]
+pub struct Timer {
+    /// `None` in a simulation, where only sleep counts.
+    began: Option<Instant>,
+    slept: Duration,
+}
+
+impl Timer {
+    /// Begins now.
+    pub fn start() -> Timer {
+        Timer { began: calendar().is_none().then(Instant::now), slept: Duration::ZERO }
+    }
+
+    /// The time since its start.
+    pub fn elapsed(&self) -> Duration {
+        self.began.map_or(self.slept, |began| began.elapsed())
+    }
+
+    /// Lets time pass.
+    pub fn sleep(&mut self, time: Duration) {
+        self.slept += time;
+        if self.began.is_some() || sleep_in_simulation(time).is_err() {
+            std::thread::sleep(time);
+        }
+    }
+}
+
+fn sleep_in_simulation(time: Duration) -> io::Result<()> {
+    let mut stream = UnixStream::connect(socket_path())?;
+    stream.write_all(format!("{SLEEP}{}\n", time.as_millis()).as_bytes())?;
+    stream.read_exact(&mut [0])
+}
