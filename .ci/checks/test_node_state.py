@@ -79,8 +79,8 @@ class Debian12(unittest.TestCase):
 
     def test_an_edited_copy_is_written_back(self) -> None:
         for number, write in enumerate(["cibadmin --replace --xml-file new",
-                                        "crm_diff --cib --original old --new new | cibadmin --patch --xml-pipe",
-                                        "crm_diff --no-version --original old --new new | cibadmin --patch --xml-pipe"]):
+                                        "crm_diff --cib -o old -n new | cibadmin --patch --xml-pipe",
+                                        "crm_diff --no-version -o old -n new | cibadmin --patch --xml-pipe"]):
             self.assertIn('in_ccm="true" crmd="online"', self.lab.must(1, "cibadmin -Q | tee old new"))
             self.lab.must(1, f"CIB_file=new crm_attribute --name edit --update {number} && {write}")
             self.assertEqual(self.lab.must(1, "crm_resource --wait && crm_attribute --name edit -Gq"), f"{number}\n")
