@@ -54,7 +54,7 @@ pub use scene::Effect;
 pub use state::{Conflict, Instance, Role};
 
 use crate::executor::KillScope;
-use crate::standard::{Call, Exit, RunId, Standard};
+use crate::standard::{AgentName, Call, Exit, RunId, Standard};
 use core::time::Duration;
 use rand::Rng;
 use scene::Scene;
@@ -91,12 +91,36 @@ pub struct World {
     state: State,
     cues: Vec<Cue>,
     running: SortedMap<(String, RunId), Running>,
+    /// By the agent's full name.
+    metadata: SortedMap<String, String>,
+    calls: Option<Vec<(String, Call)>>,
 }
 
 impl World {
     /// An empty world of one cluster. Nodes are created when they are first mentioned. The name is only for the reader.
     pub fn new(_cluster: &str) -> Self {
-        Self { state: State::new(), cues: Vec::new(), running: SortedMap::new() }
+        Self {
+            state: State::new(),
+            cues: Vec::new(),
+            running: SortedMap::new(),
+            metadata: SortedMap::new(),
+            calls: None,
+        }
+    }
+
+    /// Sets what an OCF agent prints for `meta-data`. Without that, none of its parameters is reloadable.
+    pub fn set_metadata(&mut self, agent: &AgentName, xml: &str) {
+        self.metadata.insert(agent.to_string(), xml.to_owned());
+    }
+
+    /// Starts a new log of [`calls`](Self::calls). It keeps every call, so it is meant for short tests.
+    pub fn log_calls(&mut self) {
+        self.calls = Some(Vec::new());
+    }
+
+    /// The runs that have begun since [`log_calls`](Self::log_calls), each with its node.
+    pub fn calls(&self) -> &[(String, Call)] {
+        self.calls.as_deref().unwrap_or_default()
     }
 
     /// Makes matching runs that start from now on misbehave.
@@ -111,6 +135,9 @@ impl World {
 
     /// A run begins.
     pub fn start(&mut self, now: Duration, node: &str, call: &Call, rng: &mut impl Rng) -> Plan {
+        if let Some(calls) = &mut self.calls {
+            calls.push((node.to_owned(), call.clone()));
+        }
         let luck = rng.next_u64();
         let fault = cue::take(&mut self.cues, now, node, call);
         if call.agent.standard == Standard::Systemd && call.action == "stop" {
@@ -138,6 +165,12 @@ impl World {
     fn end(&mut self, now: Duration, node: &str, running: &Running) -> Ended {
         let call = &running.call;
         if let Some(exit) = running.fault.as_ref().and_then(|fault| fault.instead(call)) {
+            return Ended { exit, effects: Vec::new() };
+        }
+        if call.action == "meta-data"
+            && let Some(xml) = self.metadata.get(&call.agent.to_string())
+        {
+            let exit = Exit::Exited { code: 0, stdout: xml.clone(), stderr: String::new() };
             return Ended { exit, effects: Vec::new() };
         }
         let behaviour = catalogue::of(&call.agent);

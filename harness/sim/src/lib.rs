@@ -402,6 +402,12 @@ impl Simulation {
         &self.world
     }
 
+    /// The agents' world, to set it up before the first step. A node that is reverted does not see such changes.
+    #[doc(hidden)]
+    pub fn world_mut(&mut self) -> &mut agents::model::World {
+        &mut self.world
+    }
+
     /// The node of that name, if its software runs.
     pub fn node(&self, name: &str) -> Option<&harness_node::Node> {
         self.hosts.iter().find(|h| h.name == name)?.node()
