@@ -146,6 +146,7 @@ const SECTIONS: &[Section] = &[
         keys: &[
             "accelerated_window",
             "block_unlisted_ips",
+            "address_translation",
             "cancel_token_hold_on_retransmit",
             "clear_node_high_bit",
             "cluster_name",

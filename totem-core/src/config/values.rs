@@ -7,6 +7,7 @@ const YES_OR_NO: &[&str] = &["yes", "no"];
 
 /// Keys of `totem {}` for which any other word counts as the default.
 const WORDS: &[(&str, &[&str])] = &[
+    ("address_translation", YES_OR_NO),
     ("block_unlisted_ips", YES_OR_NO),
     ("broadcast", YES_OR_NO),
     ("cancel_token_hold_on_retransmit", YES_OR_NO),

@@ -290,3 +290,18 @@ fn lists_are_only_sent_to_those_who_have_another() {
     assert_eq!(world.members(1), all);
     assert!((2..=all.len()).contains(&world.lists), "one question of each: {}", world.lists);
 }
+
+#[test]
+fn translated_addresses_are_no_difference() {
+    let mut world = World::default();
+    world.start(1, &file(&[1, 2, 3]));
+    world.start(2, &File { nodes: vec![(1, 1), (2, 2), (3, 9)], ..file(&[]) });
+    world.run(seconds(10));
+    let member = world.members.get_mut(&1).unwrap();
+    let reported = |member: &Member| member.lists().differences().iter().any(|it| it.to_string().contains("10.0.0.9"));
+    assert!(reported(member));
+    let mut config = file(&[1, 2, 3]).read(1);
+    config.map.set("totem.address_translation", totem_core::config::Value::Str("yes".into())).unwrap();
+    member.introduce(NodeList::of(&config, &BTreeMap::new()));
+    assert!(!reported(member));
+}

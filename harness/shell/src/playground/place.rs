@@ -93,7 +93,8 @@ impl Plan {
         let nodes: String = MACHINES.iter().enumerate().map(node).collect();
         let port = self.ring_port;
         format!(
-            "totem {{\n    version: 2\n    cluster_name: playground\n    transport: knet\n    interface {{\n        linknumber: 0\n        \
+            "totem {{\n    version: 2\n    cluster_name: playground\n    transport: knet\n    \
+             address_translation: yes\n    interface {{\n        linknumber: 0\n        \
              mcastport: {port}\n    }}\n}}\n\nnodelist {{\n{nodes}}}\n\nquorum {{\n    provider: corosync_votequorum\n}}\n\n\
              logging {{\n    to_stderr: yes\n    to_syslog: no\n    to_logfile: no\n}}\n\nsystem {{\n    sched_rr: no\n}}\n"
         )

@@ -112,6 +112,8 @@ struct Host {
     reachable: bool,
     /// The link for passive mode.
     chosen: Option<u8>,
+    /// The last log line about the links in use.
+    logged_choice: Option<String>,
     /// The links in round robin. The first one is next.
     rotation: VecDeque<u8>,
     /// When to report again that its packets cannot be read, and how often that was done since it could last be reached.
@@ -136,6 +138,7 @@ impl Host {
             window: Window::new(),
             reachable: false,
             chosen: None,
+            logged_choice: None,
             rotation: VecDeque::new(),
             complaint: Duration::ZERO,
             complaints: 0,

@@ -190,9 +190,24 @@ impl Knet {
         self.recompute(id);
     }
 
+    /// Logs the links in use for a host if they have changed. They are also computed after each MTU discovery.
+    fn log_choice(&mut self, id: NodeId) {
+        let Some(host) = self.hosts.get_mut(&id) else { return };
+        let text = match self.mode {
+            LinkMode::Passive => host.chosen.map(|link| {
+                let priority = host.paths.get(&link).map_or(0, |p| p.priority);
+                format!("host: {id} (passive) best link: {} (pri: {priority})", number_of(link))
+            }),
+            _ => Some(format!("host: {id} has {} active links", host.rotation.len())),
+        };
+        if host.logged_choice != text {
+            host.logged_choice.clone_from(&text);
+            text.into_iter().for_each(|text| self.log(Level::Info, text));
+        }
+    }
+
     /// [LK-10.2] for one host, and the fragment size of the node [LK-11.5].
     pub(super) fn recompute(&mut self, id: NodeId) {
-        let mode = self.mode;
         let Some(host) = self.hosts.get_mut(&id) else { return };
         host.rotation = host.carriers().map(|(link, _)| *link).collect();
         host.chosen = host.best();
@@ -201,7 +216,6 @@ impl Knet {
         if !reachable {
             host.window.reset(0);
         }
-        let usable = host.rotation.len();
         if changed {
             (host.complaint, host.complaints) = (Duration::ZERO, 0);
             self.outputs.push_back(Output::Host { host: id, reachable });
@@ -211,13 +225,7 @@ impl Knet {
             }
             self.follow_rekeying();
         }
-        if mode != LinkMode::Passive {
-            self.log(Level::Info, format!("host: {id} has {usable} active links"));
-        } else if let Some(link) = self.hosts.get(&id).and_then(|h| h.chosen) {
-            let priority = self.hosts.get(&id).and_then(|h| h.paths.get(&link)).map_or(0, |p| p.priority);
-            let link = number_of(link);
-            self.log(Level::Info, format!("host: {id} (passive) best link: {link} (pri: {priority})"));
-        }
+        self.log_choice(id);
         let minimum = self.slots.overhead().minimum();
         let of_path = |path: &Path| if path.discovered { path.mtu } else { minimum };
         let paths = self.hosts.values().flat_map(|h| h.paths.values());

@@ -45,6 +45,8 @@ pub struct NodeList {
     pub nodes: BTreeMap<NodeId, Listed>,
     /// How long the ring may be silent: the token timeout.
     pub token: Duration,
+    /// `totem.address_translation`: other members list other addresses on purpose. This is not sent to them.
+    pub address_translation: bool,
 }
 
 impl NodeList {
@@ -62,7 +64,8 @@ impl NodeList {
         };
         // A file that names only a multicast group has no list.
         let nodes = config.nodes.iter().filter(|_| !config.implicit_nodes).map(listed).collect();
-        Self { nodes, token: config.totem.timers.token }
+        let address_translation = config.map.get_str("totem.address_translation") == Some("yes");
+        Self { nodes, token: config.totem.timers.token, address_translation }
     }
 }
 
@@ -226,7 +229,7 @@ mod tests {
             addresses: [(0, at.parse().unwrap()), (1, "[fd00::1]:5406".parse().unwrap())].into(),
         };
         let nodes = [(NodeId(1), listed("n1", "10.0.0.1:5405")), (NodeId(70_000), listed("ü", "10.0.0.2:1"))];
-        let own = Own::new(NodeList { nodes: nodes.into(), token: Duration::from_millis(500) });
+        let own = Own::new(NodeList { nodes: nodes.into(), token: Duration::from_millis(500), ..NodeList::default() });
         let (token, configured) = (Duration::from_secs(1), own.list.token);
         let (reached, ring) = (vec![NodeId(70_000)], vec![NodeId(1)]);
         let word = Word { asks: true, token, configured, digest: own.digest, reached, ring, encoded: own.encoded };

@@ -190,6 +190,7 @@ impl Lists {
             let nodes = if alike { None } else { self.nodes(*id) };
             for node in nodes.iter().flat_map(|nodes| own.nodes.keys().chain(nodes.keys())) {
                 match (own.nodes.get(node), nodes.and_then(|nodes| nodes.get(node))) {
+                    (Some(_), Some(_)) if own.address_translation => {}
                     (Some(here), Some(there)) => all.extend(self.elsewhere(*node, here, *id, there)),
                     (here, _) => {
                         let by = self.name(if here.is_some() { *id } else { self.me });

@@ -137,6 +137,20 @@ fn a_link_that_was_down_carries_messages_again_when_it_has_been_up_for_long() {
 }
 
 #[test]
+fn links_are_logged_only_when_they_change() {
+    for (mode, change) in [("passive", "host: 2 (passive) best link: 1"), ("active", "host: 2 has 1 active links")] {
+        let mut net = Net::new(2, mode, Key::Clear);
+        net.run(Duration::from_secs(15));
+        net.log.clear();
+        net.run(Duration::from_secs(100));
+        assert_eq!(net.log, [""; 0]);
+        net.cut.push((2, 0));
+        net.run(Duration::from_secs(100));
+        assert_eq!(net.log.iter().filter(|line| line.starts_with(change)).count(), 1, "{:?}", net.log);
+    }
+}
+
+#[test]
 fn modes_use_links_as_their_names_say() {
     for (mode, wanted) in
         [("passive", [(0, 100)].as_slice()), ("active", &[(0, 100), (1, 100)]), ("rr", &[(0, 50), (1, 50)])]

@@ -63,6 +63,7 @@ pub(crate) struct Net {
     pub(crate) carried: BTreeMap<u8, u64>,
     pub(crate) last: Vec<(SocketAddr, SocketAddr, Bytes)>,
     pub(crate) starts: u8,
+    pub(crate) log: Vec<String>,
 }
 
 impl Net {
@@ -81,6 +82,7 @@ impl Net {
             carried: BTreeMap::new(),
             last: Vec::new(),
             starts: 0,
+            log: Vec::new(),
         };
         (1..=nodes).for_each(|n| net.start(n, nodes, mode, key));
         net
@@ -105,6 +107,7 @@ impl Net {
                     match output {
                         Output::Transmit { link, to, datagram } => moving.push((*id, link, to, datagram)),
                         Output::Deliver(message) => self.delivered.entry(*id).or_default().push(message),
+                        Output::Log(line) => self.log.push(line.text),
                         _ => {}
                     }
                 }
