@@ -214,14 +214,14 @@ impl Guard {
             return Err(Refusal::Host);
         }
         let in_address = asked.value("token").filter(|_| !asked.changes);
-        let in_cookie = asked.cookies.iter().find(|(name, _)| *name == self.cookie).map(|(_, value)| value.as_str());
-        let admitted = match in_cookie.and_then(|secret| self.holder(secret)) {
+        // A cookie of the same name may have been set for another path, or for a parent domain.
+        let mut in_cookies = asked.cookies.iter().filter(|(name, _)| *name == self.cookie);
+        let admitted = match in_cookies.find_map(|(_, secret)| self.holder(secret)) {
             Some(name) => Admitted::WithCookie(name),
             None => {
-                let token = in_address.or(in_cookie).ok_or(Refusal::Token)?;
-                if !same(token, &self.token) {
-                    // A cookie of a console that has ended is no attempt.
-                    return Err(if in_address.is_some() { self.wrong_attempt(asked.peer) } else { Refusal::Token });
+                // A cookie of a console that has ended is no attempt.
+                if !same(in_address.ok_or(Refusal::Token)?, &self.token) {
+                    return Err(self.wrong_attempt(asked.peer));
                 }
                 Admitted::WithToken
             }
@@ -331,6 +331,9 @@ mod tests {
         assert_eq!(guard.admits(&asked(HOST, None, &[])), Err(Refusal::Token));
         assert_eq!(guard.admits(&asked(HOST, Some("wrong"), &[])), Err(Refusal::Token));
         assert_eq!(guard.admits(&asked(HOST, None, &[("token", TOKEN)])), Ok(Admitted::WithToken));
+        let mut twice = asked(HOST, Some("stale"), &[]);
+        twice.cookies.extend(asked(HOST, Some(TOKEN), &[]).cookies);
+        assert_eq!(guard.admits(&twice), Ok(Admitted::WithCookie(None)));
         let tunnel = asked("localhost:9000", Some(TOKEN), &[]);
         assert_eq!(guard.admits(&tunnel), Ok(Admitted::WithCookie(None)), "a tunnel has another port");
         assert_eq!(guard.admits(&asked("evil.example:8000", Some(TOKEN), &[])), Err(Refusal::Host));

@@ -20,6 +20,7 @@
 mod accounts;
 mod certificate;
 mod change;
+mod connections;
 mod constraints;
 mod deeds;
 mod exchange;

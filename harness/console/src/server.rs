@@ -1,32 +1,30 @@
 //! HTTP around the pages: bounded in everything that somebody else decides on.
 
 use super::certificate::Certificate;
+use super::connections::{Connections, Idle};
 use super::exchange::{Asked, Reply};
 use super::locked;
 use super::pages::Site;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
-use hyper::header::{self, HeaderName, HeaderValue};
+use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::oneshot;
 use tokio_rustls::TlsAcceptor;
 
-/// Connections at a time; others wait until one ends.
-const CONNECTIONS: usize = 64;
 /// How long somebody has to send the head of a request: also how long a connection stays without one.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// How often the certificate is looked at while nobody connects.
 const LOOK: Duration = Duration::from_secs(60 * 60);
-/// The longest form, and the longest head.
+/// The longest form, and the longest head: that has the cookies of all programs on this host.
 const LONGEST: usize = 256 * 1024;
-const LONGEST_HEAD: usize = 32 * 1024;
 
 /// On every answer. With the referrer kept on the site, browsers say truly where a form comes from.
 const HEADERS: [(HeaderName, &str); 7] = [
@@ -51,9 +49,8 @@ pub(super) async fn serve(
 ) {
     let mut looks = tokio::time::interval(LOOK);
     let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
-    let room = Arc::new(Semaphore::new(CONNECTIONS));
+    let mut connections = Connections::default();
     loop {
-        let Ok(place) = room.clone().acquire_owned().await else { return };
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
             _ = looks.tick() => {
@@ -68,17 +65,20 @@ pub(super) async fn serve(
             continue;
         };
         let (site, tls) = (site.clone(), current(&mut certificate, &site));
-        tokio::spawn(async move {
+        let serve = move |idle| async move {
             match tls {
-                None => speak(stream, peer.ip(), site).await,
+                None => speak(stream, peer.ip(), site, idle).await,
                 Some(tls) => {
                     if let Ok(Ok(stream)) = tokio::time::timeout(PATIENCE, tls.accept(stream)).await {
-                        speak(stream, peer.ip(), site).await;
+                        speak(stream, peer.ip(), site, idle).await;
                     }
                 }
             }
-            drop(place);
-        });
+        };
+        tokio::select! {
+            () = connections.add(peer.ip(), serve) => {}
+            _ = &mut stop => return,
+        }
     }
 }
 
@@ -90,10 +90,15 @@ fn current(certificate: &mut Option<Certificate>, site: &Site) -> Option<TlsAcce
     Some(acceptor)
 }
 
-async fn speak(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, peer: IpAddr, site: Arc<Site>) {
-    let service = service_fn(move |request| answer(site.clone(), peer, request));
+async fn speak(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    peer: IpAddr,
+    site: Arc<Site>,
+    idle: Idle,
+) {
+    let service = service_fn(move |request| answer(site.clone(), peer, idle.clone(), request));
     let mut http = hyper::server::conn::http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(PATIENCE).max_buf_size(LONGEST_HEAD);
+    http.timer(TokioTimer::new()).header_read_timeout(PATIENCE).max_buf_size(LONGEST);
     // The other side has gone, or does not speak HTTP.
     let _ = http.serve_connection(TokioIo::new(stream), service).await;
 }
@@ -101,18 +106,21 @@ async fn speak(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, pee
 async fn answer(
     site: Arc<Site>,
     peer: IpAddr,
+    idle: Idle,
     request: Request<Incoming>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
     let head = request.method() == Method::HEAD;
     let reply = match read(request).await {
         Ok(asked) => {
             let asked = Asked { peer: Some(peer), ..asked };
+            *locked(&idle) = None;
             let answered = harness_drive::threads::blocking("page", move || site.answer(&asked)).await;
             answered
                 .unwrap_or_else(|_| Reply::text(500, "This page could not be made. The console's terminal says why.\n"))
         }
         Err(refused) => refused,
     };
+    *locked(&idle) = Some(Instant::now());
     Ok(response(reply, head))
 }
 
@@ -125,7 +133,6 @@ async fn read(request: Request<Incoming>) -> Result<Asked, Reply> {
     let (head, body) = request.into_parts();
     let line = |name: HeaderName| head.headers.get(name).and_then(|value| value.to_str().ok());
     let pairs = |bytes: &[u8]| form_urlencoded::parse(bytes).into_owned().collect::<Vec<_>>();
-    let cookies = line(header::COOKIE).unwrap_or_default().split(';').filter_map(|pair| pair.trim().split_once('='));
     let mut asked = Asked {
         peer: None,
         path: head.uri.path().to_owned(),
@@ -134,7 +141,7 @@ async fn read(request: Request<Incoming>) -> Result<Asked, Reply> {
         host: line(header::HOST).map(str::to_owned),
         origin: line(header::ORIGIN).map(str::to_owned),
         languages: line(header::ACCEPT_LANGUAGE).unwrap_or_default().to_owned(),
-        cookies: cookies.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+        cookies: cookies(&head.headers),
     };
     if changes {
         let body = tokio::time::timeout(PATIENCE, Limited::new(body, LONGEST).collect()).await;
@@ -143,6 +150,13 @@ async fn read(request: Request<Incoming>) -> Result<Asked, Reply> {
         asked.words = pairs(&body.to_bytes());
     }
     Ok(asked)
+}
+
+/// All ports of a host share their cookies (RFC 6265, 8.5), and those of other programs may have any bytes.
+fn cookies(headers: &HeaderMap) -> Vec<(String, String)> {
+    let pairs = headers.get_all(header::COOKIE).iter().flat_map(|line| line.as_bytes().split(|&byte| byte == b';'));
+    let pairs = pairs.filter_map(|pair| std::str::from_utf8(pair).ok()?.trim().split_once('='));
+    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
 fn response(reply: Reply, head: bool) -> Response<Full<Bytes>> {
@@ -158,4 +172,16 @@ fn response(reply: Reply, head: bool) -> Response<Full<Bytes>> {
         }
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cookies_of_other_programs_do_not_hide_ours() {
+        let lines: [&[u8]; 2] = ["a=Köln; flag".as_bytes(), b"b=\"K\xf6ln; ours=1"];
+        let headers = lines.into_iter().map(|line| (header::COOKIE, HeaderValue::from_bytes(line).unwrap())).collect();
+        assert_eq!(cookies(&headers).last(), Some(&("ours".to_owned(), "1".to_owned())));
+    }
 }
