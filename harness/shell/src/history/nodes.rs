@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// How long a node may take to answer with one part.
-const PATIENCE: Duration = Duration::from_secs(15);
+pub(super) const PATIENCE: Duration = Duration::from_secs(15);
 /// The usual folder of a node's journal, for reading it when the node does not run.
 const JOURNAL: &str = "/var/lib/metronome/journal";
 
@@ -21,15 +21,7 @@ const JOURNAL: &str = "/var/lib/metronome/journal";
 /// # Errors
 /// Why it cannot be read, as a sentence with the node's name.
 pub(super) fn read(live: &Live, node: &str, name: &str, period: Period) -> Result<Vec<u8>, String> {
-    read_from(live, node, RecordQuestion::new(name).between(period.from, period.to))
-}
-
-/// The same, beginning at the place in the question.
-///
-/// # Errors
-/// As [`read`].
-pub(super) fn read_from(live: &Live, node: &str, question: RecordQuestion) -> Result<Vec<u8>, String> {
-    read_within(live, node, question, PATIENCE)
+    read_within(live, node, RecordQuestion::new(name).between(period.from, period.to), PATIENCE)
 }
 
 /// The entries of a node's journal that a question for `events` selects. `patience` is how long the node may take for each part.

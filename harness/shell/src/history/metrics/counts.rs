@@ -1,154 +1,52 @@
-//! `metronome metrics`: metrics for Prometheus that no other exporter has [HC-6.6].
+//! Computes the metrics from a node's journal and statistics.
 //!
-//! This is a separate process that uses the control socket like any tool, so connections from outside never reach the node. It counts entries of the
-//! journal, beginning with the oldest one that still exists.
+//! `rate()` and `increase()` need counters that exist before their first event, and fall only by a reset to 0.
 
-use super::nodes;
 use crate::cluster::Live;
-use crate::signals;
-use clap::Parser;
+use crate::history::nodes;
 use harness_drive::control::{Answer, MapName, Question, Reply, Request};
 use harness_node::RecordQuestion;
 use harness_node::journal::{Entry, Kind, Recoveries, Severity, Step};
 use sorted_runs::SortedMap;
 use std::fmt::Write as _;
-use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::process::ExitCode;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
-
-/// The most requests that are answered at the same time. Further ones are refused.
-const AT_ONCE: usize = 8;
-/// How long a client may take to send a request, and to read the answer.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// The largest request. Those of Prometheus are shorter.
-const LONGEST: usize = 8 * 1024;
-
-/// Serve metrics of the engine to Prometheus: recovery times, decisions, operations, fencing, and the longest turn of the ring's loop.
-///
-/// It complements ha_cluster_exporter, which works with this engine's tools as it does with those of Corosync and Pacemaker. Only this machine can
-/// connect, unless --listen says otherwise.
-#[derive(Parser)]
-#[command(name = "metronome metrics")]
-#[doc(hidden)]
-pub struct Arguments {
-    /// Where to answer; the path is /metrics.
-    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9665")]
-    listen: SocketAddr,
-    /// The socket of the node on this machine; the default is $METRONOME_SOCKET.
-    #[arg(long, value_name = "PATH")]
-    socket: Option<String>,
-    /// Print the metrics once and exit.
-    #[arg(long)]
-    once: bool,
-}
-
-/// `metrics`: serve metrics to Prometheus.
-pub fn metrics(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    let mut counts = Counts { live: Live::at(arguments.socket.as_deref()), ..Counts::new() };
-    if arguments.once {
-        harness_tool::print(&counts.text());
-        return ExitCode::SUCCESS;
-    }
-    match serve(arguments.listen, counts) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("metrics: {}: {error}", arguments.listen);
-            ExitCode::FAILURE
-        }
-    }
-}
-
-fn serve(at: SocketAddr, counts: Counts) -> io::Result<()> {
-    signals::end_at_once()?;
-    let listener = TcpListener::bind(at)?;
-    println!("metrics are at http://{}/metrics", listener.local_addr()?);
-    let (counts, busy) = (Arc::new(Mutex::new(counts)), Arc::new(AtomicUsize::new(0)));
-    for stream in listener.incoming() {
-        let Ok(stream) = stream else {
-            // Perhaps there are no descriptors left, which passes.
-            std::thread::sleep(Duration::from_millis(100));
-            continue;
-        };
-        if busy.load(Ordering::Relaxed) >= AT_ONCE {
-            continue;
-        }
-        busy.fetch_add(1, Ordering::Relaxed);
-        let (counts, busy) = (counts.clone(), busy.clone());
-        harness_drive::threads::spawn_or_run("metrics", move || {
-            // An error means that the client has gone.
-            let _ = answer(stream, || counts.lock().unwrap_or_else(PoisonError::into_inner).text());
-            busy.fetch_sub(1, Ordering::Relaxed);
-        });
-    }
-    Ok(())
-}
-
-/// The first line of a request. The rest is read and ignored.
-fn request(stream: &mut TcpStream) -> io::Result<String> {
-    let begin = Instant::now();
-    let (mut request, mut piece) = (Vec::new(), [0; 1024]);
-    while !request.windows(4).any(|end| end == b"\r\n\r\n") {
-        let left = PATIENCE.checked_sub(begin.elapsed()).filter(|left| !left.is_zero());
-        stream.set_read_timeout(Some(left.ok_or(io::ErrorKind::TimedOut)?))?;
-        match stream.read(&mut piece)? {
-            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-            n => request.extend_from_slice(&piece[..n]),
-        }
-        if request.len() > LONGEST {
-            return Err(io::ErrorKind::InvalidData.into());
-        }
-    }
-    let line = request.split(|&byte| byte == b'\r').next().unwrap_or_default();
-    Ok(String::from_utf8_lossy(line).into_owned())
-}
-
-fn answer(mut stream: TcpStream, text: impl FnOnce() -> String) -> io::Result<()> {
-    stream.set_write_timeout(Some(PATIENCE))?;
-    let line = request(&mut stream)?;
-    let mut words = line.split(' ');
-    let (method, path) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let (status, text) = match (method, path.split('?').next().unwrap_or_default()) {
-        ("GET" | "HEAD", "/metrics") => ("200 OK", text()),
-        ("GET" | "HEAD", "/") => ("200 OK", "metrics are at /metrics\n".to_owned()),
-        ("GET" | "HEAD", _) => ("404 Not Found", "metrics are at /metrics\n".to_owned()),
-        _ => ("405 Method Not Allowed", "only GET\n".to_owned()),
-    };
-    let length = text.len();
-    let head = format!(
-        "HTTP/1.1 {status}\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
-    );
-    stream.write_all(head.as_bytes())?;
-    if method != "HEAD" {
-        stream.write_all(text.as_bytes())?;
-    }
-    stream.flush()
-}
+use std::time::Instant;
 
 /// A metric's labels and its value.
 type Rows = SortedMap<String, f64>;
 
 /// The metrics so far.
-struct Counts {
+pub(super) struct Counts {
     live: Live,
-    /// Number of the last entry that was counted.
-    seen: u64,
+    /// Whether the next entries are those from before the start of a server.
+    is_catching_up: bool,
+    /// Number and time of the last entry that was counted.
+    seen: (u64, i64),
     totals: SortedMap<&'static str, Rows>,
     recoveries: Recoveries,
-    /// Since when there is no quorum.
-    without_quorum: Option<i64>,
+    without_quorum: Option<Inquorate>,
     /// Tokens that were received at a moment.
     tokens: Option<(Instant, f64)>,
 }
 
+/// The time since the last entry, if the node had no quorum then.
+struct Inquorate {
+    /// The node's start, and its uptime in milliseconds, up to which the time has been counted.
+    life: u32,
+    counted: u64,
+    /// A moment, and the node's uptime then.
+    clock: (Instant, u64),
+}
+
+const WITHOUT_QUORUM: &str = "metronome_without_quorum_seconds_total";
+/// The operations that are listed before they first run.
+const OPERATIONS: [&str; 10] =
+    ["start", "stop", "monitor", "promote", "demote", "migrate_to", "migrate_from", "notify", "reload", "reload-agent"];
+/// Gauges about the present, which are left out while they are not known.
+const CURRENT: [&str; 3] =
+    ["metronome_disk_failure", "metronome_loop_longest_turn_seconds", "metronome_ring_continuous_gather"];
+
 /// Name, type, help.
-const METRICS: [(&str, &str, &str); 15] = [
+const METRICS: [(&str, &str, &str); 16] = [
     ("metronome_up", "gauge", "whether the node here runs and answers"),
     ("metronome_disk_failure", "gauge", "whether a present node cannot store changes"),
     ("metronome_recoveries_total", "counter", "faults that this node has dealt with as coordinator"),
@@ -160,17 +58,20 @@ const METRICS: [(&str, &str, &str); 15] = [
     ("metronome_fencing_total", "counter", "fencing operations that this node heard of, by their result"),
     ("metronome_ring_changes_total", "counter", "rings that this node was a member of"),
     ("metronome_configuration_changes_total", "counter", "changes of the cluster's configuration"),
-    ("metronome_without_quorum_seconds_total", "counter", "time without quorum"),
+    (WITHOUT_QUORUM, "counter", "time in which this node ran without quorum"),
     ("metronome_loop_longest_turn_seconds", "gauge", "the longest turn of a loop since the node started"),
     ("metronome_ring_counter_total", "counter", "counters of the ring, as corosync-cmapctl -m stats shows them"),
+    ("metronome_ring_continuous_gather", "gauge", "attempts in a row to form a ring"),
     ("metronome_token_rotation_seconds", "gauge", "mean time of the token's way round the ring since the last request"),
 ];
 
 impl Counts {
-    fn new() -> Counts {
+    /// `is_served`: whether Prometheus may compare the values with those of an earlier process.
+    pub(super) fn new(live: Live, is_served: bool) -> Counts {
         Counts {
-            live: Live::at(None),
-            seen: 0,
+            live,
+            is_catching_up: is_served,
+            seen: (0, 0),
             totals: SortedMap::new(),
             recoveries: Recoveries::default(),
             without_quorum: None,
@@ -187,8 +88,13 @@ impl Counts {
     }
 
     /// All metrics in the format of Prometheus. If the node is down, a metric says so.
-    fn text(&mut self) -> String {
+    pub(super) fn text(&mut self) -> String {
+        self.totals.retain(|name, _| !CURRENT.contains(name));
         let up = self.update().is_ok();
+        if !up {
+            self.totals.remove("metronome_token_rotation_seconds");
+            self.tokens = None;
+        }
         self.set("metronome_up", String::new(), f64::from(u8::from(up)));
         let mut text = String::new();
         for (name, kind, help) in METRICS {
@@ -210,32 +116,89 @@ impl Counts {
             self.set("metronome_disk_failure", format!("node=\"{}\"", label(node)), f64::from(u8::from(fails)));
         }
         self.statistics()?;
-        let events = nodes::read_from(&self.live, &status.name, RecordQuestion::new("events").after(self.seen))?;
-        for entry in String::from_utf8_lossy(&events).lines().filter_map(Entry::read) {
-            if entry.number > self.seen {
-                self.seen = entry.number;
-                self.count(&entry);
+        let read = |after| {
+            nodes::entries(&self.live, &status.name, RecordQuestion::new("events").after(after), nodes::PATIENCE)
+        };
+        // The last entry is read again, to notice a journal that was replaced and is numbered anew.
+        let (number, time) = self.seen;
+        let mut entries = read(number.saturating_sub(1))?;
+        if number == 0 || entries.first().is_some_and(|first| (first.number, first.time) == self.seen) {
+            entries.retain(|entry| entry.number > number);
+        } else {
+            entries = read(0)?;
+            entries.retain(|entry| entry.time > time);
+        }
+        self.take(&entries, status.quorate);
+        Ok(())
+    }
+
+    /// Counts new entries, and the time since the last one.
+    fn take(&mut self, entries: &[Entry], quorate: bool) {
+        for entry in entries {
+            self.seen = (entry.number, entry.time);
+            self.count(entry);
+        }
+        if let Some(&Inquorate { life, clock: (at, up), .. }) = self.without_quorum.as_ref().filter(|_| !quorate) {
+            self.count_without_quorum(life, up.saturating_add(at.elapsed().as_millis() as u64));
+        }
+        // A sum that may be a little less than that of the last process begins at 0. Otherwise Prometheus would see a
+        // reset, and take the whole sum for new events.
+        if std::mem::take(&mut self.is_catching_up) {
+            self.totals.remove(WITHOUT_QUORUM);
+            if entries.first().is_some_and(|oldest| oldest.number > 1) {
+                self.totals.retain(|name, _| !name.ends_with("_total") || *name == "metronome_ring_counter_total");
             }
         }
-        Ok(())
+        self.add_missing_counters();
+    }
+
+    fn add_missing_counters(&mut self) {
+        for name in [
+            "metronome_recoveries_total",
+            "metronome_recovery_seconds_total",
+            "metronome_ring_changes_total",
+            "metronome_configuration_changes_total",
+            WITHOUT_QUORUM,
+        ] {
+            self.add(name, String::new(), 0.0);
+        }
+        for result in ["empty", "complete", "incomplete"] {
+            self.add("metronome_transitions_total", format!("result=\"{result}\""), 0.0);
+        }
+        for result in ["ok", "failed"] {
+            self.add("metronome_fencing_total", format!("result=\"{result}\""), 0.0);
+            for operation in OPERATIONS {
+                self.add("metronome_operations_total", format!("operation=\"{operation}\",result=\"{result}\""), 0.0);
+                self.add("metronome_operation_seconds_total", format!("operation=\"{operation}\""), 0.0);
+            }
+        }
+    }
+
+    /// Counts by the node's uptime, so that its downtime is left out. Returns the uptime up to which it has counted.
+    fn count_without_quorum(&mut self, life: u32, up: u64) -> u64 {
+        let Some(since) = self.without_quorum.as_mut().filter(|since| since.life == life) else { return up };
+        let counted = since.counted.max(up);
+        let passed = counted - std::mem::replace(&mut since.counted, counted);
+        self.add(WITHOUT_QUORUM, String::new(), passed as f64 / 1e3);
+        counted
+    }
+
+    fn follow_quorum(&mut self, entry: &Entry) {
+        let counted = self.count_without_quorum(entry.life, entry.up);
+        let age = u64::try_from(jiff::Timestamp::now().as_millisecond() - entry.time).unwrap_or(0);
+        let clock = (Instant::now(), entry.up.saturating_add(age));
+        self.without_quorum = (!entry.quorate).then_some(Inquorate { life: entry.life, counted, clock });
     }
 
     fn count(&mut self, entry: &Entry) {
         let none = String::new;
         if let Some(recovery) = self.recoveries.take(entry) {
-            let seconds = (recovery.end - recovery.begin) as f64 / 1e3;
+            let seconds = (recovery.end - recovery.begin).max(0) as f64 / 1e3;
             self.add("metronome_recoveries_total", none(), 1.0);
             self.add("metronome_recovery_seconds_total", none(), seconds);
             self.set("metronome_last_recovery_seconds", none(), seconds);
         }
-        match (self.without_quorum, entry.quorate) {
-            (None, false) => self.without_quorum = Some(entry.time),
-            (Some(since), _) => {
-                self.add("metronome_without_quorum_seconds_total", none(), (entry.time - since).max(0) as f64 / 1e3);
-                self.without_quorum = (!entry.quorate).then_some(entry.time);
-            }
-            _ => {}
-        }
+        self.follow_quorum(entry);
         match (entry.kind, &entry.result, &entry.transition) {
             (Kind::Resource, Some(result), _) if entry.target.as_ref() == Some(&entry.node) => {
                 let operation = label(entry.operation.as_deref().unwrap_or_default());
@@ -277,6 +240,8 @@ impl Counts {
             let Ok(value) = value.value.parse::<f64>() else { continue };
             if let Some(of) = key.strip_prefix("stats.loop.").and_then(|rest| rest.strip_suffix(".longest")) {
                 self.set("metronome_loop_longest_turn_seconds", format!("loop=\"{}\"", label(of)), value / 1e3);
+            } else if key == "stats.srp.continuous_gather" {
+                self.set("metronome_ring_continuous_gather", String::new(), value);
             } else if let Some(counter) = key.strip_prefix("stats.srp.") {
                 self.set("metronome_ring_counter_total", format!("counter=\"{}\"", label(counter)), value);
                 if counter == "orf_token_rx" {
@@ -304,13 +269,13 @@ mod tests {
 
     #[test]
     fn a_node_that_is_down_is_a_value() {
-        let mut counts = Counts { live: Live::at(Some("/nowhere/at/all")), ..Counts::new() };
+        let mut counts = served();
         assert!(counts.text().ends_with("\nmetronome_up 0\n"));
     }
 
     #[test]
     fn entries_are_counted_by_what_came_of_them() {
-        let mut counts = Counts::new();
+        let mut counts = served();
         let mut entry = Entry::new("n1", Kind::Resource, "x").about("web");
         (entry.operation, entry.target, entry.quorate) = (Some("start".to_owned()), Some("n1".to_owned()), true);
         let mut result = Outcome::default();
@@ -337,22 +302,33 @@ mod tests {
         assert_eq!(value("metronome_last_recovery_seconds", ""), 2.0);
     }
 
+    fn served() -> Counts {
+        Counts::new(Live::at(Some("/nowhere/at/all")), true)
+    }
+
     #[test]
-    fn prometheus_is_answered_and_others_are_turned_away() {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let ask = |request: &str| {
-            let mut stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-            stream.write_all(request.as_bytes()).unwrap();
-            stream.shutdown(std::net::Shutdown::Write).unwrap();
-            let _ = answer(listener.accept().unwrap().0, || "metronome_up 1\n".to_owned());
-            let mut said = String::new();
-            let _ = stream.read_to_string(&mut said);
-            said
+    fn a_restart_continues_a_counter_or_resets_it_to_zero() {
+        for (oldest, expected) in [(1, 1.0), (5000, 0.0)] {
+            let (mut counts, mut fenced) = (served(), Entry::new("n1", Kind::Fencing, "Peer n2 was terminated"));
+            fenced.number = oldest;
+            counts.take(&[fenced], true);
+            let rows = &counts.totals["metronome_fencing_total"];
+            assert_eq!((rows[r#"result="ok""#], rows[r#"result="failed""#]), (expected, 0.0));
+        }
+    }
+
+    #[test]
+    fn time_without_quorum_grows_while_it_passes_and_counts_once() {
+        let mut counts = served();
+        counts.take(&[], true);
+        let mut after = |life, up, age, quorate| {
+            let mut entry = Entry::new("n1", Kind::Quorum, "");
+            (entry.life, entry.up, entry.time, entry.quorate) = (life, up, entry.time - age, quorate);
+            counts.take(&[entry], quorate);
+            (counts.totals[WITHOUT_QUORUM][""] / 60.0).round()
         };
-        let said = ask("GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n");
-        assert!(said.starts_with("HTTP/1.1 200 OK\r\n") && said.ends_with("\r\n\r\nmetronome_up 1\n"), "{said}");
-        assert!(ask("GET /etc/passwd HTTP/1.1\r\n\r\n").starts_with("HTTP/1.1 404"));
-        assert!(ask("POST /metrics HTTP/1.1\r\n\r\n").starts_with("HTTP/1.1 405"));
-        assert_eq!(ask("GET /metrics"), "");
+        assert_eq!(after(1, 0, 600_000, false), 10.0);
+        assert_eq!(after(1, 900_000, 0, false), 15.0);
+        assert_eq!(after(2, 9_000_000, 0, true), 15.0, "the node was down");
     }
 }
