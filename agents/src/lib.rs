@@ -44,6 +44,7 @@ pub mod native;
 #[cfg(feature = "process")]
 pub mod process;
 pub mod standard;
+pub mod transcript;
 
 pub use host::Host;
 #[cfg(feature = "process")]

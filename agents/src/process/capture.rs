@@ -1,12 +1,21 @@
 //! Bounded capture of what a process prints [RA-8.5].
 
+use super::tail::Tail;
 use crate::executor::OUTPUT_LIMIT;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 /// The output kept so far. It is shared, so that it can be taken while a leftover child still holds the pipe open.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Kept(Arc<Mutex<Vec<u8>>>);
+pub(super) struct Kept(Arc<Mutex<Buffers>>);
+
+#[derive(Debug, Default)]
+struct Buffers {
+    /// The beginning, for the result.
+    head: Vec<u8>,
+    /// The end, for the log.
+    tail: Tail,
+}
 
 impl Kept {
     /// Reads to the end, and keeps what fits. The rest is read and thrown away, so that the agent does not block on a full pipe.
@@ -16,15 +25,31 @@ impl Kept {
             if read == 0 {
                 return;
             }
-            let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            let room = OUTPUT_LIMIT.saturating_sub(kept.len()).min(read);
-            kept.extend_from_slice(&piece[..room]);
+            self.push(&piece[..read]);
+            // An agent that prints without end must not hold up the other tasks of this thread.
+            if read == piece.len() {
+                tokio::task::yield_now().await;
+            }
         }
     }
 
+    fn buffers(&self) -> MutexGuard<'_, Buffers> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn push(&self, bytes: &[u8]) {
+        let Buffers { head, tail } = &mut *self.buffers();
+        head.extend_from_slice(&bytes[..OUTPUT_LIMIT.saturating_sub(head.len()).min(bytes.len())]);
+        tail.push(bytes);
+    }
+
+    pub(super) fn take_tail(&self) -> Tail {
+        std::mem::take(&mut self.buffers().tail)
+    }
+
     /// The text up to the first NUL; bytes that are not UTF-8 are replaced.
-    pub(super) fn text(&self) -> String {
-        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+    pub(super) fn take_text(&self) -> String {
+        let kept = std::mem::take(&mut self.buffers().head);
         let end = kept.iter().position(|b| *b == 0).unwrap_or(kept.len());
         String::from_utf8_lossy(&kept[..end]).into_owned()
     }
@@ -38,9 +63,9 @@ mod tests {
     async fn bounded_and_always_text() {
         let kept = Kept::default();
         kept.clone().fill(&[b'a', 0xff, b'b', 0, b'c'][..]).await;
-        assert_eq!(kept.text(), "a\u{fffd}b");
+        assert_eq!(kept.take_text(), "a\u{fffd}b");
         let kept = Kept::default();
         kept.clone().fill(&*vec![b'x'; OUTPUT_LIMIT + 5000]).await;
-        assert_eq!(kept.text().len(), OUTPUT_LIMIT);
+        assert_eq!(kept.take_text().len(), OUTPUT_LIMIT);
     }
 }

@@ -1,7 +1,7 @@
 //! One process from its start to its end [RA-2.2], [RA-2.5].
 
 use super::apart::apart;
-use super::capture::Kept;
+use super::observe::Observation;
 use super::{Life, Living, Places, born, descriptors, lock};
 use crate::executor::KillScope;
 use crate::standard::call::{OsError, OsErrorKind};
@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
+use tokio::task::JoinHandle;
 
 /// How long to read output after the end of its process: a leftover child may hold the pipes open for ever.
 const TRAIL: Duration = Duration::from_millis(200);
@@ -34,6 +35,7 @@ pub(super) async fn run(
     places: &Arc<Places>,
     living: &Living,
     processes: Option<&super::Processes>,
+    seen: &Observation,
 ) -> Exit {
     let it = Arc::new(it);
     let exit = loop {
@@ -41,7 +43,7 @@ pub(super) async fn run(
             Err(exit) => break exit,
             Ok(Err(error)) => error,
             Ok(Ok(child)) => {
-                let exit = wait(child, call, program, &it, living, processes).await;
+                let exit = wait(child, call, program, &it, living, processes, seen).await;
                 let Some(error) = descriptors::exec_error(program, &exit) else { break exit };
                 error
             }
@@ -63,6 +65,7 @@ async fn wait(
     it: &Invocation,
     living: &Living,
     processes: Option<&super::Processes>,
+    seen: &Observation,
 ) -> Exit {
     // The process id is forgotten as soon as this task has reaped the process, so a kill hits this run's own group.
     if let Some(pid) = child.id().and_then(|pid| i32::try_from(pid).ok()) {
@@ -76,23 +79,43 @@ async fn wait(
             let _ = stdin.write_all(text.as_bytes()).await;
         });
     }
-    let (stdout, stderr) = (Kept::default(), Kept::default());
-    let out = child.stdout.take().map(|pipe| tokio::spawn(stdout.clone().fill(pipe)));
-    let err = child.stderr.take().map(|pipe| tokio::spawn(stderr.clone().fill(pipe)));
+    let readers = Readers::start(&mut child, seen);
     let status = child.wait().await;
     lock(living).insert(call.run, Life::Coming);
-    for mut task in [out, err].into_iter().flatten() {
-        if tokio::time::timeout(TRAIL, &mut task).await.is_err() {
-            task.abort();
-        }
-    }
-    let (stdout, stderr) = (stdout.text(), stderr.text());
+    readers.finish(TRAIL).await;
     match status {
         Err(error) => not_started(call, program, &Invocation::default(), &error),
-        Ok(status) => match (status.code(), status.signal()) {
-            (Some(code), _) => Exit::Exited { code: u8::try_from(code & 0xff).unwrap_or(1), stdout, stderr },
-            (None, signal) => Exit::Signalled { signal: signal.unwrap_or(9), stdout, stderr },
-        },
+        Ok(status) => exit_of(status, seen),
+    }
+}
+
+/// The tasks that read the output of a process.
+pub(super) struct Readers([Option<JoinHandle<()>>; 2]);
+
+impl Readers {
+    pub(super) fn start(child: &mut Child, seen: &Observation) -> Self {
+        seen.note_start(child.id().unwrap_or(0));
+        Self([
+            child.stdout.take().map(|pipe| tokio::spawn(seen.stdout.clone().fill(pipe))),
+            child.stderr.take().map(|pipe| tokio::spawn(seen.stderr.clone().fill(pipe))),
+        ])
+    }
+
+    /// Gives each so much time to reach the end of its pipe.
+    pub(super) async fn finish(self, limit: Duration) {
+        for mut task in self.0.into_iter().flatten() {
+            if tokio::time::timeout(limit, &mut task).await.is_err() {
+                task.abort();
+            }
+        }
+    }
+}
+
+pub(super) fn exit_of(status: std::process::ExitStatus, seen: &Observation) -> Exit {
+    let (stdout, stderr) = (seen.stdout.take_text(), seen.stderr.take_text());
+    match (status.code(), status.signal()) {
+        (Some(code), _) => Exit::Exited { code: u8::try_from(code & 0xff).unwrap_or(1), stdout, stderr },
+        (None, signal) => Exit::Signalled { signal: signal.unwrap_or(9), stdout, stderr },
     }
 }
 

@@ -19,35 +19,50 @@
 
 mod apart;
 mod capture;
+mod check;
 mod child;
 pub mod descriptors;
+mod diagnosis;
 mod inherited;
 mod listing;
 mod local;
 mod meta;
 mod missing;
+mod observe;
 mod places;
+mod redact;
 mod secrets;
 mod serve;
 #[cfg(feature = "systemd")]
 pub mod systemd;
+mod tail;
+mod transcriber;
 
+pub use check::CheckRunner;
 pub use listing::Listing;
 pub use local::{Local, RunError, Watch};
 pub use meta::MetadataError;
 pub use places::{Found, Places};
+#[doc(hidden)]
+pub use redact::SECRET_NAMES;
 
 use crate::executor::KillScope;
 #[cfg(feature = "systemd")]
 use crate::standard::Standard;
 use crate::standard::invocation::{Invocation, invocation};
 use crate::standard::{Call, Exit, RunId};
+use crate::transcript::Transcript;
+use observe::Observation;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use sorted_runs::SortedMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::mpsc::{Receiver, UnboundedReceiver, UnboundedSender, channel, unbounded_channel};
+use transcriber::Transcriber;
+
+/// The most transcripts that wait to be read.
+const TRANSCRIPTS: usize = 512;
 
 /// The runs that were started and have not ended.
 type Living = Arc<Mutex<SortedMap<RunId, Life>>>;
@@ -73,6 +88,8 @@ pub struct Runner {
     living: Living,
     ends: UnboundedSender<(RunId, Exit)>,
     processes: Option<Processes>,
+    transcriber: Option<Arc<Transcriber>>,
+    observations: Arc<Mutex<SortedMap<RunId, Arc<Observation>>>>,
     #[cfg(feature = "systemd")]
     units: Arc<systemd::Units>,
 }
@@ -88,6 +105,8 @@ impl Runner {
             living: Living::default(),
             ends,
             processes: None,
+            transcriber: None,
+            observations: Arc::default(),
             #[cfg(feature = "systemd")]
             units,
         };
@@ -102,18 +121,34 @@ impl Runner {
         received
     }
 
+    /// A channel for those transcripts of later runs that a [`LogFilter`](crate::transcript::LogFilter) admits. Each is
+    /// sent before the end of its run. From now on, secrets are hidden in exit reasons, too.
+    #[doc(hidden)]
+    pub fn report_transcripts(&mut self) -> Receiver<Transcript> {
+        let (transcripts, received) = channel(TRANSCRIPTS);
+        self.transcriber = Some(Arc::new(Transcriber::new(self.places.clone(), transcripts)));
+        received
+    }
+
     /// Starts a run. Its end comes from the channel, even if it cannot be started.
     pub fn start(&mut self, call: &Call) {
         let (call, places) = (call.clone(), self.places.clone());
         let (living, ends, processes) = (self.living.clone(), self.ends.clone(), self.processes.clone());
         lock(&living).insert(call.run, Life::Coming);
+        let (transcriber, observations) = (self.transcriber.clone(), self.observations.clone());
+        let seen = Arc::new(Observation::new(call.timeout_ms));
+        lock(&observations).insert(call.run, seen.clone());
         #[cfg(feature = "systemd")]
         let units = self.units.clone();
         tokio::spawn(async move {
             let run = call.run;
             let exit = match prepare_apart(&call, &places, &living).await {
-                Prepared::Process(call, program, it) => {
-                    child::run(&call, &program, it, &places, &living, processes.as_ref()).await
+                Prepared::Process(filled, program, it) => {
+                    let running = child::run(&filled, &program, it, &places, &living, processes.as_ref(), &seen);
+                    match transcriber {
+                        Some(transcriber) => transcriber.follow(running, &filled, &call.parameters, &seen).await,
+                        None => running.await,
+                    }
                 }
                 #[cfg(feature = "systemd")]
                 Prepared::Unit(call) => units.perform(&call).await,
@@ -130,6 +165,7 @@ impl Runner {
                 Prepared::Ended(exit) => exit,
             };
             lock(&living).remove(&run);
+            lock(&observations).remove(&run);
             // Nobody listens any more: the driver is gone.
             let _ = ends.send((run, exit));
         });
@@ -140,6 +176,9 @@ impl Runner {
         let mut living = lock(&self.living);
         if let Some(life) = living.get_mut(&run) {
             life.kill(scope);
+        }
+        if let Some(seen) = lock(&self.observations).get(&run) {
+            seen.note_kill();
         }
     }
 
@@ -173,8 +212,8 @@ fn born(living: &Living, run: RunId, pid: i32) {
     }
 }
 
-fn lock(living: &Living) -> MutexGuard<'_, SortedMap<RunId, Life>> {
-    living.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A call that is about to run.
@@ -232,7 +271,8 @@ async fn run_program(call: &Call, program: &Path, it: Invocation, places: &Place
     let living = Living::default();
     lock(&living).insert(call.run, Life::Coming);
     let places = Arc::new(places.clone());
-    let running = child::run(call, program, it, &places, &living, None);
+    let seen = Observation::new(call.timeout_ms);
+    let running = child::run(call, program, it, &places, &living, None, &seen);
     tokio::pin!(running);
     tokio::select! {
         exit = &mut running => return exit,

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 
 /// The value that stands for a secret.
-const SECRET: &str = "lrm://";
+pub(super) const SECRET: &str = "lrm://";
 /// No secret is longer.
 const LONGEST: u64 = 64 * 1024;
 

@@ -16,5 +16,7 @@ mod own_agents;
 mod ra_beside_crm;
 #[cfg(feature = "process")]
 mod real_agents;
+#[cfg(feature = "process")]
+mod transcripts;
 #[cfg(feature = "systemd")]
 mod units;

@@ -81,6 +81,7 @@ impl Excerpt {
 fn matters(entry: &Entry) -> bool {
     match (entry.kind, &entry.result, &entry.transition) {
         _ if is_catching_up(entry) => false,
+        _ if entry.transcript.is_some() => entry.is_failed_run(),
         (Kind::Resource, Some(result), _) => entry.severity != Severity::Detail || matches!(result.code, 0 | 8),
         (Kind::Transition, _, Some(transition)) => matches!(transition.step, Step::Plan | Step::End),
         _ => entry.severity != Severity::Detail || entry.load.is_some(),

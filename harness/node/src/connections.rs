@@ -59,6 +59,8 @@ impl Services {
                         Ok(Later::Introduction(introduction)) => {
                             self.remote_hosts.introduced(remote, introduction);
                         }
+                        // The driver logs it.
+                        Ok(Later::Transcript(_)) => {}
                         Err(unread) => self.pass_over(remote, unread),
                     }
                     None

@@ -92,7 +92,7 @@ pub use remote::{
     ConnectionId, Introduction, RemoteEvent, RemoteExecutor, RemoteHostNotice, RemoteHostOutput, RemoteOutput,
 };
 #[doc(hidden)]
-pub use remote::{hello as remote_hello, is_message_of_host};
+pub use remote::{hello as remote_hello, is_message_of_host, transcript_in, transcript_message};
 pub use request::{Reply, Request, RequestError};
 pub use rights::Asker;
 pub use ring::{Parcel, RingMember, RingOutput, Wish};

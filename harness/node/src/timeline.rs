@@ -1,6 +1,7 @@
 //! Events in words for administrators.
 
 use super::Event;
+use agents::transcript::{Level, Program, Transcript};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
 use std::fmt;
 use std::time::Duration;
@@ -30,6 +31,16 @@ impl Kind {
     /// Whether a short timeline leaves it out.
     pub fn is_detail(self) -> bool {
         self == Kind::Detail
+    }
+
+    /// The kind of a transcript's lines.
+    pub fn of_transcript(transcript: &Transcript) -> Kind {
+        match (transcript.level, transcript.program) {
+            (Level::Info, _) => Kind::Detail,
+            (_, Program::Resource) => Kind::Resource,
+            (_, Program::Fence) => Kind::Fencing,
+            _ => Kind::Fault,
+        }
     }
 
     /// One word for it.

@@ -16,6 +16,7 @@ mod date_tools;
 #[cfg(feature = "shell")]
 mod elements;
 mod generated_clusters;
+mod journal_transcripts;
 #[cfg(feature = "shell")]
 mod local_time;
 #[cfg(feature = "shell")]

@@ -5,6 +5,7 @@ use crate::change::without_status;
 use crate::snapshot::{Node, Snapshot};
 use crate::texts::{self, t};
 use crate::watch::View;
+use agents::transcript::Transcript;
 use cib_core::crmsh::Configuration;
 use harness_node::journal::story::{Story, stories};
 use harness_node::journal::{Entry, Kind, Severity};
@@ -232,15 +233,22 @@ fn event(at: i64, severity: Severity, text: Markup) -> Markup {
     html! { li { a.when href=(moment_address(at)) { (time(at)) } span { @if let Some(mark) = mark { (mark.with("")) } (text) } } }
 }
 
+/// What an agent has printed, and the diagnosis of a timeout.
+pub(super) fn output(transcript: Option<&Transcript>) -> Markup {
+    html! { @if let Some(it) = transcript { samp.output lang="en" { (Vec::from_iter(it.details()).join("\n")) } } }
+}
+
 /// Entries of journals in the engine's own words, in the order in which they come.
 pub(super) fn entries<'e>(entries: impl Iterator<Item = &'e Entry>) -> Markup {
-    let text = |entry: &Entry| html! { small { (entry.node) } " " span lang="en" { (entry.text) } };
+    let text = |entry: &Entry| {
+        html! { small { (entry.node) } " " span lang="en" { (entry.text) } (output(entry.transcript.as_deref())) }
+    };
     html! { ol.events { @for entry in entries { (event(entry.time, entry.severity, text(entry))) } } }
 }
 
 /// Stories, in the order in which they come.
 pub(super) fn story_list<'s, 'e: 's>(stories: impl IntoIterator<Item = &'s Story<'e>>) -> Markup {
-    let text = |story: &Story<'_>| html! { (texts::with_links(&story.sentence)) "." };
+    let text = |story: &Story<'_>| html! { (texts::with_links(&story.sentence)) "." (output(story.transcript)) };
     html! { ol.events { @for story in stories { (event(story.entry.time, story.severity, text(story))) } } }
 }
 

@@ -232,7 +232,7 @@ fn failures(visit: &Visit<'_>, state: &State) -> Markup {
     let journal = visit.journal(visit.now() - DAY);
     let names: Vec<&str> = failures.iter().map(|failure| failure.resource.as_str()).collect();
     let stories = parts::stories_of(journal.between(visit.now() - DAY, i64::MAX), &names);
-    let sentence = |failure: &Failure| {
+    let told = |failure: &Failure| {
         let own = stories.iter().rev().find(|story| {
             let entry = story.entry;
             let is_late_enough = entry.time >= failure.time.unwrap_or_default() - SECOND;
@@ -241,13 +241,17 @@ fn failures(visit: &Visit<'_>, state: &State) -> Markup {
                 && entry.resource.as_ref() == Some(&failure.resource)
                 && entry.target.as_ref() == Some(&failure.node)
         });
-        own.map_or_else(|| verdict::failure(failure), |story| story.sentence.clone())
+        let sentence = own.map_or_else(|| verdict::failure(failure), |story| story.sentence.clone());
+        html! {
+            p { (Mark::Bad.with("")) (texts::with_links(&sentence)) "." }
+            (parts::output(own.and_then(|story| story.transcript)))
+        }
     };
     let content = html! {
         ul.tree {
             @for failure in &failures {
                 li {
-                    p { (Mark::Bad.with("")) (texts::with_links(&sentence(failure))) "." }
+                    (told(failure))
                     div.buttons {
                         @if visit.has_buttons() {
                             (parts::command(t!("clean-up"), &format!("resource cleanup {} {}", quoted(&failure.resource), quoted(&failure.node))))

@@ -1,57 +1,34 @@
 //! The heuristics of a quorum device: commands that run at the same time and must all succeed in time [QG-4.8].
 
-use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
+use agents::process::CheckRunner;
+use agents::transcript::{Level, Transcript};
+use harness_node::timeline::Kind;
+use std::io;
+use std::time::Duration;
 
-/// How often to look whether commands have ended.
-const LOOK: Duration = Duration::from_millis(20);
+/// Log lines about a command begin with this and its name.
+const PREFIX: &str = "heuristic ";
 
-/// Runs all commands at once. True if every one of them ended with status 0 within the limit; those that did not end are
-/// killed with their children.
-pub(super) fn run(commands: &[(String, Vec<String>)], limit: Duration) -> bool {
-    let end = Instant::now() + limit;
-    let mut running: Vec<Child> = Vec::new();
-    let mut passed = true;
-    for (_, words) in commands {
-        let Some((program, arguments)) = words.split_first() else { continue };
-        let started = Command::new(program)
-            .args(arguments)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .process_group(0)
-            .spawn();
-        match started {
-            Ok(child) => running.push(child),
-            Err(_) => passed = false,
-        }
-    }
-    while !running.is_empty() && Instant::now() < end {
-        running.retain_mut(|child| match child.try_wait() {
-            Ok(None) => true,
-            Ok(Some(status)) => {
-                passed &= status.success();
-                false
-            }
-            Err(_) => {
-                passed = false;
-                false
-            }
-        });
-        if !running.is_empty() {
-            thread::sleep(LOOK);
-        }
-    }
-    for mut child in running {
-        passed = false;
-        if let Some(group) = rustix::process::Pid::from_raw(child.id() as i32) {
-            let _ = rustix::process::kill_process_group(group, rustix::process::Signal::KILL);
-        }
-        let _ = child.wait();
-    }
-    passed
+/// The kind of a device's line in the log of a node.
+pub(crate) fn kind_of(line: &str) -> Kind {
+    if line.starts_with(PREFIX) { Kind::Quorum } else { Kind::Detail }
+}
+
+/// Runs all commands at once. Those that do not end within the limit are killed with their children.
+pub(super) fn run(
+    runner: &CheckRunner,
+    commands: Vec<(String, Vec<String>)>,
+    limit: Duration,
+) -> io::Result<Vec<Transcript>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let start = |(name, words)| runtime.spawn(runner.clone().run(format!("{PREFIX}{name}"), words, limit));
+    let tasks: Vec<_> = commands.into_iter().filter(|(_, words)| !words.is_empty()).map(start).collect();
+    tasks.into_iter().map(|task| Ok(runtime.block_on(task)?)).collect()
+}
+
+/// Whether every command has ended with status 0 in time.
+pub(super) fn have_passed(runs: &[Transcript]) -> bool {
+    runs.iter().all(|run| run.level != Level::Failure)
 }
 
 #[cfg(test)]
@@ -61,7 +38,7 @@ mod tests {
     fn passes(lines: &[&str]) -> bool {
         let commands: Vec<_> =
             lines.iter().map(|line| ("x".to_owned(), line.split(' ').map(str::to_owned).collect())).collect();
-        run(&commands, Duration::from_millis(700))
+        have_passed(&run(&CheckRunner::default(), commands, Duration::from_millis(700)).unwrap())
     }
 
     #[test]
@@ -70,5 +47,14 @@ mod tests {
         assert!(!passes(&["true", "false"]));
         assert!(!passes(&["/no/such/program"]));
         assert!(!passes(&["true", "sleep 60"]));
+    }
+
+    #[test]
+    fn a_failure_is_logged_with_its_output() {
+        let words = ["sh", "-c", "echo no route for $1 >&2; exit 2", "--password", "hunter2"].map(str::to_owned);
+        let runs = run(&CheckRunner::default(), vec![("gw".to_owned(), words.into())], Duration::from_secs(60));
+        let lines: Vec<String> = runs.unwrap()[0].log_lines().collect();
+        assert_eq!(lines, ["heuristic gw exited with status 2", "heuristic gw | no route for ****"]);
+        assert!(lines.iter().all(|line| kind_of(line) == Kind::Quorum));
     }
 }

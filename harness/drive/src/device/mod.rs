@@ -26,6 +26,8 @@ use std::time::Duration;
 
 use crate::certificates::{self, DAY, OF_NODE, Summary};
 use crate::priority;
+use agents::process::CheckRunner;
+use agents::transcript::{Level, LogFilter, Transcript};
 use bytes::Bytes;
 use sorted_runs::Arrange;
 use totem_core::config::{Config, CsError, DeviceModel, DeviceSettings, HeuristicsSettings, NetSettings};
@@ -34,6 +36,7 @@ use totem_core::quorum::arbiter::{ArbiterClient, ClientOptions};
 use totem_core::quorum::{Device, DeviceInput, DeviceOutput, Output as VoteOutput, PingTarget, SharedDisk};
 use totem_core::wire::NodeId;
 
+pub(crate) use checks::kind_of;
 use tls::{Line, Opened, Wish};
 
 /// The name under which the device registers, as Corosync's does.
@@ -49,6 +52,7 @@ const AGAIN: Duration = Duration::from_millis(500);
 enum News {
     Connected(io::Result<Opened>),
     Device(DeviceInput),
+    Checked(io::Result<Vec<Transcript>>),
     /// What a new connection would use.
     Certificates(Vec<Summary>),
 }
@@ -88,6 +92,8 @@ pub struct DeviceDriver {
     /// When to run the checks next.
     checks_at: Option<Duration>,
     checking: bool,
+    check_runner: CheckRunner,
+    check_filter: LogFilter,
     disk: Option<disk::Worker>,
     stream: Option<Line>,
     /// The arbiter's answer to a greeting that was sent while connecting, and which the device has yet to send.
@@ -136,6 +142,8 @@ impl DeviceDriver {
             registration: Registration::Due(Duration::ZERO),
             checks_at: settings.heuristics.as_ref().and_then(|h| h.interval),
             checking: false,
+            check_runner: CheckRunner::default(),
+            check_filter: LogFilter::default(),
             settings,
             disk,
             stream: None,
@@ -261,10 +269,8 @@ impl DeviceDriver {
                 DeviceInput::Disconnected
             }
             News::Certificates(certificates) => return self.warn_of(&certificates),
-            News::Device(input) => {
-                self.checking &= !matches!(input, DeviceInput::Checked(_));
-                input
-            }
+            News::Device(input) => input,
+            News::Checked(runs) => DeviceInput::Checked(self.end_checks(now, runs)),
         };
         self.device.handle_input(now, input);
     }
@@ -401,16 +407,26 @@ impl DeviceDriver {
             return;
         }
         let limit = if in_round { *sync_timeout } else { *timeout };
-        let (commands, reporter) = (commands.clone(), self.reporter.clone());
+        let (commands, reporter, runner) = (commands.clone(), self.reporter.clone(), self.check_runner.clone());
         let started = crate::threads::spawn("heuristics", move || {
             priority::ordinary();
-            let passed = checks::run(&commands, limit);
-            reporter.tell(News::Device(DeviceInput::Checked(passed)));
+            reporter.tell(News::Checked(checks::run(&runner, commands, limit)));
         });
         if let Err(error) = started {
-            self.log.push(format!("cannot run the heuristics: {error}"));
-            self.reporter.tell(News::Device(DeviceInput::Checked(false)));
+            self.reporter.tell(News::Checked(Err(error)));
         }
+    }
+
+    /// Logs new failures and warnings of the heuristics. Returns whether they have passed.
+    fn end_checks(&mut self, now: Duration, runs: io::Result<Vec<Transcript>>) -> bool {
+        self.checking = false;
+        let Ok(runs) = runs.map_err(|error| self.log.push(format!("cannot run the heuristics: {error}"))) else {
+            return false;
+        };
+        let passed = checks::have_passed(&runs);
+        let new = runs.into_iter().filter_map(|run| self.check_filter.admit(now, run));
+        new.filter(|run| run.level != Level::Info).for_each(|run| self.log.extend(run.log_lines()));
+        passed
     }
 }
 

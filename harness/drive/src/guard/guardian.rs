@@ -68,13 +68,18 @@ pub async fn guardian(
     relaunch: Relaunch<'_>,
     log: &mut dyn FnMut(String),
 ) -> io::Result<()> {
-    let (clock, (runner, mut exits)) = (Clock::default(), Runner::new(places));
+    let (clock, (mut runner, mut exits)) = (Clock::default(), Runner::new(places));
+    let mut transcripts = runner.report_transcripts();
     let id = u64::from_le_bytes(transport::random()?[..8].try_into().expect("eight bytes"));
     let machine = Guardian::new(id, clock.epoch(), clock.now());
     let (connection, ports) = (Some(Connection::new(node)?), Vec::new());
     let mut it =
         Driver { machine, clock, runner, relaunch, log, connection, ports, process: None, child: None, peers: None };
     loop {
+        // Before the outputs, which may end this process.
+        while let Ok(transcript) = transcripts.try_recv() {
+            transcript.log_lines().for_each(&mut *it.log);
+        }
         while let Some(output) = it.machine.poll_output() {
             if output == Output::End {
                 return Ok(());
@@ -88,6 +93,7 @@ pub async fn guardian(
                 Some(line) => it.read(&line),
                 None => it.node_ended().await,
             },
+            Some(transcript) = transcripts.recv() => transcript.log_lines().for_each(&mut *it.log),
             Some((run, exit)) = exits.recv() => it.machine.handle_exit(clock.now(), run, exit),
             () = tokio::time::sleep_until(clock.instant(due.unwrap_or_default())), if due.is_some() => {
                 it.look_at_processes(socket);
@@ -203,7 +209,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (provider, calls) = (folder.path().join("test"), folder.path().join("calls"));
         std::fs::create_dir(&provider).unwrap();
-        let script = format!("#!/bin/sh\necho \"$1 $OCF_RESKEY_ip\" >>{}\n", calls.display());
+        let script = format!("#!/bin/sh\necho \"$1 $OCF_RESKEY_ip\" >>{}\necho busy >&2\n", calls.display());
         std::fs::write(provider.join("address"), script).unwrap();
         std::fs::set_permissions(provider.join("address"), std::fs::Permissions::from_mode(0o755)).unwrap();
         let start = format!("sleep 0.5; echo start >>{}", calls.display());
@@ -223,9 +229,11 @@ mod tests {
         }
         drop(node);
         let places = Places { ocf_path: vec![folder.path().to_owned()], ..Places::default() };
-        let (socket, never, mut log) = (folder.path().join("socket"), |_| panic!("started again"), drop);
+        let (socket, never, mut lines) = (folder.path().join("socket"), |_| panic!("started again"), Vec::new());
+        let mut log = |line| lines.push(line);
         let guarding = guardian(ours, &socket, places, &never, &mut log);
         tokio::time::timeout(Duration::from_secs(50), guarding).await.unwrap().unwrap();
+        assert!(lines.contains(&"vip | busy".to_owned()), "{lines:?}");
         assert!(orphan.wait().unwrap().success());
         assert_eq!(std::fs::read_to_string(calls).unwrap(), "start\nstop 10.0.0.9\n");
     }

@@ -19,6 +19,7 @@ mod records;
 mod rereading;
 mod responder;
 mod ring_loop;
+mod runs;
 mod server;
 mod services;
 mod supervision;
@@ -59,16 +60,17 @@ use super::transport::Transport;
 use agents::native::Registry;
 use agents::process::{Places, Runner};
 use agents::standard::{Exit, RunId};
+use agents::transcript::{RateLimit, Transcript};
 use answers::{Answers, Parts};
 use bytes::Bytes;
 use embedded::Look;
-use harness_node::guardian::{Message, changes_resource};
 use harness_node::sbd::Handshake;
 use harness_node::timeline::{Kind, Line, headline};
 use harness_node::{Event, Node, Output, SavedInput, Series, Services};
 use policy_core::coordinator::controller::Load;
 use records::Reading;
 use ring_loop::{Ring, Said};
+use runs::Running;
 use sorted_runs::SortedMap;
 use std::future::Future;
 use std::io;
@@ -269,14 +271,6 @@ fn was_decided(end: &Result<(), DriveError>) -> bool {
     matches!(end, Ok(()) | Err(DriveError::Ended { .. } | DriveError::Reset))
 }
 
-/// An agent that runs, for the log and the guardian.
-struct Running {
-    resource: String,
-    action: String,
-    timeout_ms: u64,
-    changes_resource: bool,
-}
-
 struct Driver<'g> {
     node: Services,
     guard: &'g mut Guard,
@@ -294,6 +288,9 @@ struct Driver<'g> {
     runner: Runner,
     ends: UnboundedReceiver<(RunId, Exit)>,
     running: SortedMap<RunId, Running>,
+    transcripts: Receiver<Transcript>,
+    /// Limits the transcripts of each remote host.
+    remote_limits: SortedMap<String, RateLimit>,
     counter: Counter,
     clients: crate::pacemaker::Sockets,
     handshake: Handshake,
@@ -362,6 +359,8 @@ impl<'g> Driver<'g> {
             beside,
             stop: Some(io.stop),
             on_reset: io.on_reset,
+            transcripts: runner.report_transcripts(),
+            remote_limits: SortedMap::new(),
             runner,
             ends,
             running: SortedMap::new(),
@@ -413,13 +412,11 @@ impl<'g> Driver<'g> {
                 said = self.ring.next() => self.ring_said(said),
                 Some((run, exit)) = self.ends.recv() => self.agent_ended(run, exit),
                 Some((run, process)) = self.processes.recv() => self.agent_started(run, process),
+                Some(transcript) = self.transcripts.recv() => self.log_transcript(None, transcript),
                 Some(datagram) = self.notices.recv() => self.hear_notice(&datagram),
                 Some(ask) = self.counter.next() => self.answer(ask),
                 Some(message) = self.clients.next() => self.serve_client(message),
-                (remote, event) = self.remotes.next() => {
-                    self.remotes.take_notes().into_iter().for_each(|note| self.note(Kind::Fault, note));
-                    self.feed(|node, now| node.handle_remote(now, &remote, event));
-                }
+                (remote, event) = self.remotes.next() => self.remote_said(&remote, event),
                 Some(written) = self.disk.next() => self.written(written),
                 Some(look) = next_look(&mut self.beside.looks) => self.feed(look),
                 Some(news) = self.rereading.next() => self.was_read(news),
@@ -549,18 +546,7 @@ impl<'g> Driver<'g> {
 
     fn carry_out(&mut self, output: Output) {
         match output {
-            Output::Run(call) => {
-                let running = Running {
-                    resource: call.resource.clone(),
-                    action: call.action.clone(),
-                    timeout_ms: call.timeout_ms,
-                    changes_resource: changes_resource(&call),
-                };
-                self.running.insert(call.run, running);
-                if !self.beside.native.begin(self.clock.now(), &call) {
-                    self.runner.start(&call);
-                }
-            }
+            Output::Run(call) => self.run_agent(&call),
             Output::Kill { run, scope } => {
                 self.beside.native.kill(self.clock.now(), run);
                 self.runner.kill(run, scope);
@@ -626,7 +612,7 @@ impl<'g> Driver<'g> {
                 self.drain();
             }
             Some(Said::Event(event)) => self.note_event(&event),
-            Some(Said::Device(line)) => self.note(Kind::Detail, format!("quorum device: {line}")),
+            Some(Said::Device(line)) => self.note(crate::device::kind_of(&line), format!("quorum device: {line}")),
             Some(Said::Reloaded(Ok(config))) => self.reloaded(&config),
             Some(Said::Reloaded(Err(error))) => self.not_reloaded(&error),
             Some(Said::Errand(from, message)) => self.hear_errand(from, message),
@@ -655,30 +641,6 @@ impl<'g> Driver<'g> {
             self.note(Kind::Fencing, format!("cannot reset this machine: {error}"));
         }
         self.end = Some(Err(DriveError::Reset));
-    }
-
-    // --- agents ------------------------------------------------------------------------------------------------------
-
-    fn agent_ended(&mut self, run: RunId, exit: Exit) {
-        if self.running.get(&run).is_some_and(|running| running.changes_resource) {
-            self.tell_guardian(Message::AgentEnded(run));
-        }
-        if let Some(Running { resource, action, .. }) = self.running.remove(&run)
-            && succeeded(&exit)
-        {
-            let news = match action.as_str() {
-                "start" | "migrate_from" => "started",
-                "promote" => "promoted",
-                "demote" => "demoted",
-                "stop" | "migrate_to" => "stopped",
-                _ => "",
-            };
-            if !news.is_empty() {
-                let about = About { resource: Some(&resource), operation: Some(&action), ..About::default() };
-                self.tell(Kind::Resource, format!("{resource} {news}"), about);
-            }
-        }
-        self.feed(|node, now| node.handle_exit(now, run, exit));
     }
 
     // --- tools -------------------------------------------------------------------------------------------------------
@@ -735,13 +697,5 @@ async fn next_hangup(hangup: &mut Option<Signal>) -> Option<()> {
     match hangup {
         Some(hangup) => hangup.recv().await,
         None => std::future::pending().await,
-    }
-}
-
-fn succeeded(exit: &Exit) -> bool {
-    match exit {
-        Exit::Exited { code, .. } => *code == 0,
-        Exit::Answered(answer) => answer.rc.0 == 0,
-        _ => false,
     }
 }

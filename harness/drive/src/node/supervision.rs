@@ -1,7 +1,6 @@
 //! Connects the node's loop to its guardian and its watchdog.
 
 use super::Driver;
-use agents::standard::RunId;
 use harness_node::guardian::Message;
 use harness_node::timeline::Kind;
 use std::io;
@@ -28,12 +27,6 @@ impl Driver<'_> {
     fn note_unrecorded(&mut self, recorded: io::Result<()>) {
         if let Err(error) = recorded {
             self.note(Kind::Fault, format!("cannot record which resources are active: {error}"));
-        }
-    }
-
-    pub(super) fn agent_started(&mut self, run: RunId, process: u32) {
-        if let Some(running) = self.running.get(&run).filter(|running| running.changes_resource) {
-            self.tell_guardian(Message::AgentStarted { run, process, timeout_ms: running.timeout_ms });
         }
     }
 

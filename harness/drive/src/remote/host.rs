@@ -8,8 +8,9 @@ use crate::node::{Ask, Clock, Counter, Listener, Sink};
 use crate::traced;
 use agents::process::{Places, Runner};
 use agents::standard::{Exit, RunId};
+use agents::transcript::Transcript;
 use harness_node::timeline::{Kind, Line};
-use harness_node::{Asker, ConnectionId, RemoteExecutor, RemoteHostOutput};
+use harness_node::{Asker, ConnectionId, RemoteExecutor, RemoteHostOutput, transcript_message};
 use sorted_runs::SortedMap;
 use std::future::Future;
 use std::io;
@@ -86,6 +87,7 @@ struct Host {
     clock: Clock,
     runner: Runner,
     ends: UnboundedReceiver<(RunId, Exit)>,
+    transcripts: mpsc::Receiver<Transcript>,
     counter: Counter,
     log: Sink,
     stop: Option<Pin<Box<dyn Future<Output = ()>>>>,
@@ -101,12 +103,13 @@ struct Host {
 
 impl Host {
     fn new(io: HostAdapters) -> io::Result<Host> {
-        let (runner, ends) = Runner::new(io.places);
+        let (mut runner, ends) = Runner::new(io.places);
         let (tell, heard) = mpsc::channel(WAITING);
         let accepting = tokio::spawn(accept(TcpListener::from_std(io.listener)?, io.key, tell)).abort_handle();
         Ok(Host {
             executor: RemoteExecutor::new(io.clock.epoch(), io.clock.now()).with_start_state(io.start_state),
             clock: io.clock,
+            transcripts: runner.report_transcripts(),
             runner,
             ends,
             counter: Counter::open(io.control)?,
@@ -129,6 +132,7 @@ impl Host {
             tokio::select! {
                 Some((connection, heard)) = self.heard.recv() => self.heard(connection, heard),
                 Some((run, exit)) = self.ends.recv() => self.executor.handle_exit(self.clock.now(), run, exit),
+                Some(transcript) = self.transcripts.recv() => self.log_transcript(transcript),
                 Some(ask) = self.counter.next() => self.ask(ask),
                 () = async { tokio::time::sleep_until(due.expect("checked")).await }, if due.is_some() => {}
                 () = async { self.stop.as_mut().expect("checked").await }, if self.stop.is_some() => {
@@ -227,7 +231,20 @@ impl Host {
         }
     }
 
+    /// Logs what an agent has printed, and sends it to the node for its journal.
+    fn log_transcript(&mut self, transcript: Transcript) {
+        transcript.log_lines().for_each(|line| self.tell(Kind::of_transcript(&transcript), line));
+        let serving = self.executor.serving().and_then(|connection| self.connections.get(&connection));
+        // Most of the queue is kept for results: if one of those does not fit, the connection ends.
+        if let Some(to) = serving.filter(|to| to.capacity() > WAITING * 3 / 4) {
+            let _ = to.try_send(Frame::Message(transcript_message(transcript).to_vec()));
+        }
+    }
+
     fn drain(&mut self) {
+        while let Ok(transcript) = self.transcripts.try_recv() {
+            self.log_transcript(transcript);
+        }
         while let Some(notice) = self.executor.poll_notice() {
             self.note(notice.to_string());
         }
@@ -249,7 +266,11 @@ impl Host {
     }
 
     fn note(&mut self, text: impl Into<String>) {
-        let line = Line { time: self.clock.now(), node: None, kind: Kind::Fault, text: text.into() };
+        self.tell(Kind::Fault, text.into());
+    }
+
+    fn tell(&mut self, kind: Kind, text: String) {
+        let line = Line { time: self.clock.now(), node: None, kind, text };
         traced::line(&line, traced::About::default());
         (self.log)(&line);
     }

@@ -1,5 +1,6 @@
 //! An entry of the journal.
 
+use agents::transcript::{Level, Transcript};
 use serde::{Deserialize, Serialize};
 
 /// The year 10000, in milliseconds since 1970. A later time is damage.
@@ -100,6 +101,9 @@ pub struct Entry {
     /// The load of the node's machine, in per cent of its processors.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load: Option<u32>,
+    /// What an agent has printed. The result of its operation is another entry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transcript: Option<Box<Transcript>>,
 }
 
 /// The result of an operation on a resource.
@@ -222,6 +226,16 @@ impl Entry {
         let mut line = serde_json::to_string(self).expect("texts and numbers");
         line.push('\n');
         line
+    }
+
+    /// The lines of its transcript, which continue its text.
+    pub fn details(&self) -> impl Iterator<Item = &str> {
+        self.transcript.iter().flat_map(|transcript| transcript.details())
+    }
+
+    /// Whether it has the transcript of a program that has failed.
+    pub fn is_failed_run(&self) -> bool {
+        self.transcript.as_ref().is_some_and(|transcript| transcript.level == Level::Failure)
     }
 
     /// Whether an operation failed.

@@ -47,6 +47,7 @@ pub mod sentence;
 pub mod story;
 #[doc(hidden)]
 pub mod texts;
+mod transcripts;
 mod writer;
 
 pub(crate) use alerts::AlertSentences;

@@ -5,6 +5,7 @@ use super::story::Teller;
 use super::{Change, Entry, Kind, Outcome, Severity, Step, Transition};
 use crate::timeline::{self, ATTENTION};
 use crate::{CibNews, ConfigurationChange, Event, InputPlace};
+use agents::transcript::{self, Program, Transcript};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
 use totem_core::quorum::{Level, LogLine};
 
@@ -308,6 +309,21 @@ impl Recorder {
         };
         let kind = if kind == timeline::Kind::Fencing { Kind::Fencing } else { Kind::Engine };
         self.at(moment, entry(kind, severity, text.to_owned()))
+    }
+
+    /// Takes the transcript of an agent that has run on `host`: this node, or a remote host.
+    pub fn transcript(&mut self, moment: Moment, host: &str, transcript: Transcript) -> Entry {
+        // Never an error: readers of all releases would count it as a second failure.
+        let severity = match transcript.level {
+            transcript::Level::Failure => Severity::Warning,
+            transcript::Level::Warning => Severity::Notice,
+            _ => Severity::Detail,
+        };
+        let resource =
+            matches!(transcript.program, Program::Resource | Program::Fence).then(|| transcript.name.clone());
+        let kind = if resource.is_some() { Kind::Resource } else { Kind::Engine };
+        let entry = entry(kind, severity, format!("On {host}, {transcript}"));
+        self.at(moment, Entry { resource, target: Some(host.to_owned()), transcript: Some(transcript.into()), ..entry })
     }
 
     /// Takes the load of the machine, in per cent of its processors. `None` if that is no news.

@@ -5,9 +5,10 @@ use sorted_runs::{SortedMap, SortedSet};
 use super::sentence::{Sentence, Word};
 use super::{Entry, Kind, Outcome, Severity};
 use crate::timeline::ATTENTION;
+use agents::transcript::Transcript;
 
 /// Two nodes that report the same failure within this many milliseconds mean one.
-const TOGETHER: i64 = 10_000;
+pub(super) const TOGETHER: i64 = 10_000;
 /// A stop or start that comes within this many milliseconds after an event is told as its consequence.
 const SOON: i64 = 120_000;
 /// A start that comes so many milliseconds after a failure is no longer told as its end.
@@ -25,18 +26,25 @@ pub struct Story<'e> {
     pub severity: Severity,
     /// What there is to say.
     pub sentence: Sentence,
+    /// What the agent has printed, if it is about a failure.
+    pub transcript: Option<&'e Transcript>,
 }
 
 /// The stories in these entries, which are in the order of time and may be of several nodes.
 pub fn stories<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> Vec<Story<'e>> {
     let (mut teller, mut stories) = (Teller::default(), Vec::<Story<'e>>::new());
+    let mut failed_runs = Vec::new();
     for entry in entries {
+        if entry.is_failed_run() {
+            failed_runs.push(entry);
+        }
         let Some(Episode { number, severity, sentence }) = teller.take(entry) else { continue };
         match stories.get_mut(number) {
             Some(story) => (story.severity, story.sentence) = (severity, sentence),
-            None => stories.push(Story { entry, severity, sentence }),
+            None => stories.push(Story { entry, severity, sentence, transcript: None }),
         }
     }
+    super::transcripts::attach(&mut stories, &failed_runs);
     stories
 }
 

@@ -87,7 +87,8 @@ impl Writer {
         if self.lost > 0 {
             let text =
                 format!("{} events before this one are missing, because they could not be written to disk", self.lost);
-            let gap = Entry { severity: Severity::Warning, text, kind: Kind::Engine, ..entry.clone() };
+            let gap =
+                Entry { severity: Severity::Warning, text, kind: Kind::Engine, transcript: None, ..entry.clone() };
             let gap = Entry { resource: None, operation: None, result: None, transition: None, change: None, ..gap };
             if self.send(gap) {
                 self.lost = 0;

@@ -21,6 +21,7 @@
 //! **To change a kind**, append a new field to its struct, and read it with [`field`], which gives `None` if an older sender leaves it out.
 //! **To retire a kind**, stop sending it; its name is never used again.
 
+use agents::transcript::Transcript;
 use bytes::Bytes;
 use policy_core::coordinator::controller::{AgentKey, AgentMeta, Operation, Report};
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,8 @@ pub(crate) struct Named {
 pub(crate) enum Later {
     /// Which program this is: each side's first message after its greeting.
     Introduction(Introduction),
+    /// From a host: what an agent has printed, for the journal. The body is JSON, as there.
+    Transcript(Box<Transcript>),
 }
 
 /// Which program is at one end of the connection between a cluster node and a remote host.
@@ -114,6 +117,10 @@ impl Later {
             Later::Introduction(Introduction { format, release, node }) => {
                 Named { kind: "introduction".to_owned(), body: bytes_of(&(format, release, node)) }
             }
+            Later::Transcript(transcript) => Named {
+                kind: "transcript".to_owned(),
+                body: serde_json::to_vec(transcript).expect("texts and numbers"),
+            },
         }
     }
 
@@ -129,6 +136,7 @@ impl Later {
                 };
                 Ok(Later::Introduction(introduction))
             }
+            "transcript" => serde_json::from_slice(body).map(Later::Transcript).map_err(|_| Unread::Cut),
             kind => Err(Unread::Kind(kind.escape_debug().take(LONGEST_NAME).collect())),
         }
     }

@@ -14,6 +14,7 @@ use super::own_runs::OwnRuns;
 use super::translate;
 use agents::executor::{self, Executor, KillScope};
 use agents::standard::{Call, Exit, RunId};
+use agents::transcript::Transcript;
 use bytes::Bytes;
 use policy_core::coordinator::controller::Operation;
 use sorted_runs::map::Entry;
@@ -61,6 +62,20 @@ pub fn is_message_of_host(bytes: &[u8]) -> bool {
         Ok(FromRemote::Later(named)) => Later::decode(&named).is_ok(),
         other => other.is_ok(),
     }
+}
+
+/// The message in which a remote host sends a transcript.
+#[doc(hidden)]
+pub fn transcript_message(transcript: Transcript) -> Bytes {
+    encode(&FromRemote::Later(Later::Transcript(transcript.into()).encode()))
+}
+
+/// The transcript in a message of a remote host, if it is one.
+#[doc(hidden)]
+pub fn transcript_in(message: &[u8]) -> Option<Transcript> {
+    let Ok(FromRemote::Later(named)) = decode(message) else { return None };
+    let Ok(Later::Transcript(transcript)) = Later::decode(&named) else { return None };
+    Some(transcript.sanitized())
 }
 
 /// The first message of a cluster node.
@@ -198,6 +213,7 @@ impl RemoteExecutor {
                     self.notice(RemoteHostNotice::Served(node.clone()));
                     self.node = Some(node);
                 }
+                Ok(Later::Transcript(_)) => {}
                 Err(unread) => self.pass_over(unread),
             },
             ToRemote::Describe(agent) => {

@@ -1,6 +1,6 @@
 //! The last things that happened to resources, in sentences, for `crm status` and `metronome why`.
 
-use super::{History, Part, Period, day_and_time, nodes, time_of_day};
+use super::{History, Part, Period, TOGETHER, day_and_time, nodes, quoted, time_of_day};
 use crate::cluster::Live;
 use cib_core::xml::Document;
 use harness_node::RecordQuestion;
@@ -8,7 +8,7 @@ use harness_node::journal::Entry;
 use harness_node::journal::story::{Story, stories};
 use policy_core::display::report::printable;
 use sorted_runs::SortedSet;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// These sentences are an addition, for which a tool does not wait long.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -26,7 +26,7 @@ pub fn of_failures(live: &Live, cib: &Document) -> String {
     if failed.is_empty() {
         return String::new();
     }
-    section(live, |story| {
+    section(live, false, |story| {
         story.entry.is_fault() && story.entry.resource.as_deref().is_some_and(|id| failed.contains(id))
     })
 }
@@ -39,11 +39,11 @@ pub(crate) fn of_resource(live: &Live, cib: &Document, id: &str) -> String {
     let ids: SortedSet<&str> = parts.filter_map(|part| cib.id(part)).chain([id]).collect();
     let is_its =
         |resource: &str| ids.contains(resource) || resource.split(':').next().is_some_and(|id| ids.contains(id));
-    section(live, |story| story.entry.resource.as_deref().is_some_and(is_its))
+    section(live, true, |story| story.entry.resource.as_deref().is_some_and(is_its))
 }
 
 /// The coordinator's journal has the operations of all nodes; that of this node may go further back.
-fn section(live: &Live, wanted: impl Fn(&Story<'_>) -> bool) -> String {
+fn section(live: &Live, with_output: bool, wanted: impl Fn(&Story<'_>) -> bool) -> String {
     let Ok(report) = live.status() else { return String::new() };
     let question = RecordQuestion::new("events").between(Some(jiff::Timestamp::now().as_millisecond() - DAY), None);
     let part = |node: String| {
@@ -51,16 +51,34 @@ fn section(live: &Live, wanted: impl Fn(&Story<'_>) -> bool) -> String {
         Part { node, entries, inputs: Vec::new() }
     };
     let asked: SortedSet<String> = report.dc.into_iter().chain([report.name]).collect();
-    let history = History { parts: asked.into_iter().map(part).collect(), ..History::default() };
-    written(history.entries(Period::default()), wanted)
+    let mut history = History { parts: asked.into_iter().map(part).collect(), ..History::default() };
+    let more = transcripts(live, &report.online, &history, &last_stories(&history, &wanted));
+    history.parts.push(Part { entries: more, ..Part::default() });
+    let line = |story: &Story<'_>| {
+        let output = quoted(story.transcript.filter(|_| with_output).into_iter().flat_map(|it| it.details()));
+        let sentence = story.sentence.english(&time_of_day);
+        format!("  * {}: {}\n{output}", day_and_time(story.entry.time), printable(&sentence))
+    };
+    let lines: String = last_stories(&history, &wanted).iter().map(line).collect();
+    if lines.is_empty() { lines } else { format!("\nLately:\n{lines}") }
 }
 
-fn written(entries: Vec<&Entry>, wanted: impl Fn(&Story<'_>) -> bool) -> String {
-    let mut told = stories(entries);
+fn last_stories<'h>(history: &'h History, wanted: impl Fn(&Story<'_>) -> bool) -> Vec<Story<'h>> {
+    let mut told = stories(history.entries(Period::default()));
     told.retain(wanted);
-    let line = |story: &Story<'_>| {
-        format!("  * {}: {}\n", day_and_time(story.entry.time), printable(&story.sentence.english(&time_of_day)))
-    };
-    let lines: String = told[told.len().saturating_sub(MOST)..].iter().map(line).collect();
-    if lines.is_empty() { lines } else { format!("\nLately:\n{lines}") }
+    told.split_off(told.len().saturating_sub(MOST))
+}
+
+/// Fetches the transcripts that these stories lack from the members that ran the agents.
+fn transcripts(live: &Live, members: &[String], known: &History, told: &[Story<'_>]) -> Vec<Entry> {
+    let lacking = || told.iter().filter(|story| story.entry.is_fault() && story.transcript.is_none());
+    let Some(first) = lacking().next() else { return Vec::new() };
+    let question = RecordQuestion::new("events").between(Some(first.entry.time - TOGETHER), None);
+    let hosts = || lacking().filter_map(|story| story.entry.target.as_ref());
+    // A remote host has no journal, and any member may have held its connection.
+    let asked = members.iter().filter(|&node| hosts().any(|host| host == node || !members.contains(host)));
+    let asked = asked.filter(|&node| known.parts.iter().all(|part| part.node != *node));
+    let began = Instant::now();
+    let entries = |node: &String| nodes::entries(live, node, question.clone(), PATIENCE).unwrap_or_default();
+    asked.take_while(|_| began.elapsed() < PATIENCE).flat_map(entries).filter(Entry::is_failed_run).collect()
 }

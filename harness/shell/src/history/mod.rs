@@ -117,6 +117,12 @@ pub fn line(entry: &Entry) -> String {
     };
     let text = policy_core::display::report::printable(&entry.text);
     format!("{}.{:03} {}  {mark}{text}\n", day_and_time(entry.time), entry.time.rem_euclid(1000), entry.node)
+        + &quoted(entry.details())
+}
+
+/// The lines of a transcript, to stand below the line that they belong to.
+fn quoted<'l>(lines: impl Iterator<Item = &'l str>) -> String {
+    lines.map(|line| format!("      | {}\n", policy_core::display::report::printable(line))).collect()
 }
 
 /// For each of these entries, which are in the order of time: whether it is news, and not what another node has just told.

@@ -314,6 +314,7 @@ fn without_secrets(mut entry: Entry, secrets: &mut Secrets) -> Entry {
     if let Some(result) = &mut entry.result {
         result.said = secrets.hide(&result.said);
     }
+    entry.transcript.iter_mut().flat_map(|it| it.texts_mut()).for_each(|text| *text = secrets.hide(text));
     entry
 }
 
@@ -346,7 +347,11 @@ fn analysis(history: &History, wish: &Wish, confs: &SortedMap<String, String>) -
     text += &format!("{} transitions, {open} without an end\n\nErrors:\n", all.len());
     let look_for: Vec<regex::Regex> = wish.look_for.iter().filter_map(|one| regex(one).ok()).collect();
     for entry in history.entries(wish.period) {
-        if entry.severity == Severity::Error || look_for.iter().any(|one| one.is_match(&entry.text)) {
+        let is_wanted = |text: &str| look_for.iter().any(|one| one.is_match(text));
+        if entry.severity == Severity::Error
+            || entry.is_failed_run()
+            || entry.details().chain([&*entry.text]).any(is_wanted)
+        {
             text += &super::line(entry);
         }
     }
@@ -373,6 +378,9 @@ fn log(part: &Part, entries: &[Entry]) -> String {
         };
         let begin = format!("{} {}", time.strftime("%b %d %H:%M:%S"), part.node);
         log += &format!("{begin} {program}[{}]:  {level}: {}\n", entry.life, entry.text);
+        for line in entry.transcript.iter().flat_map(|transcript| transcript.log_lines().skip(1)) {
+            log += &format!("{begin} lrmd/pacemaker-execd[{}]:  {level}: {line}\n", entry.life);
+        }
         if step == Some(Step::Plan)
             && let Some(transition) = &entry.transition
             && let Some(file) = entry.text.split_whitespace().find(|word| word.contains("/pe-"))

@@ -1,14 +1,12 @@
 //! Hides passwords, keys and other secrets in reports. They are recognised by the names of their settings, and their values are hidden everywhere.
 
 use super::regex;
+use agents::process::SECRET_NAMES;
 use cib_core::xml::{Document, Limits};
 use regex::{Captures, Regex};
 use sorted_runs::{Arrange, SortedMap, SortedSet};
 use std::sync::LazyLock;
 
-/// Parts of the names of secrets, in any letter case.
-const NAMES: &str =
-    "passw|passphrase|secret|token|community|credential|api_?key|access_?key|auth_?key|private_?key|_pw$|^pw$|^pin$";
 const MASK: &str = "****";
 /// Shorter values are hidden only where they are defined, because too many words contain them.
 const SHORTEST: usize = 5;
@@ -46,7 +44,7 @@ impl Secrets {
     /// One of them is no regular expression.
     pub(super) fn new(more: &[String]) -> Result<Secrets, String> {
         let more = more.iter().flat_map(|list| list.split('|')).map(|one| one.trim_end_matches(":raw"));
-        let mut names = NAMES.to_owned();
+        let mut names = SECRET_NAMES.to_owned();
         for one in more.filter(|one| !one.is_empty()) {
             regex(one).map_err(|_| format!("'{one}' is no regular expression"))?;
             names += &format!("|(?:{one})");
