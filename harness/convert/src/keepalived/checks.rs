@@ -6,6 +6,10 @@ use super::Side;
 use super::grammar::Statement;
 use super::instance::Unit;
 
+/// Programs that serve the addresses, and that the cluster therefore manages. Any other may be needed while its node is
+/// in standby or has no quorum, as the SSH server is, so it is only watched.
+const FRONT_ENDS: [&str; 2] = ["haproxy", "nginx"];
+
 /// Clones that exist already, by what they monitor.
 #[derive(Default)]
 pub(super) struct Tracked {
@@ -128,7 +132,7 @@ fn script(
     let weight = entry.option("weight").or(defined.setting("weight")).and_then(|weight| weight.parse::<i64>().ok());
     let forbids = weight.unwrap_or(0) == 0;
     let command = defined.get("script").map(Statement::rest).unwrap_or_default();
-    let Some(program) = program(&command) else {
+    let Some(program) = program(&command).filter(|program| FRONT_ENDS.contains(&program.as_str())) else {
         let attribute = id(name);
         if !tracked.noted.iter().any(|other| other == name) {
             tracked.noted.push(name.to_owned());
@@ -223,5 +227,18 @@ mod tests {
         }
         assert_eq!(notes.iter().filter(|note| *note == "changed service").count(), 1);
         assert_eq!(notes.iter().filter(|note| *note == "lost track_script").count(), 2);
+    }
+
+    #[test]
+    fn a_watched_system_service_does_not_become_a_resource() {
+        for command in ["killall -0 sshd", "pidof chronyd", "systemctl is-active docker"] {
+            let text = format!(
+                "vrrp_script up {{\n script \"{command}\"\n}}\n\
+                 vrrp_instance V {{\n interface eth0\n virtual_ipaddress {{ 10.0.0.1 }}\n track_script {{ up }}\n}}\n"
+            );
+            let (_, text, notes) = converted(&[("n1", &text)]);
+            assert!(!text.contains("systemd:") && text.contains("rule -inf: up eq 0"), "{text}");
+            assert!(notes.contains(&"lost track_script".to_owned()), "{notes:?}");
+        }
     }
 }
