@@ -49,11 +49,19 @@ impl Copy<'_> {
         } else {
             ids.push(last);
         }
+        self.name_node(history, outcome.node);
         let call = self.next_call(history);
         for id in ids {
             self.write_entry(history, &id, &key, task, call, rc, outcome);
         }
         self.changed();
+    }
+
+    /// Adds `on_node` to entries that lack it. Only then do call ids order them before a new entry [ST-9.1].
+    fn name_node(&mut self, history: Element, node: &str) {
+        let entries = self.cib.children_named(history, "lrm_rsc_op");
+        let unnamed: Vec<Element> = entries.filter(|&entry| self.cib.attr(entry, "on_node").is_none()).collect();
+        unnamed.into_iter().for_each(|entry| self.cib.set_attr(entry, "on_node", node));
     }
 
     fn next_call(&self, history: Element) -> i64 {
