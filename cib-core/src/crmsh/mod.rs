@@ -28,6 +28,7 @@ mod running;
 mod text;
 mod working;
 
+pub use command::nodes::node_name;
 pub use command::{Answers, Children, Circumstances, Outcome, Said, command};
 pub use dialect::{AgentAction, AgentMetaData, AgentParameter, Agents, Dialect, NoAgents};
 pub use keyword::Keyword;

@@ -2,8 +2,8 @@
 
 use super::session::Session;
 use super::{
-    by_hand, cibstatus, cluster, configure, corosync, help, history, live, load, monitor, node, options, others,
-    report, resource, shadow, status, ticket, trace, verbs,
+    by_hand, cibstatus, cluster, configure, corosync, failcount, fence, help, history, live, load, monitor, node,
+    options, others, report, resource, roles, shadow, status, ticket, trace, verbs,
 };
 
 /// Runs a command. Returns whether it succeeded.
@@ -142,27 +142,27 @@ pub(super) const LEVELS: &[Level] = &[
     Level {
         name: "resource",
         commands: &[
-            command("ban", &[], "rsc [args ...]", 1, ANY, verbs::on_cib),
+            command("ban", &[], "rsc [args ...]", 1, ANY, roles::move_or_promote),
             command("cleanup", &[], "[args ...]", 0, ANY, live::cleanup),
             command("clear", &["unmove", "unban", "unmigrate"], "rsc", 1, 1, verbs::on_cib),
             command("constraints", &[], "rsc", 1, 1, resource::constraints),
-            command("demote", &[], "rsc", 1, 1, verbs::on_cib),
-            command("failcount", &[], "rsc cmd node [value] [operation] [interval]", 3, 6, resource::failcount),
+            command("demote", &[], "rsc", 1, 1, roles::move_or_promote),
+            command("failcount", &[], "rsc cmd node [value] [operation] [interval]", 3, 6, failcount::failcount),
             command("locate", &[], "[args ...]", 0, ANY, resource::locate),
             command("maintenance", &[], "rsc [on_off]", 1, 2, verbs::on_copy),
             command("manage", &[], "rsc", 1, 1, verbs::on_copy),
             command("meta", &[], "rsc cmd attr [value]", 3, 4, verbs::on_cib),
-            command("move", &["migrate"], "rsc [args ...]", 1, ANY, verbs::on_cib),
+            command("move", &["migrate"], "rsc [args ...]", 1, ANY, roles::move_or_promote),
             command("operations", &[], "[resource] [node]", 0, 2, resource::operations),
             command("param", &[], "rsc cmd attr [value]", 3, 4, verbs::on_cib),
-            command("promote", &[], "rsc", 1, 1, verbs::on_cib),
+            command("promote", &[], "rsc", 1, 1, roles::move_or_promote),
             command("refresh", &["reprobe"], "[args ...]", 0, ANY, live::cleanup),
-            command("restart", &[], "[args ...]", 0, ANY, resource::restart),
+            command("restart", &[], "[args ...]", 0, ANY, roles::restart),
             command("scores", &[], "", 0, 0, status::scores),
             command("secret", &[], "rsc cmd attr [value]", 3, 4, others::secret),
-            command("start", &[], "[args ...]", 0, ANY, verbs::on_copy),
+            command("start", &[], "[args ...]", 0, ANY, roles::start_or_stop),
             command("status", &["show", "list"], "[args ...]", 0, ANY, resource::status),
-            command("stop", &[], "[args ...]", 0, ANY, verbs::on_copy),
+            command("stop", &[], "[args ...]", 0, ANY, roles::start_or_stop),
             command("trace", &[], "rsc_id [op] [interval] [log_dir]", 1, 4, trace::trace),
             command("unmanage", &[], "rsc", 1, 1, verbs::on_copy),
             command("untrace", &[], "rsc_id [op] [interval]", 1, 3, trace::untrace),
@@ -177,7 +177,7 @@ pub(super) const LEVELS: &[Level] = &[
             command("attribute", &[], "node cmd attr [value]", 3, 4, verbs::on_cib),
             command("clearstate", &[], "[node]", 0, 1, live::clear_state),
             command("delete", &[], "node", 1, 1, verbs::on_cib),
-            command("fence", &[], "node", 1, 1, live::fence),
+            command("fence", &[], "node", 1, 1, fence::fence),
             command("maintenance", &[], "[node]", 0, 1, verbs::on_cib),
             command("online", &[], "[args ...]", 0, ANY, verbs::on_cib),
             command("ready", &[], "[node]", 0, 1, verbs::on_cib),

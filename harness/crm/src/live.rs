@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::others::no_cluster;
 use super::session::Session;
-use harness_drive::cluster::{Answer, AttributeRow, Request};
+use harness_drive::cluster::Request;
 use harness_shell::cluster::{Live, cleanup_orders};
 
 /// How long a restart waits for the cluster to come to rest.
@@ -54,7 +54,7 @@ pub(super) fn cleanup(session: &mut Session, arguments: &[String]) -> bool {
         Err(text) => return session.fail(&text),
     };
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let orders = match cleanup_orders(&cib, session.command != "cleanup", &words) {
+    let orders = match cleanup_orders(&cib, session.command == "refresh", &words) {
         Ok(orders) => orders,
         Err(error) => return session.fail(&error.to_string()),
     };
@@ -77,20 +77,19 @@ pub(super) fn clear_state(session: &mut Session, arguments: &[String]) -> bool {
         (None, Ok(report)) => report.name,
         (None, Err(error)) => return session.fail(&error.to_string()),
     };
+    let Some(name) = known_node(session, &name) else { return false };
     session.ask(&format!("Do you really want to drop state for node {name}"))
         && order(session, arguments, Request::ClearState { node: name })
 }
 
-/// Fences a node, by setting the transient attribute that asks the coordinator for it.
-pub(super) fn fence(session: &mut Session, arguments: &[String]) -> bool {
-    if node(session).is_none() {
-        return no_cluster(session, arguments);
+/// The name of a node as the running cluster spells it. Prints an error if there is no such node.
+pub(super) fn known_node(session: &mut Session, name: &str) -> Option<String> {
+    let cib = session.store.read_live().map_err(|text| session.fail(&text)).ok()?;
+    let known = cib_core::crmsh::node_name(&cib, name).map(str::to_owned);
+    if known.is_none() {
+        session.fail(&format!("Node {name} not in this cluster"));
     }
-    let target = arguments[0].clone();
-    let question = format!(
-        "Fencing {target} will shut down the node and migrate any resources that are running on it! Do you want to fence {target}"
-    );
-    session.ask(&question) && transient(session, arguments, &target, "terminate", Some("true".to_owned()))
+    known
 }
 
 /// Sets or removes a transient attribute.
@@ -116,55 +115,6 @@ pub(super) fn transient(
     done
 }
 
-/// `failcount R set|delete|show N [V] [OP] [INTERVAL]`, after its words were checked.
-pub(super) fn failcount(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(live) = node(session) else { return no_cluster(session, arguments) };
-    let (resource, of) = (arguments[0].clone(), arguments[2].clone());
-    match arguments[1].as_str() {
-        "delete" => order(
-            session,
-            arguments,
-            Request::ClearFailures { resource: Some(resource), operation: None, node: Some(of) },
-        ),
-        "set" => {
-            let (Some(value), Some(operation)) = (arguments.get(3), arguments.get(4)) else {
-                return session
-                    .fail("a fail count belongs to an operation: failcount RSC set NODE VALUE OPERATION [INTERVAL]");
-            };
-            let interval = arguments.get(5).map_or("0", String::as_str);
-            let Ok(interval) = cib_core::rules::parse_milliseconds(interval) else {
-                return session.fail(&format!("'{interval}' is not an interval"));
-            };
-            transient(
-                session,
-                arguments,
-                &of,
-                &format!("fail-count-{resource}#{operation}_{interval}"),
-                Some(value.clone()),
-            )
-        }
-        _ => match live.ask(Request::Attributes { name: None, node: Some(of) }) {
-            Ok(Answer::Attributes(rows)) => {
-                println!("scope=status  name=fail-count-{resource} value={}", total(&rows, &resource));
-                true
-            }
-            Ok(_) => false,
-            Err(error) => session.fail(&error.to_string()),
-        },
-    }
-}
-
-/// The sum of a resource's fail counts, in the form of a score.
-fn total(rows: &[AttributeRow], resource: &str) -> String {
-    let prefix = format!("fail-count-{resource}#");
-    let counts = rows.iter().filter(|row| row.name.starts_with(&prefix)).filter_map(|row| row.value.as_deref());
-    let sum = counts.fold(0_i64, |sum, text| match text {
-        "INFINITY" => 1_000_000,
-        text => sum.saturating_add(text.parse().unwrap_or(0)),
-    });
-    if sum >= 1_000_000 { "INFINITY".to_owned() } else { sum.to_string() }
-}
-
 /// Waits until the cluster has nothing left to do; `false` if that takes too long.
 pub(super) fn wait(session: &mut Session) -> bool {
     let Some(live) = node(session) else { return true };
@@ -183,23 +133,4 @@ pub(super) fn wait(session: &mut Session) -> bool {
         timer.sleep(Duration::from_millis(250));
     }
     session.fail("the cluster did not become idle")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn fail_counts_add_up_to_infinity() {
-        let row =
-            |name: &str, value: &str| AttributeRow { name: name.into(), node: "a".into(), value: Some(value.into()) };
-        let rows = [
-            row("fail-count-db#monitor_10000", "2"),
-            row("fail-count-db#start_0", "1"),
-            row("fail-count-d#start_0", "9"),
-        ];
-        assert_eq!(total(&rows, "db"), "3");
-        assert_eq!(total(&[row("fail-count-db#start_0", "INFINITY")], "db"), "INFINITY");
-        assert_eq!(total(&rows, "web"), "0");
-    }
 }

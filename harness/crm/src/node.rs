@@ -1,6 +1,7 @@
 //! Level `node` [SH-13].
 
 use cib_core::cib::pairs;
+use cib_core::crmsh::node_name;
 use cib_core::xml::{Document, Style, XmlNode};
 use sorted_runs::Arrange;
 
@@ -14,6 +15,11 @@ fn nodes(cib: &Document) -> Vec<XmlNode> {
 
 fn find(cib: &Document, name: &str) -> Option<XmlNode> {
     nodes(cib).into_iter().find(|node| cib.attr(*node, "uname") == Some(name) || cib.id(*node) == Some(name))
+}
+
+/// The name of the node with this id, or with this name in any letter case. A remote node need not have an entry.
+fn name_of(cib: &Document, word: &str) -> Option<String> {
+    node_name(cib, word).or_else(|| cib.attr(find(cib, word)?, "uname")).map(str::to_owned)
 }
 
 fn state(cib: &Document, node: XmlNode) -> Option<XmlNode> {
@@ -85,24 +91,23 @@ pub(super) fn status_attribute(session: &mut Session, arguments: &[String]) -> b
         return on_cib(session, arguments);
     }
     let Some(cib) = session.read_cib() else { return false };
-    let Some(node) = find(&cib, &arguments[0]) else {
+    let Some(name) = name_of(&cib, &arguments[0]) else {
         eprintln!("crm_attribute: Could not map name={} to a UUID", arguments[0]);
         return false;
     };
-    let name = cib.attr(node, "uname").unwrap_or_default().to_owned();
     super::live::transient(session, arguments, &name, &arguments[2], arguments.get(3).cloned())
 }
 
-/// The nodes with these names. Prints an error if one does not exist.
-fn named(session: &mut Session, cib: &Document, words: &[String]) -> Option<Vec<XmlNode>> {
+/// The names of the nodes that the words stand for. Prints an error if one does not exist.
+fn named(session: &mut Session, cib: &Document, words: &[String]) -> Option<Vec<String>> {
     if words.iter().any(|word| word == "--all") {
-        return Some(nodes(cib));
+        return Some(nodes(cib).into_iter().filter_map(|node| cib.attr(node, "uname")).map(str::to_owned).collect());
     }
     let here = || vec![super::live::local_name(session)];
     let names = if words.is_empty() { here() } else { words.to_vec() };
     let mut found = Vec::new();
     for name in names {
-        match find(cib, &name) {
+        match name_of(cib, &name) {
             Some(node) => found.push(node),
             None => {
                 session.fail(&format!("Node \"{name}\" is not a cluster node"));
@@ -127,8 +132,8 @@ fn standby_until_reboot(session: &mut Session, words: &[String]) -> bool {
         return session.fail("an attribute until reboot needs a running cluster");
     }
     let Some(mut cib) = session.read_cib() else { return false };
-    let Some(found) = named(session, &cib, words) else { return false };
-    let names: Vec<String> = found.iter().filter_map(|&node| cib.attr(node, "uname")).map(str::to_owned).collect();
+    let Some(names) = named(session, &cib, words) else { return false };
+    let found: Vec<XmlNode> = names.iter().filter_map(|name| find(&cib, name)).collect();
     for node in found {
         pairs::named(&cib, node, "instance_attributes", "standby").into_iter().for_each(|pair| cib.remove(pair));
     }

@@ -1,46 +1,9 @@
-//! Level `resource`: restart, fail counts, and commands that show something [SH-12.2].
+//! Level `resource`: commands that show something [SH-12.2].
 
 use cib_core::crmsh::Running;
 use cib_core::xml::{Document, XmlNode};
 
 use super::session::Session;
-use super::verbs::run_on_copy;
-
-/// Stops resources, waits until the cluster is at rest, and starts them. Needs a running cluster.
-pub(super) fn restart(session: &mut Session, arguments: &[String]) -> bool {
-    if !arguments.is_empty() && !run_on_copy(session, "stop", arguments) {
-        return false;
-    }
-    session.inform(&format!("ordering {} to stop", arguments.join(", ")));
-    if super::live::node(session).is_none() {
-        session.warn("can't find DC");
-        return false;
-    }
-    if !super::live::wait(session) {
-        return false;
-    }
-    session.inform(&format!("ordering {} to start", arguments.join(", ")));
-    run_on_copy(session, "start", arguments)
-}
-
-pub(super) fn failcount(session: &mut Session, arguments: &[String]) -> bool {
-    let path = session.path().to_owned();
-    let Some(copy) = session.open_copy() else { return false };
-    let known = copy.find_resource(&arguments[0]).is_some();
-    if !known {
-        session.warn(&format!("{path}: Resource {} not exists in this cluster", arguments[0]));
-        return false;
-    }
-    if !matches!(arguments[1].as_str(), "set" | "delete" | "show") {
-        let text = format!("{} is not valid command(should be one of ['set', 'delete', 'show'])", arguments[1]);
-        return session.fail(&text);
-    }
-    let copy = session.copy();
-    if !copy.node_names().contains(&arguments[2]) && !copy.has_remote_node(&arguments[2]) {
-        return session.fail(&format!("Node {} not in this cluster", arguments[2]));
-    }
-    super::live::failcount(session, arguments)
-}
 
 pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
     if !arguments.is_empty() {

@@ -24,7 +24,7 @@ impl Cleanup {
     /// There is no such resource or node.
     pub fn of(cib: &Document, refresh: bool, arguments: &[&str]) -> Result<Cleanup, RequestError> {
         let mut words = arguments.iter().copied().filter(|word| *word != "force");
-        let (resource, node) = (words.next(), words.next());
+        let (resource, node) = (words.next(), words.next().map(|name| spelling(cib, name)).transpose()?);
         let on = || node.map(str::to_owned);
         if refresh && resource.is_none() {
             return Ok(Cleanup { failures: Vec::new(), histories: vec![(None, None)] });
@@ -32,9 +32,6 @@ impl Cleanup {
         let names = resource.map(|id| names_in(cib, id, arguments.contains(&"force"))).transpose()?;
         let status = cib.child(cib.root(), "status").into_iter().flat_map(|all| cib.children_named(all, "node_state"));
         let states: Vec<XmlNode> = status.filter(|&n| node.is_none() || cib.attr(n, "uname") == node).collect();
-        if let Some(node) = node.filter(|_| !cib.descendants(cib.root()).any(|n| cib.attr(n, "uname") == node)) {
-            return Err(RequestError::Node(node.to_owned()));
-        }
         let (mut counted, mut histories) = (names.clone().unwrap_or_default(), Vec::new());
         for state in states {
             for history in cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all)) {
@@ -56,6 +53,12 @@ impl Cleanup {
         };
         Ok(Cleanup { failures, histories })
     }
+}
+
+/// The name of a node as the CIB spells it. The nodes of bundles are only in the status.
+fn spelling<'d>(cib: &'d Document, name: &str) -> Result<&'d str, RequestError> {
+    let mut known = cib.descendants(cib.root()).filter_map(|element| cib.attr(element, "uname"));
+    known.find(|known| known.eq_ignore_ascii_case(name)).ok_or_else(|| RequestError::Node(name.to_owned()))
 }
 
 /// The primitives of a resource, also the implicit ones of a bundle, without the numbers of instances.

@@ -378,3 +378,16 @@ fn a_page_is_for_everybody_and_a_status_is_written_in_place() {
     let held = written("xml");
     assert_eq!(about(&written("xml")), (0o600, about(&held).1));
 }
+
+#[test]
+fn an_injected_failure_is_newer_than_a_history_without_nodes_and_times() {
+    let text = Shell::new().out(&["crm_simulate", "-L", "-S", "-i", "A_monitor_10000@n1=1"]);
+    assert!(text.contains("Recover"), "{text}");
+}
+
+#[test]
+fn a_restart_without_a_cluster_changes_nothing() {
+    let shell = Shell::new();
+    assert!(!shell.batch("resource restart A\n").1);
+    assert!(!shell.out(&["crm", "configure", "show"]).contains("target-role"));
+}

@@ -4,6 +4,8 @@ mod any_text;
 #[cfg(feature = "sim")]
 mod cluster_starts;
 #[cfg(feature = "shell")]
+mod command_results;
+#[cfg(feature = "shell")]
 mod convert;
 #[cfg(feature = "shell")]
 mod crm_corpus;

@@ -1,4 +1,4 @@
-//! Attributes of exactly one resource [SH-12.3].
+//! Attributes of a resource [SH-12.3].
 
 use super::{Circumstances, Outcome};
 use crate::cib::pairs;
@@ -41,9 +41,35 @@ pub(super) fn of_resource(cib: &mut Document, tag: &str, verb: &str, arguments: 
 }
 
 fn change(cib: &mut Document, tag: &str, request: &Request<'_>) -> Outcome {
-    let mut outcome = Outcome::default();
-    let (id, name) = (request.of, request.name);
-    let Some(resource) = find(cib, id) else { return outcome.no_resource(id) };
+    let outcome = Outcome::default();
+    let Some(resource) = find(cib, request.of) else { return outcome.no_resource(request.of) };
+    let is_meta = tag == "meta_attributes";
+    let mut owners = if is_meta { meta_owners(cib, resource, request.name) } else { vec![resource] };
+    if matches!(request.change, Change::Show) {
+        owners.drain(..owners.len() - 1);
+    }
+    owners.into_iter().fold(outcome, |outcome, owner| change_one(cib, owner, tag, request, outcome))
+}
+
+/// The resources in which a meta attribute of `resource` has to change to take effect [TR-6.4]; at least one.
+fn meta_owners(cib: &Document, resource: XmlNode, name: &str) -> Vec<XmlNode> {
+    let has_value = |node: &XmlNode| !pairs::named(cib, *node, "meta_attributes", name).is_empty();
+    let is_clone = |node: &XmlNode| matches!(cib.name(*node), "clone" | "master");
+    if let Some(clone) = cib.parent(resource).filter(is_clone) {
+        return vec![if has_value(&resource) { resource } else { clone }];
+    }
+    let mut members = cib.children_named(resource, "primitive").filter(has_value);
+    if is_clone(&resource) { vec![members.next().unwrap_or(resource)] } else { members.chain([resource]).collect() }
+}
+
+fn change_one(
+    cib: &mut Document,
+    resource: XmlNode,
+    tag: &str,
+    request: &Request<'_>,
+    mut outcome: Outcome,
+) -> Outcome {
+    let (id, name) = (cib.id(resource).unwrap_or_default().to_owned(), request.name);
     let pair = pairs::named(cib, resource, tag, name).first().copied();
     match (&request.change, pair) {
         (Change::Set(value), _) => {

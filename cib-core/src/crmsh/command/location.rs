@@ -1,7 +1,7 @@
 //! Moving and banning [SH-12.4].
 
 use super::attributes::find;
-use super::nodes::is_node;
+use super::nodes::node_name;
 use super::{Circumstances, Outcome};
 use crate::cib::moves::{self, Order};
 use crate::crmsh::running::Running;
@@ -25,14 +25,15 @@ pub(super) fn constrain(
         rest => (circumstances.force, rest),
     };
     let end = |text: &str| lifetime_end(text, circumstances.now);
+    let known = rest.first().and_then(|node| node_name(cib, node)).map(str::to_owned);
     let (target, end) = match *rest {
         [] => (None, Ok(None)),
-        [node] if is_node(cib, node) => (Some(node), Ok(None)),
+        [_] if known.is_some() => (known.as_deref(), Ok(None)),
         // An argument that is not a time was meant as a node.
         [one] => {
             (None, end(one).map_err(|text| if one.starts_with('P') { text } else { format!("Not our node: {one}") }))
         }
-        [node, lifetime] if is_node(cib, node) => (Some(node), end(lifetime)),
+        [_, lifetime] if known.is_some() => (known.as_deref(), end(lifetime)),
         [node, _] => return fail(outcome, format!("Not our node: {node}")),
         _ => return fail(outcome, usage()),
     };

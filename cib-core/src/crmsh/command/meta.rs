@@ -66,7 +66,8 @@ impl Configuration<'_> {
     }
 
     /// Resources that a name, a pattern or a tag stands for.
-    fn resources_named(&self, name: &str) -> Vec<Object> {
+    #[must_use]
+    pub fn resources_named(&self, name: &str) -> Vec<Object> {
         let mut found = Vec::new();
         let mut names = vec![name.to_owned()];
         let mut seen = Vec::new();

@@ -31,26 +31,32 @@ fn nodes(cib: &Document) -> impl Iterator<Item = XmlNode> {
 
 /// The entry of a node, by its name or id.
 fn find(cib: &Document, name: &str) -> Option<XmlNode> {
+    let name = node_name(cib, name).unwrap_or(name);
     nodes(cib).find(|node| cib.attr(*node, "uname") == Some(name) || cib.id(*node) == Some(name))
 }
 
 /// Whether a resource defines a remote or guest node of this name.
 pub(in crate::crmsh) fn is_remote(cib: &Document, name: &str) -> bool {
-    let Some(resources) = cib.path(cib.root(), &["configuration", "resources"]) else { return false };
-    cib.descendants(resources).any(|node| match cib.name(node) {
-        "primitive" => {
-            cib.id(node) == Some(name)
-                && cib.attr(node, "type") == Some("remote")
-                && cib.attr(node, "provider") == Some("pacemaker")
+    remote_names(cib).any(|remote| remote == name)
+}
+
+fn remote_names(cib: &Document) -> impl Iterator<Item = &str> {
+    let resources = cib.path(cib.root(), &["configuration", "resources"]);
+    resources.into_iter().flat_map(|all| cib.descendants(all)).filter_map(|node| {
+        let has = |name, value| cib.attr(node, name) == Some(value);
+        match cib.name(node) {
+            "primitive" if has("type", "remote") && has("provider", "pacemaker") => cib.id(node),
+            "nvpair" if has("name", "remote-node") => cib.attr(node, "value"),
+            _ => None,
         }
-        "nvpair" => cib.attr(node, "name") == Some("remote-node") && cib.attr(node, "value") == Some(name),
-        _ => false,
     })
 }
 
-/// Whether the cluster has a node of this name.
-pub(super) fn is_node(cib: &Document, name: &str) -> bool {
-    nodes(cib).any(|node| cib.attr(node, "uname") == Some(name)) || is_remote(cib, name)
+/// The name of a cluster, remote or guest node as the configuration spells it. `name` may be in any letter case.
+#[must_use]
+pub fn node_name<'d>(cib: &'d Document, name: &str) -> Option<&'d str> {
+    let listed = nodes(cib).filter_map(|node| cib.attr(node, "uname"));
+    listed.chain(remote_names(cib)).find(|known| known.eq_ignore_ascii_case(name))
 }
 
 /// The entry of a node. It is created for a remote node, which has none before its first attribute.
@@ -58,9 +64,7 @@ fn entry(cib: &mut Document, name: &str) -> Option<XmlNode> {
     if let Some(node) = find(cib, name) {
         return Some(node);
     }
-    if !is_remote(cib, name) {
-        return None;
-    }
+    let name = &*node_name(cib, name)?.to_owned();
     let configuration = cib.child(cib.root(), "configuration")?;
     let section = cib.child(configuration, "nodes").unwrap_or_else(|| cib.append(configuration, "nodes"));
     let node = cib.append(section, "node");
@@ -109,7 +113,7 @@ fn until_reboot(cib: &mut Document, verb: &str, arguments: &[&str]) -> Outcome {
         Ok(request) => request,
         Err(outcome) => return outcome,
     };
-    let Some(node) = find(cib, request.of) else { return unknown(request.of) };
+    let Some(node) = entry(cib, request.of) else { return unknown(request.of) };
     let id = cib.id(node).unwrap_or_default().to_owned();
     let Some(state) = state(cib, node) else {
         let mut text = String::new();
@@ -197,8 +201,7 @@ fn maintenance(cib: &mut Document, arguments: &[&str], circumstances: &Circumsta
     let name = arguments.first().copied().unwrap_or(here);
     let Some(node) = entry(cib, name) else {
         let outcome = Outcome::default().error("CIB is not valid!".to_owned());
-        // The released program reports this error and succeeds.
-        return outcome.error(format!("Failed to update node attributes for {name}")).done_already();
+        return outcome.error(format!("Failed to update node attributes for {name}"));
     };
     let set_id = format!("nodes-{}", cib.id(node).unwrap_or_default());
     let pair = pairs::put(cib, node, "instance_attributes", &set_id, "maintenance", value);
@@ -212,7 +215,7 @@ fn delete(cib: &mut Document, arguments: &[&str], circumstances: &Circumstances<
     let mut outcome = Outcome::default();
     let [name] = *arguments else { return outcome.error("node.delete: Expected one node".to_owned()) };
     let Some(node) = find(cib, name) else {
-        return outcome.error(format!("node {name} not found in the CIB")).done_already();
+        return outcome.error(format!("node {name} not found in the CIB"));
     };
     // From feature set 3.18 on this is the time since when its controller is there, before that a word [CT-4.7].
     let runs = |crmd: &str| crmd == "online" || crmd.parse::<u64>().is_ok_and(|since| since > 0);

@@ -168,3 +168,41 @@ fn an_instance_that_starts_again_is_not_the_promoted_one() {
     run(&mut cib, "resource move dbs force").unwrap();
     assert_eq!(ids(&cib, "rsc_location"), ["cli-ban-dbs-on-n1"]);
 }
+
+#[test]
+fn defaults_without_an_id_go_to_the_only_set() {
+    for (kind, usual) in [("rsc_defaults", "rsc-options"), ("op_defaults", "op-options")] {
+        let mut cib = cib();
+        configure(&mut cib, &format!("{kind} built: a=1\n{kind} night: rule date spec hours=0-5 a=3")).unwrap();
+        run(&mut cib, &format!("configure {kind} a=2 b=2")).unwrap();
+        configure(&mut cib, &format!("{kind} c=2")).unwrap();
+        assert_eq!(ids(&cib, "nvpair")[1..], ["built-a", "built-b", "built-c", "night-a"]);
+        run(&mut cib, &format!("configure {kind} {usual}: d=2")).unwrap();
+        assert_eq!(ids(&cib, "meta_attributes")[1..], ["built", "night", usual]);
+    }
+}
+
+#[test]
+fn nodes_are_found_in_any_letter_case_and_unknown_ones_are_errors() {
+    let mut cib = cib();
+    assert_eq!(run(&mut cib, "node standby N2 FAR").unwrap(), "INFO: standby node n2\nINFO: standby node far");
+    run(&mut cib, "resource ban web N1").unwrap();
+    assert_eq!(ids(&cib, "rsc_location"), ["cli-ban-web-on-n1"]);
+    for verb in ["maintenance", "ready", "delete"] {
+        run(&mut cib, &format!("node {verb} n3")).unwrap_err();
+    }
+}
+
+#[test]
+fn meta_changes_the_value_that_takes_effect() {
+    let mut cib = cib();
+    run(&mut cib, "resource start web").unwrap();
+    run(&mut cib, "resource meta shop set target-role Stopped").unwrap();
+    run(&mut cib, "resource meta db set target-role Stopped").unwrap();
+    for id in ["web", "shop", "db", "dbs"] {
+        assert_eq!(run(&mut cib, &format!("resource meta {id} show target-role")).unwrap(), "Stopped");
+    }
+    run(&mut cib, "resource meta shop delete target-role").unwrap();
+    run(&mut cib, "resource meta db delete target-role").unwrap();
+    assert!(!cib.write().contains("target-role"));
+}

@@ -81,6 +81,9 @@ impl Configuration<'_> {
         let mut statements = parsed.statements;
         self.check_references_of(&statements);
         let unique = self.check_unique(&statements);
+        if method == Method::Update {
+            statements.iter_mut().for_each(|statement| self.use_existing_defaults(statement, text));
+        }
         let hidden: Vec<Message> = statements.iter_mut().flat_map(|statement| before.reveal(statement)).collect();
         if !parsed.errors.is_empty() || !unique || !hidden.is_empty() {
             self.messages.extend(hidden);

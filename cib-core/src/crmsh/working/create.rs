@@ -21,13 +21,14 @@ impl Configuration<'_> {
         let mut messages = Vec::new();
         let parsed = parse_line(&Line::typed(text), Origin::Typed, &self.dialect(), &mut messages);
         self.messages.append(&mut messages);
-        self.create_typed(parsed)
+        self.create_typed(parsed, text)
     }
 
-    fn create_typed(&mut self, parsed: Result<Statement, Box<CrmError>>) -> bool {
+    fn create_typed(&mut self, parsed: Result<Statement, Box<CrmError>>, text: &str) -> bool {
         match parsed {
             Ok(mut statement) => {
                 statement.line = 0;
+                self.use_existing_defaults(&mut statement, text);
                 let hidden = self.reveal(&mut statement);
                 let whole = hidden.is_empty();
                 self.messages.extend(hidden);
@@ -54,7 +55,7 @@ impl Configuration<'_> {
         let mut messages = Vec::new();
         let parsed = parse_tokens(&Line::typed(&line), tokens, Origin::Typed, &self.dialect(), &mut messages);
         self.messages.append(&mut messages);
-        self.create_typed(parsed)
+        self.create_typed(parsed, &line)
     }
 
     /// Creates the object of a statement, or merges it into the one there is.
@@ -155,6 +156,24 @@ impl Configuration<'_> {
         self.add_comments(object.node, &statement.comments);
         self.finish(object);
         Ok(object)
+    }
+
+    /// Directs defaults to the only set without a rule, whatever its id, unless their `text` names a set [SH-4.14].
+    pub(super) fn use_existing_defaults(&self, statement: &mut Statement, text: &str) {
+        let (keyword, root) = (statement.keyword, statement.element.root());
+        let is_defaults = matches!(keyword, Keyword::RscDefaults | Keyword::OpDefaults);
+        // The parser gives the usual id to a statement that has none.
+        let is_unnamed = |usual| statement.id() == usual && !text.contains(usual);
+        if !is_defaults
+            || !keyword.default_id().is_some_and(is_unnamed)
+            || statement.element.child(root, "rule").is_some()
+        {
+            return;
+        }
+        let mut sets = self.objects_of(keyword).filter(|set| self.doc.child(set.node, "rule").is_none());
+        if let (Some(id), None) = (sets.next().and_then(|set| self.doc.id(set.node)), sets.next()) {
+            statement.element.set_attr(root, "id", id);
+        }
     }
 
     /// The set for values that must not go into the usual one. A rule applies to its whole set, so values with other rules than the present ones

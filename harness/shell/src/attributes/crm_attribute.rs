@@ -457,6 +457,14 @@ impl<'a> Call<'a> {
                 self.one(wanted, found)?.into_iter().chain(self.namesakes(place, wanted)?).collect()
             }
         };
+        // A value that is delayed or private is not in the CIB.
+        if let ([], Wanted::Named { name: Some(name), id: None }, Some((live, node))) =
+            (&doomed[..], wanted, self.manager(place))
+            && !self.args.has("set-name")
+        {
+            let pair = Pair { id: String::new(), name: name.clone(), value: String::new() };
+            return self.tell_manager(&live, place, &node, &pair, None);
+        }
         for pair in doomed {
             if let Some((live, node)) = self.manager(place) {
                 self.tell_manager(&live, place, &node, &pair, None)?;

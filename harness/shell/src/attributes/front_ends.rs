@@ -10,7 +10,6 @@ use super::places::{Place, Trouble, node};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use crate::source::Source;
-use harness_drive::cluster::Request;
 
 const NODE: Opt = Opt('N', "node", Takes::Value, "NODE", "of this node instead of the one that runs here");
 const QUERY: Opt = Opt('G', "query", Takes::Nothing, "", "show it");
@@ -216,15 +215,18 @@ fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, String
         Ok(Finished { stderr: format!("{warnings}crm_failcount: {text}\n"), code, ..Finished::default() })
     };
     if command != "query" {
-        let Some(live) = source.node() else {
+        if source.node().is_none() {
             warnings.push_str(&format!("Dry run: skipping clean-up of {resource} on {of} due to CIB_file\n"));
             return Ok(Finished { stderr: warnings, ..Finished::default() });
-        };
-        let request = Request::ClearFailures { resource: Some(resource.to_owned()), operation, node: Some(of.clone()) };
-        return match live.order(request) {
-            Ok(()) => Ok(Finished { stdout: format!("Cleaned up {resource} on {of}\n"), stderr: warnings, code: 0 }),
-            Err(error) => failed(&warnings, &error.to_string(), error.code().exit()),
-        };
+        }
+        let mut words = vec!["--cleanup".to_owned(), format!("--resource={resource}"), format!("--node={of}")];
+        if let Some((name, ms)) = operation {
+            words.extend([format!("--operation={name}"), format!("--interval={ms}ms")]);
+        }
+        words.extend(args.value("socket").map(|path| format!("--socket={path}")));
+        words.extend(args.has("quiet").then(|| "--quiet".to_owned()));
+        let finished = crate::resources::run_crm_resource(&words, around);
+        return Ok(Finished { stderr: warnings + &finished.stderr, ..finished });
     }
     let counts = node(&source, &of).and_then(|node| match node {
         Some(node) => Place::Transient(node).pairs(&source, None),

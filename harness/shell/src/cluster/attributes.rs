@@ -117,8 +117,11 @@ fn serve(args: &Arguments, around: &Surroundings, live: &Live, output: &mut Outp
         return Err(usage("--pattern takes the place of --name, and only for a change of values"));
     }
     let name = pattern.or(args.value("name")).ok_or_else(|| usage("Missing argument for --name"))?;
-    let delay_ms =
-        args.value("delay").map(|text| delay(text).ok_or_else(|| usage("the delay is not a time"))).transpose()?;
+    let delay_ms = args.value("delay").and_then(delay);
+    // Agents rely on this: ocf:pacemaker:SysInfo of Pacemaker 3.0 passes `-d -d 0`.
+    if let (Some(text), None) = (args.value("delay"), delay_ms) {
+        output.note(&format!("attrd_updater: warning: the delay '{text}' is not a time, and is ignored\n"));
+    }
     match (command, delay_ms) {
         ("query", _) if args.has("all") => show(live, name, None, output),
         ("query", _) => show(live, name, Some(node(args, around, live)?), output),
@@ -156,7 +159,7 @@ fn show(live: &Live, name: &str, of: Option<String>, output: &mut Output) -> Res
 
 /// The node that is meant: from the command line, else from the agent's environment, else the one that is asked.
 fn node(args: &Arguments, around: &Surroundings, live: &Live) -> Result<String, Failed> {
-    let given = args.value("node").filter(|name| *name != "localhost");
+    let given = args.value("node").filter(|name| !matches!(*name, "" | "localhost"));
     let meta = |name: &str| around.variable(&format!("OCF_RESKEY_CRM_meta_{name}"));
     let host = meta("container_attribute_target").filter(|target| target.eq_ignore_ascii_case("host"));
     let host = host.and_then(|_| meta("physical_host")).or_else(|| meta("on_node"));

@@ -4,7 +4,7 @@ use super::fencing::{Failure, NO_DEVICE, TOO_LATE};
 use crate::cib_tools::tool::{Arguments, Report as Output, escape};
 use crate::resource_agents::places;
 use agents::process::{Listing, run_once};
-use agents::standard::{AgentName, Call, Exit, RunId, Standard};
+use agents::standard::{AgentName, Call, Exit, Metadata, RunId, Standard};
 use harness_node::FencingReply;
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -84,18 +84,34 @@ pub(super) fn metadata(args: &Arguments, output: &mut Output) -> Result<(), Fail
     Ok(())
 }
 
+/// The parameters without those of the fencer, and with an invented target, because agents need one.
+fn for_validation(
+    mut parameters: BTreeMap<String, String>,
+    is_known: impl Fn(&str) -> bool,
+) -> BTreeMap<String, String> {
+    let ports = ["port", "plug"];
+    let has_port = ports.iter().any(|name| parameters.contains_key(*name));
+    let usual = ports.into_iter().find(|name| !has_port && is_known(name)).map(str::to_owned);
+    let port = parameters.remove("pcmk_host_argument").or(usual).filter(|name| !name.eq_ignore_ascii_case("none"));
+    parameters
+        .retain(|name, _| !name.starts_with("pcmk_") && !matches!(&**name, "provides" | "stonith-timeout" | "action"));
+    for name in port.into_iter().chain(["nodename".to_owned()]) {
+        parameters.entry(name).or_insert_with(|| "node1".to_owned());
+    }
+    parameters
+}
+
 /// Runs an agent to check parameters.
 pub(super) fn validate(args: &Arguments, timeout_s: u64, output: &mut Output) -> Result<(), Failure> {
     let name = agent(args)?;
-    let mut parameters = parameters(args)?;
-    // Agents need a target for everything except lists. Like the released tool, this invents one.
-    for (parameter, value) in [("nodename", "node1"), ("plug", "node1")] {
-        parameters.entry(parameter.to_owned()).or_insert_with(|| value.to_owned());
-    }
+    let agent = AgentName::plain(Standard::Stonith, name);
+    let metadata = wait(places().metadata(&agent))?.ok().and_then(|text| Metadata::parse(&text).ok());
+    let is_known = |name: &str| metadata.as_ref().is_some_and(|metadata| metadata.parameter(name).is_some());
+    let parameters = for_validation(parameters(args)?, is_known);
     let call = Call {
         run: RunId(0),
         resource: args.value("device").unwrap_or(name).to_owned(),
-        agent: AgentName::plain(Standard::Stonith, name),
+        agent,
         action: "validate-all".to_owned(),
         interval_ms: 0,
         timeout_ms: timeout_s.saturating_mul(1000),
@@ -129,4 +145,23 @@ fn wait<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
     let failure = |error: std::io::Error| Failure { code: 1, text: error.to_string() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failure)?;
     Ok(runtime.block_on(future))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_agent_validates_only_parameters_that_are_meant_for_it() {
+        for (name, value, known, expected) in [
+            ("pcmk_host_list", "n1", "", "nodename"),
+            ("provides", "unfencing", "port", "nodename port"),
+            ("ip", "a", "plug", "ip nodename plug"),
+            ("pcmk_host_argument", "vm", "port", "nodename vm"),
+            ("pcmk_host_argument", "none", "port", "nodename"),
+        ] {
+            let passed = for_validation([(name.to_owned(), value.to_owned())].into(), |name| name == known);
+            assert_eq!(passed.into_keys().collect::<Vec<_>>().join(" "), expected);
+        }
+    }
 }

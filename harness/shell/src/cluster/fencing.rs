@@ -7,6 +7,8 @@ use crate::cib_tools::tool::{Arguments, Report as Output, STATUS_API, Surroundin
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use agents::fencer::FenceResult;
 use agents::standard::ExecutionStatus;
+use cib_core::crmsh::node_name;
+use cib_core::xml::Document;
 use harness_drive::cluster::{Answer, FencingRow, Request};
 use harness_drive::control::{Question, Reply};
 use harness_node::{FencingOrder, FencingQuestion, FencingReply};
@@ -18,7 +20,7 @@ use std::time::Duration;
 const NO_CLUSTER: u8 = 102;
 /// The action failed.
 const FAILED: u8 = 1;
-/// There is no such device or agent.
+/// There is no such device, agent or node.
 pub(super) const NO_DEVICE: u8 = 105;
 /// It took too long.
 pub(super) const TOO_LATE: u8 = 124;
@@ -233,7 +235,7 @@ fn carry_out(args: &Arguments, output: &mut Output) -> Result<(), Failure> {
             let parameters = devices::parameters(args)?;
             ask(FencingQuestion::Register { device: value, agent, parameters })?;
         }
-        "deregister" => drop(ask(FencingQuestion::Deregister { device: value })?),
+        "deregister" => return deregister(&live, &value),
         "register-level" => {
             let index = u32::try_from(number(args, "index")?.unwrap_or(0)).unwrap_or(u32::MAX);
             let devices = args.options.iter().filter(|(name, _)| *name == "device").filter_map(|(_, v)| v.clone());
@@ -243,15 +245,38 @@ fn carry_out(args: &Arguments, output: &mut Output) -> Result<(), Failure> {
             let index = number(args, "index")?.and_then(|index| u32::try_from(index).ok());
             ask(FencingQuestion::DeregisterLevel { target: value, index })?;
         }
-        "confirm" => {
-            let answer = live.ask(Request::ConfirmDown { target: value })?;
-            if let Answer::Fenced { ok: false, reason } = answer {
-                return Err(Failure { code: FAILED, text: reason.unwrap_or_else(|| "it failed".to_owned()) });
-            }
-        }
+        "confirm" => return confirm(&live, value),
         action => return fence(&live, args, action, &value, timeout_s),
     }
     Ok(())
+}
+
+fn deregister(live: &Live, device: &str) -> Result<(), Failure> {
+    ask(live, FencingQuestion::Deregister { device: device.to_owned() }, TIMEOUT)?;
+    match ask(live, FencingQuestion::Devices, TIMEOUT)? {
+        FencingReply::Devices(left) if left.iter().any(|id| id == device) => {
+            Err(Failure { code: FAILED, text: format!("{device} is in the configuration: stop or delete it there") })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Confirms that a node is down. A mistyped name is refused, because the cluster would go on waiting.
+fn confirm(live: &Live, target: String) -> Result<(), Failure> {
+    let is_unknown = |cib: Document| {
+        let is_name = |text: Option<&str>| text.is_some_and(|text| text.eq_ignore_ascii_case(&target));
+        let is_meant = |node| cib.attr(node, "uname").is_some_and(|name| is_name(Some(name)) || is_name(cib.id(node)));
+        node_name(&cib, &target).is_none() && !cib.descendants(cib.root()).any(is_meant)
+    };
+    if live.read().is_ok_and(is_unknown) && history(live, Some(&target))?.is_empty() {
+        return Err(Failure { code: NO_DEVICE, text: format!("no node is called '{target}'") });
+    }
+    match live.ask(Request::ConfirmDown { target })? {
+        Answer::Fenced { ok: false, reason } => {
+            Err(Failure { code: FAILED, text: reason.unwrap_or_else(|| "it failed".to_owned()) })
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Asks the node, and waits for everything that the question starts.

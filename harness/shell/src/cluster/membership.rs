@@ -109,7 +109,7 @@ fn carry_out(args: &Arguments, output: &mut Report) -> Result<(), Failure> {
             let name = &found.ok_or_else(|| (format!("no node has the id {value}"), NO_SUCH))?.name;
             output.line(name, "node-info", "uname");
         }
-        "remove" => remove(&live, value, &members()?, args.has("force"))?,
+        "remove" => remove(&live, value, &report.online, args.has("force"))?,
         _ => output.line(&report.name, "node-info", "uname"),
     }
     Ok(())
@@ -133,13 +133,15 @@ fn members(cib: &Document, online: &[String]) -> Vec<Member> {
         let id = cib.id(node).unwrap_or_default();
         let name = cib.attr(node, "uname").unwrap_or(id);
         let state = states.iter().find(|&&state| cib.id(state) == Some(id));
-        // Feature sets from 3.18 on write the time when a node joined, and older ones `true` [CT-4.7].
-        let came = |since: &str| since == "true" || since.parse::<u64>().is_ok_and(|since| since > 0);
-        let present = online.iter().any(|other| other == name)
-            || state.and_then(|&state| cib.attr(state, "in_ccm")).is_some_and(came);
+        let present = online.iter().any(|other| other == name) || state.is_some_and(|&state| has_joined(cib, state));
         Member { id: id.to_owned(), name: name.to_owned(), present }
     })
     .collect()
+}
+
+/// Feature sets from 3.18 on write the time when a node joined, and older ones `true` [CT-4.7].
+fn has_joined(cib: &Document, state: XmlNode) -> bool {
+    cib.attr(state, "in_ccm").is_some_and(|since| since == "true" || since.parse::<u64>().is_ok_and(|since| since > 0))
 }
 
 fn list(members: &[Member], output: &mut Report) {
@@ -155,12 +157,15 @@ fn list(members: &[Member], output: &mut Report) {
     output.raw(&format!("  <nodes>\n{}  </nodes>\n", members.iter().map(element).collect::<String>()));
 }
 
-/// Removes a node from the configuration and the status.
-fn remove(live: &Live, name: &str, members: &[Member], force: bool) -> Result<(), Failure> {
-    let Some(member) = members.iter().find(|member| member.name == name || member.id == name) else {
-        return Err((format!("no node is called '{name}'; 'crm_node --list' lists them"), NO_SUCH));
+/// Removes a cluster or remote node from the configuration and the status. One that is gone already is no error.
+fn remove(live: &Live, name: &str, online: &[String], force: bool) -> Result<(), Failure> {
+    let cib = live.read()?;
+    let is_named = |entry, name: &str| cib.attr(entry, "uname").is_some_and(|own| own.eq_ignore_ascii_case(name));
+    let is_meant = |&entry: &XmlNode| {
+        matches!(cib.name(entry), "node" | "node_state") && (is_named(entry, name) || cib.id(entry) == Some(name))
     };
-    if member.present {
+    let entries: Vec<XmlNode> = cib.descendants(cib.root()).filter(is_meant).collect();
+    if entries.iter().any(|&entry| has_joined(&cib, entry) || online.iter().any(|name| is_named(entry, name))) {
         return Err((format!("'{name}' is still a member of the cluster: stop it there first"), UNSAFE));
     }
     if !force {
@@ -168,10 +173,14 @@ fn remove(live: &Live, name: &str, members: &[Member], force: bool) -> Result<()
                     the --force flag is required in order to proceed.";
         return Err((text.to_owned(), USAGE));
     }
-    for (section, element) in [("status", "node_state"), ("nodes", "node")] {
-        let mut input = Document::new(element);
+    if entries.is_empty() {
+        eprintln!("crm_node: no node is called '{name}', so there is nothing to remove");
+    }
+    for &entry in entries.iter().rev() {
+        let section = if cib.name(entry) == "node" { "nodes" } else { "status" };
+        let mut input = Document::new(cib.name(entry));
         let root = input.root();
-        input.set_attr(root, "id", &member.id);
+        input.set_attr(root, "id", cib.id(entry).unwrap_or_default());
         let mut request = CibRequest::new(Operation::Delete).section(section).input(input);
         request.client = Some("crm_node".to_owned());
         live.perform(&request)?.result.map_err(|code| (format!("'{name}': {}", code.text()), code.exit()))?;

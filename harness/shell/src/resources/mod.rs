@@ -11,6 +11,7 @@ mod crm_resource;
 mod crm_shadow;
 mod crm_ticket;
 mod crmadmin;
+mod instances;
 mod state;
 
 use super::{command_line, output};
@@ -25,6 +26,7 @@ pub use crm_error::crm_error;
 pub use crm_resource::TOOL as CRM_RESOURCE;
 pub use crm_resource::crm_resource;
 pub(crate) use crm_resource::option_lists::fencing as fencing_options;
+pub(crate) use crm_resource::run as run_crm_resource;
 #[doc(hidden)]
 pub use crm_shadow::TOOL as CRM_SHADOW;
 pub use crm_shadow::crm_shadow;
@@ -34,3 +36,5 @@ pub use crm_ticket::crm_ticket;
 #[doc(hidden)]
 pub use crmadmin::TOOL as CRMADMIN;
 pub use crmadmin::crmadmin;
+#[doc(hidden)]
+pub use instances::{Instance, instances};

@@ -9,6 +9,7 @@ use harness_drive::cluster::Request;
 use policy_core::scheduler::model::{
     Kind, Model, NodeFlags, NodeIx, ProbeMode, ResourceFlags, ResourceIx, Score, base_name,
 };
+use sorted_runs::SortedSet;
 
 const NO_CLUSTER: u8 = 102;
 const SOFTWARE: u8 = 70;
@@ -140,13 +141,27 @@ fn nodes_of(m: &Model, r: ResourceIx, force: bool) -> Vec<NodeIx> {
     nodes.into_iter().filter(|&node| m[node].online()).collect()
 }
 
+/// The request that forgets the fail counts of a primitive on a node, together with its history if that has to go.
+fn request_for(m: &Model, r: ResourceIx, node: NodeIx, refresh: bool, only: &Only) -> Request {
+    let name = history_name(m, r);
+    let has_failed = failed(m, node, only).into_iter().any(|other| history_name(m, other) == name);
+    let (resource, node) = (Some(name), Some(m.node_name(node).to_owned()));
+    if refresh || has_failed {
+        Request::CleanUp { resource, node }
+    } else {
+        Request::ClearFailures { resource, operation: only.clone(), node }
+    }
+}
+
 /// Cleans up a resource with all resources in it and around it [TR-8.2]. Reports errors and continues.
 fn of_resource(call: &mut Call<'_>, subject: &Subject, refresh: bool) -> Result<(), Failure> {
     let (m, found) = (subject.model(), subject.resource()?);
     let whole = if call.force() { found } else { m.top(found) };
     let live = call.cluster()?;
     let only = if refresh { None } else { call.only() };
-    let (mut replies, mut well) = (0, true);
+    let (mut replies, mut well, mut refused) = (0, true, false);
+    // The instances of an anonymous clone share their history on a node.
+    let mut done = SortedSet::new();
     for r in m.leaves(whole) {
         let nodes = subject.node.map_or_else(|| nodes_of(m, r, call.force()), |node| vec![node]);
         for node in nodes {
@@ -161,32 +176,25 @@ fn of_resource(call: &mut Call<'_>, subject: &Subject, refresh: bool) -> Result<
                 call.output.complain(&format!("Dry run: skipping clean-up of {id} on {place} due to CIB_file"));
                 continue;
             };
-            let (resource, node_name) = (Some(history_name(m, r)), Some(place.to_owned()));
-            let failures =
-                Request::ClearFailures { resource: resource.clone(), operation: only.clone(), node: node_name.clone() };
-            if let Err(error) = live.order(failures) {
-                call.output.complain(&format!("Unable to clean up {id} failures on {place}: {error}"));
-                well = false;
-                continue;
-            }
-            if refresh || failed(m, node, &only).contains(&r) {
-                if let Err(error) = live.order(Request::CleanUp { resource, node: node_name }) {
-                    call.output
-                        .complain(&format!("Cleaned {id} failures on {place}, but unable to clean history: {error}"));
-                    well = false;
+            if done.insert((history_name(m, r), place)) {
+                let request = request_for(m, r, node, refresh, &only);
+                let has_reply = matches!(request, Request::CleanUp { .. });
+                if let Err(error) = live.order(request) {
+                    call.output.complain(&format!("Unable to clean up {id} failures on {place}: {error}"));
+                    refused = true;
                     continue;
                 }
-                replies += 1;
+                replies += usize::from(has_reply);
             }
             call.output.info(&format!("Cleaned up {id} on {place}"));
         }
     }
     // Explains why a resource stays stopped, if it does.
-    if well && !call.output.is_quiet() && !call.output.is_xml() {
+    if well && !refused && !call.output.is_quiet() && !call.output.is_xml() {
         places::tell(call, m, whole, None, None);
     }
     call.tell_replies(replies);
-    Ok(())
+    if refused { Err(Failure::silent(1)) } else { Ok(()) }
 }
 
 pub(super) fn fail(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure> {

@@ -9,6 +9,14 @@ pub(super) fn delete(call: &mut Call<'_>) -> Result<(), Failure> {
     let element =
         call.args.value("resource-type").ok_or_else(|| usage("You need to specify a resource type with -t"))?;
     let name = call.name();
+    // Deleting what does not exist succeeds, so a wrong type would go unnoticed.
+    if let Ok(cib) = call.source.read_configuration()
+        && let Some(found) =
+            cib.path(cib.root(), &["configuration", "resources"]).and_then(|all| cib.find_id(all, name))
+        && cib.name(found) != element
+    {
+        return Err(Failure::new(format!("{name} is a {}, not a {element}", cib.name(found)), super::NO_SUCH));
+    }
     // The element to delete is made from the user's words.
     let mut input = Document::new("resources");
     let root = input.root();

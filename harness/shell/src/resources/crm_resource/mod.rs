@@ -52,7 +52,7 @@ pub fn crm_resource(args: &[String]) -> ExitCode {
 }
 
 /// Runs the tool in these surroundings.
-pub(super) fn run(words: &[String], around: &Surroundings) -> Finished {
+pub(crate) fn run(words: &[String], around: &Surroundings) -> Finished {
     let finished = TOOL.run(words, around, |args, output| {
         if let Some(text) = options::refused(args) {
             // The form of the output is not known yet when options are read.

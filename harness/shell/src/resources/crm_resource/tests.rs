@@ -145,3 +145,11 @@ fn what_is_left_to_do_is_pending() {
     let pending = wait::pending(Reading::from(cluster()).unwrap());
     assert!(pending.iter().any(|line| line.contains("two_start_0\ton n1")), "{pending:?}");
 }
+
+#[test]
+fn deleting_with_the_wrong_type_fails() {
+    let place = Place::new();
+    assert_eq!(place.run("-r all -D -t group").code, 105);
+    place.out("-r all -D -t clone");
+    assert!(!place.cib().contains("<clone"));
+}

@@ -1,0 +1,77 @@
+//! `node fence` [SH-13].
+
+use super::live::{known_node, node, transient};
+use super::others::no_cluster;
+use super::session::Session;
+use cib_core::cib::settings::cluster_value;
+use cib_core::crmsh::Configuration;
+use cib_core::rules::parse_boolean;
+use harness_drive::cluster::{Answer, Request};
+use harness_shell::cluster::{Live, Silent, fencing_history};
+use harness_shell::simulated::Timer;
+use policy_core::display::report::{Fencing, FencingState};
+use std::time::Duration;
+
+/// How long to wait for the result.
+const TIMEOUT: Duration = Duration::from_secs(600);
+/// A coordinator that stays idle, or does not retry, for this long is not going to fence.
+const IDLE: Duration = Duration::from_secs(5);
+const POLL: Duration = Duration::from_millis(250);
+
+/// Fences a node, and waits for the result.
+pub(super) fn fence(session: &mut Session, arguments: &[String]) -> bool {
+    let Some(live) = node(session) else { return no_cluster(session, arguments) };
+    let Some(target) = known_node(session, &arguments[0]) else { return false };
+    request(session, &live, &target).unwrap_or_else(|error| session.fail(&error.to_string()))
+}
+
+fn request(session: &mut Session, live: &Live, target: &str) -> Result<bool, Silent> {
+    let cib = live.read()?;
+    if cluster_value(&cib, "stonith-enabled").and_then(parse_boolean) == Some(false) {
+        return Ok(session.fail("fencing is disabled (stonith-enabled=false)"));
+    }
+    let question = format!(
+        "Fencing {target} will shut down the node and migrate any resources that are running on it! \
+         Do you want to fence {target}"
+    );
+    if !session.ask(&question) {
+        return Ok(false);
+    }
+    // The scheduler reads `terminate` only of cluster nodes.
+    if Configuration::new(&cib).has_remote_node(target) {
+        let action =
+            cluster_value(&cib, "stonith-action").filter(|action| *action != "reboot").map_or("reboot", |_| "off");
+        return Ok(match live.ask(Request::Fence { target: target.to_owned(), action: action.to_owned() })? {
+            Answer::Fenced { ok: true, .. } => true,
+            _ => session.fail(&format!("{target} was not fenced: see `stonith_admin --history {target}`")),
+        });
+    }
+    let earlier = fencing_history(live, Some(target))?;
+    if !transient(session, &[], target, "terminate", Some("true".to_owned())) {
+        return Ok(false);
+    }
+    // A node does not live to see its own fencing.
+    Ok(live.name().is_none_or(|own| own == target)
+        || is_fenced(live, target, &earlier)?
+        || session.fail(&format!(
+            "{target} was not fenced: see `crm status`. The request stays until it is, or until \
+             `crm node status-attr {target} delete terminate`"
+        )))
+}
+
+/// Waits for a successful fencing that is not among the `earlier` ones, as long as the coordinator tries.
+fn is_fenced(live: &Live, target: &str, earlier: &[Fencing]) -> Result<bool, Silent> {
+    let is_new = |one: &Fencing| one.completed.is_none() || earlier.iter().all(|old| old.completed != one.completed);
+    let (mut timer, mut last_busy) = (Timer::start(), Duration::ZERO);
+    while timer.elapsed() < TIMEOUT.min(last_busy + IDLE) {
+        let history = fencing_history(live, Some(target))?;
+        let has = |state| history.iter().any(|one| one.state == state && one.action != "on" && is_new(one));
+        if has(FencingState::Successful) {
+            return Ok(true);
+        } else if has(FencingState::Pending) || !(has(FencingState::Failed) || live.status()?.idle) {
+            last_busy = timer.elapsed();
+        }
+        timer.sleep(POLL);
+    }
+    Ok(false)
+}
