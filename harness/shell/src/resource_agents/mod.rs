@@ -53,10 +53,17 @@ pub fn ra(args: &[String]) -> ExitCode {
     }
 }
 
-/// Where the agents are that the node here runs.
+/// Where the agents are that the node here runs. Those below `$OCF_ROOT` come first.
 #[doc(hidden)]
 pub fn places() -> Places {
-    crate::playground::inside::agents().unwrap_or_default()
+    crate::playground::inside::agents().unwrap_or_else(|| {
+        let mut places = Places::default();
+        if let Some(root) = std::env::var_os("OCF_ROOT").filter(|root| !root.is_empty() && places.ocf_root != *root) {
+            places.ocf_root = root.into();
+            places.ocf_path.insert(0, places.ocf_root.join("resource.d"));
+        }
+        places
+    })
 }
 
 /// Why there is no meta-data of an agent.
