@@ -219,8 +219,11 @@ pub(super) fn read(known: &impl Known, words: &[String], notes: &mut String) -> 
                 continue;
             };
             let value = match (takes, joined) {
-                (Takes::Nothing, Some(_)) => return Err(format!("Error parsing option --{name}")),
-                (Takes::Nothing, None) => None,
+                // Pacemaker's tools ignore the value of a flag, but `--force=no` must not force.
+                (Takes::Nothing, Some(value)) if cib_core::rules::parse_boolean(&value) == Some(false) => {
+                    return Err(format!("Error parsing option --{name}"));
+                }
+                (Takes::Nothing, _) => None,
                 (_, Some(value)) => Some(value),
                 (Takes::Value, None) => {
                     Some(words.next().ok_or_else(|| format!("Missing argument for {word}"))?.clone())
@@ -479,6 +482,8 @@ mod tests {
         }
         assert_eq!(given(&["-s", "-5"]), set("-5"));
         assert_eq!(given(&["-s", "--force"]), set("--force"));
+        assert_eq!(given(&["--force=1"]), [("force", None)]);
+        assert!(parse(&["--force=no"]).is_err());
         assert_eq!(given(&["--host=a"]), given(&["-H", "a"]));
         assert_eq!(given(&["-fl", "-f"]), [("force", None), ("level", None), ("force", None)]);
         assert_eq!(given(&["--level", "3"]), [("level", Some("3".to_owned()))]);
