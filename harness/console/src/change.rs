@@ -18,6 +18,7 @@ use harness_shell::cib_tools::local_now;
 use harness_shell::cluster::cleanup_orders;
 use harness_shell::history::{is_secret, without_secrets};
 use harness_shell::resource_agents::SystemAgents;
+use harness_shell::resources::instances;
 use maud::{Markup, html};
 use sorted_runs::{SortedMap, SortedSet};
 
@@ -218,6 +219,9 @@ impl Draft {
         if Running::new(&self.after).places(id).is_empty() {
             return Err(t!("restart-stopped", resource = id));
         }
+        if instances(&self.after, &[id.to_owned()]).iter().any(|one| one.active && !one.managed) {
+            return Err(t!("restart-unmanaged", resource = id));
+        }
         self.halts.push(id.to_owned());
         Ok(())
     }
@@ -266,7 +270,9 @@ impl Draft {
         let orders = cleanup_orders(&self.after, verb == "refresh", arguments).map_err(|error| html! { (error) })?;
         let cib = &mut self.after;
         let status = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
-        let states = status.filter(|&state| node.is_none_or(|node| cib.attr(state, "uname") == Some(node)));
+        let states = status.filter(|&state| {
+            node.is_none_or(|node| cib.attr(state, "uname").is_some_and(|own| own.eq_ignore_ascii_case(node)))
+        });
         let is_of = |id: &str| {
             let clears = |order: &Request| matches!(order, Request::ClearFailures { resource: Some(r), .. } if r == id);
             resource.is_none() || orders.iter().any(clears)
