@@ -6,7 +6,7 @@
 use super::format::remove;
 use crate::threads;
 use cib_core::replica::Label;
-use cib_core::replica::store::{FILE, SIGNATURE, first_files};
+use cib_core::replica::store::{self, BACKUPS, FILE, SIGNATURE, first_files};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
@@ -142,11 +142,26 @@ impl Places {
             let kept = format!("kept-{}.xml", &digest(&old)[..8]);
             put(&self.folder, &kept, &old)?;
             tell(&format!("this node did not write the file; it is kept beside it as {kept}"));
+        } else if !old.is_empty() && old != new {
+            // The current copy matters more, and reports what is wrong with the folder.
+            let _ = self.archive();
         }
         self.note(&[&old, &new])?;
         put(&self.folder, SIGNATURE, &signature)?;
         put(&self.folder, FILE, &new)?;
         self.note(&[&new])
+    }
+
+    /// Keeps the present copy as the next `cib-N.raw`, as Pacemaker does [CB-12.3]. pcs lists these as checkpoints.
+    fn archive(&self) -> io::Result<()> {
+        let last = content(&self.folder.join(store::LAST))?.unwrap_or_default();
+        let number = String::from_utf8_lossy(&last).trim().parse().unwrap_or(0) % BACKUPS;
+        for (from, ending) in [(FILE, "raw"), (SIGNATURE, "raw.sig")] {
+            let to = self.folder.join(format!("cib-{number}.{ending}"));
+            remove(&to)?;
+            fs::hard_link(self.folder.join(from), to)?;
+        }
+        put(&self.folder, store::LAST, ((number + 1) % BACKUPS).to_string().as_bytes())
     }
 }
 
@@ -245,5 +260,18 @@ mod tests {
         put(&places.folder, FILE, saved.as_bytes()).unwrap();
         assert!(places.take().unwrap());
         assert_eq!(document(&places.state), saved);
+    }
+
+    #[test]
+    fn earlier_copies_are_archived_in_rotation() {
+        let root = tempfile::tempdir().unwrap();
+        let places = places(root.path());
+        put(&places.folder, store::LAST, b"99").unwrap();
+        for epoch in [1, 2, 2, 3] {
+            store(&places.state, &empty(None, epoch).write());
+            places.copy(&|text| panic!("{text}")).unwrap();
+        }
+        let archived = [99, 0, 1].map(|n| fs::read_to_string(places.folder.join(format!("cib-{n}.raw"))).ok());
+        assert_eq!(archived, [Some(empty(None, 1).write()), Some(empty(None, 2).write()), None]);
     }
 }
