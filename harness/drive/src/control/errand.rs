@@ -111,7 +111,7 @@ impl Content {
 pub struct File {
     /// What is in it.
     pub content: Content,
-    /// Its permissions.
+    /// Its permissions. With an ACL, those that are safe without it: release 0.3.0 takes only these.
     pub mode: u32,
     /// Its owner: the name, or the number if there is none.
     pub user: String,
@@ -119,6 +119,30 @@ pub struct File {
     pub group: String,
     /// Whether a folder around it is closed to other users. Then so is one that has to be made for it.
     pub enclosed: bool,
+    /// Its access ACL; empty if it has only a mode.
+    #[serde(default)]
+    pub(crate) acl: Vec<AclEntry>,
+    /// The folders around it, the innermost first. Release 0.3.0 sends none.
+    #[serde(default)]
+    pub(crate) folders: Vec<Access>,
+}
+
+/// Who may use a file or folder. The fields mean the same as in [`File`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Access {
+    pub(crate) mode: u32,
+    pub(crate) user: String,
+    pub(crate) group: String,
+    pub(crate) acl: Vec<AclEntry>,
+}
+
+/// An entry of a POSIX ACL, see acl(5).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct AclEntry {
+    pub(crate) tag: u16,
+    pub(crate) permissions: u16,
+    /// The user or group, if the entry names one.
+    pub(crate) name: Option<String>,
 }
 
 /// What a member has found.
@@ -140,6 +164,8 @@ pub struct Finding {
     pub key_digest: Option<String>,
     /// The file that was asked for.
     pub file: Option<File>,
+    /// After [`Errand::Put`]: whether its release writes ACLs.
+    pub writes_acls: bool,
 }
 
 /// The answers to an errand.

@@ -30,7 +30,7 @@ pub use device::DeviceSlot;
 pub use disk::{Disk, DiskError, backup, restore};
 pub use embedded::{Embedded, NodeHandle, StartError};
 #[doc(hidden)]
-pub use errands::ConfFile;
+pub use errands::{ConfFile, Rollback};
 #[doc(hidden)]
 pub use inputs::Inputs;
 #[doc(hidden)]

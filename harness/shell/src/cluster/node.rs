@@ -15,7 +15,8 @@ use harness_drive::guard::room::{self, Room};
 use harness_drive::guard::{Feeding, Guard, Record, Sbd, guardian, step_aside};
 use harness_drive::keys;
 use harness_drive::node::{
-    Adapters, Beside, Clock, Disk, DiskError, DriveError, Inputs, Journal, Listener, OnReset, Shelf, drive_guarded,
+    Adapters, Beside, Clock, Disk, DiskError, DriveError, Inputs, Journal, Listener, OnReset, Rollback, Shelf,
+    drive_guarded,
 };
 use harness_drive::notify::Manager;
 use harness_drive::priority;
@@ -199,13 +200,14 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let _inside = runtime.enter();
     signals::hold()?;
     let (stop, hangup) = (signals::ends(1)?, signals::hangup()?);
+    let locked = roll_back(arguments);
     let conf = conf::read(&arguments.config, arguments.name.as_deref())?;
     let config = conf.config.clone();
     let (mut book, trouble) = Logbook::open(&config, Terminal::Story, arguments.verbose);
     conf.remarks.iter().chain(&trouble).for_each(|remark| book.warn(remark));
     let exposed = [keys::ring_exposure(&config), keys::exposure(&arguments.remote_key)];
     exposed.iter().flatten().for_each(|warning| book.warn(warning));
-    let mut disk = match open_disk(&arguments.state_dir) {
+    let mut disk = match locked.map_or_else(|| open_disk(&arguments.state_dir), Ok) {
         Err(DiskError::InUse(_)) if arguments.guard == Some(Role::Returned) => {
             println!("another start of this node has replaced it, and takes over its services");
             return Ok(Ok(step_aside(&other_process()?)?));
@@ -324,6 +326,20 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         }
         end
     }))
+}
+
+/// Takes back a `crm corosync push` during which the node has ended. Returns the state directory if it was opened for
+/// that: its lock shows that no running node is still making the change.
+fn roll_back(arguments: &Arguments) -> Option<Disk> {
+    let rollback = Some(Rollback::of(&arguments.config)).filter(Rollback::is_pending)?;
+    let disk = open_disk(&arguments.state_dir).ok()?;
+    match rollback.recover() {
+        Ok(files) => {
+            files.iter().for_each(|file| eprintln!("node: {}: an unconfirmed change was taken back", file.display()))
+        }
+        Err(error) => eprintln!("node: cannot take back an unconfirmed change: {error}"),
+    }
+    Some(disk)
 }
 
 /// Opens the journal. A node works without it.

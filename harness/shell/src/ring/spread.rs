@@ -148,7 +148,7 @@ impl Members {
         self.ask(nodes, Errand::Fetch { path })
     }
 
-    /// Copies a file with its mode and owner to the same place on these nodes, or on all others.
+    /// Copies a file with its mode, ACL and owner to the same place on these nodes, or on all others.
     ///
     /// # Errors
     /// It has not arrived everywhere. One that not everybody may read needs an encrypted ring, or `force`.
@@ -161,10 +161,14 @@ impl Members {
         }
         let what = format!("{} was copied to", path.display());
         let took: Vec<String> = round.findings.into_keys().filter(|name| *name != round.here).collect();
+        let mut remarks = Vec::new();
         if !took.is_empty() {
-            self.demand(&took, Errand::Put { path, file })?;
+            let lost = file.has_acl().then(|| "an older release has left out the ACL: set it there by hand".to_owned());
+            remarks = lines(&self.demand(&took, Errand::Put { path, file })?, |_, found| {
+                found.remarks.iter().chain(lost.iter().filter(|_| !found.writes_acls)).cloned().collect()
+            });
         }
-        Ok(Spread { what, took, absent: round.absent, remarks: Vec::new() })
+        Ok(Spread { what, took, absent: round.absent, remarks })
     }
 
     /// Lets all running members check a `corosync.conf`, then take it, and waits until its links and keys work.
@@ -294,7 +298,8 @@ impl<'m> Change<'m> {
         failed(match self.step(Step::Undo) {
             Ok(_) => format!("{why}\n{undone}"),
             Err(error) => format!(
-                "{why}\n{error}\nNodes that run go back by themselves within {} s. Then compare with `crm corosync diff`.",
+                "{why}\n{error}\nNodes go back by themselves within {} s, or at their next start. \
+                 Then compare with `crm corosync diff`.",
                 TRIAL.as_secs()
             ),
         })

@@ -1,10 +1,10 @@
 //! Reads and writes the files of errands, with their rights.
 
-use crate::control::errand::{Content, File, LARGEST_FILE};
-use nix::unistd::{Group, User};
-use std::fs::{self, OpenOptions, Permissions};
+use crate::control::errand::{Access, Content, File, LARGEST_FILE};
+use rustix::fs::{Mode, OFlags};
+use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// The path with something added to its name.
@@ -14,8 +14,17 @@ pub(super) fn beside(path: &Path, ending: &str) -> PathBuf {
     name.into()
 }
 
-fn named(path: &Path, error: &io::Error) -> io::Error {
+pub(super) fn named(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// The rights of the folders around a file, the innermost first.
+fn folders_around(path: &Path) -> io::Result<Vec<Access>> {
+    std::path::absolute(path)?.ancestors().skip(1).map(Access::of).collect()
+}
+
+fn folder_of(path: &Path) -> io::Result<&Path> {
+    Ok(path.parent().filter(|_| path.is_absolute()).ok_or(ErrorKind::InvalidInput)?)
 }
 
 impl File {
@@ -34,12 +43,9 @@ impl File {
                 let text = format!("the ring carries files of at most {} MiB", LARGEST_FILE >> 20);
                 return Err(io::Error::new(ErrorKind::FileTooLarge, text));
             }
-            let (uid, gid) = (found.uid(), found.gid());
-            let user = User::from_uid(uid.into()).ok().flatten().map_or_else(|| uid.to_string(), |user| user.name);
-            let group = Group::from_gid(gid.into()).ok().flatten().map_or_else(|| gid.to_string(), |group| group.name);
-            let closed = |folder: &Path| fs::metadata(folder).is_ok_and(|found| found.mode() & 0o001 == 0);
-            let enclosed = fs::canonicalize(path)?.ancestors().skip(1).any(closed);
-            Ok(File { enclosed, content: Content(content), mode: found.mode() & 0o777, user, group })
+            let Access { mode, user, group, acl } = Access::of(path)?;
+            let enclosed = folders_around(&fs::canonicalize(path)?)?.iter().any(Access::is_closed);
+            Ok(File { enclosed, content: Content(content), mode, user, group, acl, folders: folders_around(path)? })
         };
         read().map_err(|error| named(path, &error))
     }
@@ -49,48 +55,85 @@ impl File {
         self.mode & 0o004 == 0 || self.enclosed
     }
 
+    /// Whether it has an ACL besides its mode.
+    pub fn has_acl(&self) -> bool {
+        !self.acl.is_empty()
+    }
+
+    /// The same file for its owner alone.
+    pub(super) fn for_owner(self) -> File {
+        File { mode: self.mode & 0o700, acl: Vec::new(), ..self }
+    }
+
     /// The same rights with another content.
     pub(super) fn with(&self, content: Content) -> File {
         File { content, ..self.clone() }
     }
 
-    /// Puts it at `path` as a whole or not at all, and makes missing folders. A symbolic link there is replaced: whoever made it must not choose what root writes to.
+    /// Writes a file of another machine, and makes missing folders. Returns a remark if it had to get fewer rights.
+    pub(super) fn install(self, path: &Path) -> io::Result<Option<String>> {
+        let exposed = self.make_folders(path).and_then(|()| self.is_exposed_at(path));
+        if !exposed.map_err(|error| named(path, &error))? {
+            return self.write(path).map(|()| None);
+        }
+        let remark =
+            format!("only {} may read the copy: its folders are open to more users than the original's", self.user);
+        self.for_owner().write(path).map(|()| Some(remark))
+    }
+
+    /// Makes the missing folders around `path` with the rights that they have around the original.
+    fn make_folders(&self, path: &Path) -> io::Result<()> {
+        let folder = folder_of(path)?;
+        let missing: Vec<_> = folder.ancestors().zip(&self.folders).take_while(|(path, _)| !path.exists()).collect();
+        for (path, access) in missing.into_iter().rev() {
+            fs::DirBuilder::new().mode(0o700).create(path)?;
+            let made = rustix::fs::open(path, OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?;
+            access.apply(&made.into()).inspect_err(|_| drop(fs::remove_dir(path)))?;
+        }
+        // Release 0.3.0 does not describe the folders.
+        fs::DirBuilder::new().recursive(true).mode(if self.enclosed { 0o700 } else { 0o755 }).create(folder)
+    }
+
+    /// Whether a folder keeps users from the original who could read it at `path`.
+    fn is_exposed_at(&self, path: &Path) -> io::Result<bool> {
+        if !self.enclosed || (self.mode & 0o044 == 0 && !self.has_acl()) {
+            return Ok(false);
+        }
+        let real = fs::canonicalize(folder_of(path)?)?;
+        let here = real.ancestors().map(Access::of).collect::<io::Result<Vec<_>>>()?;
+        let is_matched = |there: &Access| here.iter().any(|folder| folder.is_as_closed_as(there));
+        let all_matched = self.folders.iter().filter(|there| there.is_closed()).all(is_matched);
+        Ok(!all_matched || !here.iter().any(Access::is_closed))
+    }
+
+    /// Puts it at `path` as a whole or not at all. A symbolic link there is replaced: whoever made it must not choose
+    /// what root writes to.
     pub(super) fn write(&self, path: &Path) -> io::Result<()> {
         let new = beside(path, ".metronome-new");
         let write = || {
             if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
                 return Err(io::Error::other("not an ordinary file"));
             }
-            let (user, group) = self.owner()?;
-            let folder = path.parent().filter(|_| path.is_absolute()).ok_or(ErrorKind::InvalidInput)?;
-            fs::DirBuilder::new().recursive(true).mode(if self.enclosed { 0o700 } else { 0o755 }).create(folder)?;
+            let folder = folder_of(path)?;
             // It may be left from a crash.
             let _ = fs::remove_file(&new);
             let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
             file.write_all(&self.content.0)?;
-            fchown(&file, Some(user), Some(group))?;
-            file.set_permissions(Permissions::from_mode(self.mode & 0o777))?;
+            let (user, group, acl) = (self.user.clone(), self.group.clone(), self.acl.clone());
+            Access { mode: self.mode & 0o777, user, group, acl }.apply(&file)?;
             file.sync_all()?;
             fs::rename(&new, path)?;
             fs::File::open(folder)?.sync_all()
         };
         write().inspect_err(|_| drop(fs::remove_file(&new))).map_err(|error| named(path, &error))
     }
-
-    /// The numbers that owner and group have on this machine.
-    fn owner(&self) -> io::Result<(u32, u32)> {
-        let number = |found: Option<u32>, what: &str, name: &str| {
-            found.or_else(|| name.parse().ok()).ok_or_else(|| io::Error::other(format!("there is no {what} {name}")))
-        };
-        let user = User::from_name(&self.user).ok().flatten().map(|user| user.uid.as_raw());
-        let group = Group::from_name(&self.group).ok().flatten().map(|group| group.gid.as_raw());
-        Ok((number(user, "user", &self.user)?, number(group, "group", &self.group)?))
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs::Permissions;
+    use std::os::unix::fs::PermissionsExt;
 
     #[test]
     fn a_file_arrives_with_its_rights_and_follows_no_link() {
@@ -100,10 +143,31 @@ mod tests {
         fs::set_permissions(&from, Permissions::from_mode(0o400)).unwrap();
         let file = File::read(&from).unwrap();
         assert!(file.is_private());
-        file.write(&to).unwrap();
+        file.clone().install(&to).unwrap();
         std::os::unix::fs::symlink(&to, &link).unwrap();
         file.with(Content(Vec::new())).write(&link).unwrap();
-        assert_eq!(File::read(&to).unwrap(), file);
+        assert_eq!(File { folders: file.folders.clone(), ..File::read(&to).unwrap() }, file);
         assert!(file.write(to.parent().unwrap()).is_err() && File::read(folder.path()).is_err());
+    }
+
+    #[test]
+    fn a_folder_protects_the_copy_as_it_does_the_original() {
+        let root = tempfile::tempdir().unwrap();
+        let (folder, path) = (root.path().join("keys"), root.path().join("keys/key"));
+        let set_mode = |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+        let modes = || [&folder, &path].map(|path| Access::of(path).unwrap().mode);
+        fs::create_dir(&folder).unwrap();
+        fs::write(&path, "x").unwrap();
+        set_mode(root.path(), 0o755);
+        set_mode(&folder, 0o710);
+        set_mode(&path, 0o644);
+        let file = File::read(&path).unwrap();
+        fs::remove_dir_all(&folder).unwrap();
+        assert_eq!((file.clone().install(&path).unwrap(), modes()), (None, [0o710, 0o644]));
+        set_mode(&folder, 0o755);
+        if File::read(&path).unwrap().enclosed {
+            return println!("skipped the open folder: the temporary directory is closed to other users");
+        }
+        assert_eq!((file.install(&path).unwrap().is_some(), modes()), (true, [0o755, 0o600]));
     }
 }

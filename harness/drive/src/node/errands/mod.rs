@@ -3,10 +3,13 @@
 //! They travel in a process group of their own, which also shows who takes part: older releases do not join it. A message is the byte [`FORMAT`] and a
 //! [`Letter`] as JSON. It grows as the questions of the control socket do.
 
+mod access;
 mod files;
+mod rollback;
 mod runner;
 mod survey;
 
+pub use rollback::Rollback;
 pub(super) use survey::Survey;
 
 use super::rereading::Reread;

@@ -1,47 +1,26 @@
 //! Carries out errands on this machine, and takes back a change that is not confirmed.
 
 use super::files::beside;
+use super::rollback::{Rollback, Swap, Swaps};
 use super::{ConfFile, Survey};
 use crate::control::errand::{Content, Errand, File, Finding, Step, TRIAL};
 use crate::keys;
 use crate::node::rereading::Reloader;
 use crate::node::ring_loop::Remote;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Instant;
 
 type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
-
-/// A file that a change replaces.
-struct Swap {
-    path: PathBuf,
-    /// With the content that is in use.
-    old: File,
-    new: File,
-}
-
-impl Swap {
-    fn of(path: &Path, new: Content) -> Outcome<Swap> {
-        let old = File::read(path)?;
-        Ok(Swap { path: path.canonicalize()?, new: old.with(new), old })
-    }
-}
 
 /// A change under way.
 struct Change {
     number: u64,
     /// The node on which it was typed.
     by: String,
-    conf: Swap,
-    key: Option<Swap>,
+    swaps: Swaps,
     written: bool,
     used: bool,
     until: Instant,
-}
-
-impl Change {
-    fn swaps(&self) -> impl Iterator<Item = &Swap> {
-        self.key.iter().chain([&self.conf])
-    }
 }
 
 pub(super) struct Runner {
@@ -64,8 +43,9 @@ impl Runner {
             Errand::Offer { change, conf, key } => return self.offer(&survey, survey.name(by), change, conf, key),
             Errand::Step { change, step } => self.step(change, step)?,
             Errand::Put { path, file } => {
-                file.write(&path)?;
+                let remarks = file.install(&path)?.into_iter().collect();
                 self.node.note(format!("has written {} for root on {}", path.display(), survey.name(by)));
+                return Ok(Finding { remarks, writes_acls: true, ..Finding::default() });
             }
         }
         Ok(Finding::default())
@@ -126,7 +106,7 @@ impl Runner {
         let risks = read.risks.into_iter().chain(survey.loss_of_quorum(&read.config)).collect();
         self.ring.prepare(read.config, protection)?;
         let until = Instant::now() + TRIAL;
-        self.change = Some(Change { number, by, conf: swap, key, written: false, used: false, until });
+        self.change = Some(Change { number, by, swaps: Swaps { conf: swap, key }, written: false, used: false, until });
         Ok(Finding { remarks: read.remarks, risks, silent: survey.silent(), key_digest, ..Finding::default() })
     }
 
@@ -142,8 +122,8 @@ impl Runner {
         match step {
             Step::Write => {
                 change.written = true;
-                change.swaps().try_for_each(|swap| swap.new.write(&swap.path))?;
-                let what = if change.key.is_some() { "a new key" } else { "corosync.conf" };
+                Rollback::of(&self.conf.path).begin(&change.swaps)?;
+                let what = if change.swaps.key.is_some() { "a new key" } else { "corosync.conf" };
                 self.node.note(format!("has got {what} from root on {}", change.by));
             }
             Step::Use => {
@@ -151,8 +131,9 @@ impl Runner {
                 self.node.reload()?;
             }
             Step::Keep => {
-                if let Some(Change { conf, .. }) =
-                    self.change.take().filter(|change| change.conf.old != change.conf.new)
+                Rollback::of(&self.conf.path).discard()?;
+                if let Some(conf) =
+                    self.change.take().map(|change| change.swaps.conf).filter(|conf| conf.old != conf.new)
                 {
                     conf.old.write(&beside(&self.conf.path, ".previous"))?;
                 }
@@ -165,16 +146,13 @@ impl Runner {
     fn undo(&mut self) -> Outcome<()> {
         let Some(change) = self.change.take().filter(|change| change.written) else { return Ok(()) };
         self.node.note(format!("takes back the change from {}", change.by));
-        let mut changed = change.swaps().filter(|swap| !File::read(&swap.path).is_ok_and(|file| file == swap.old));
-        changed.try_for_each(|swap| swap.old.write(&swap.path))?;
-        if change.conf.old != change.conf.new {
-            // The administrator's work is kept, if there is room.
-            let _ = change.conf.new.write(&beside(&self.conf.path, ".failed"));
-        }
+        let rollback = Rollback::of(&self.conf.path);
+        rollback.restore(&change.swaps, |swap| !File::read(&swap.path).is_ok_and(|file| file == swap.old))?;
+        let discarded = rollback.discard();
         if change.used {
             self.node.reload()?;
         }
-        Ok(())
+        Ok(discarded?)
     }
 
     pub(super) fn is_waiting(&self) -> bool {
