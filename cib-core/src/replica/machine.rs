@@ -3,6 +3,7 @@
 mod acknowledge;
 mod cluster;
 mod held;
+mod minority;
 mod numbers;
 mod pacemaker;
 mod trusted;
@@ -17,6 +18,7 @@ use sorted_runs::{Arrange, SortedMap};
 use self::acknowledge::Unconfirmed;
 use self::cluster::Cluster;
 use self::held::Held;
+use self::minority::Minority;
 use self::pacemaker::Company;
 use super::choice::{self, Choice};
 use super::identity::Claim;
@@ -78,6 +80,7 @@ pub struct Replica {
     held: Vec<Held>,
     /// Own requests that wait, unsent, until it is known whether there is quorum.
     postponed: Vec<(Option<RequestId>, Request)>,
+    minority: Minority,
     outputs: VecDeque<Output>,
     /// Outputs that wait until the document is on disk: replies, and confirmations to others.
     replies: Vec<Output>,
@@ -95,7 +98,7 @@ pub struct Replica {
 impl Replica {
     /// A replica with the document found among `files`, and the problems that were found with them.
     pub fn recover(config: Config, files: &[Stored], _now: Duration) -> (Replica, Vec<Finding>) {
-        let store::Recovered { cib, label, findings, next } = store::recover(files);
+        let store::Recovered { cib, label, tentative, findings, next } = store::recover(files);
         let usable = !findings.contains(&Finding::Invalid);
         let of_peers = files.iter().any(|file| file.name == store::PEERS);
         let replica = Replica {
@@ -124,6 +127,7 @@ impl Replica {
             voters: None,
             held: Vec::new(),
             postponed: Vec::new(),
+            minority: Minority::with(tentative),
             outputs: VecDeque::new(),
             replies: Vec::new(),
             unsaved: usable,
@@ -180,13 +184,25 @@ impl Replica {
 
     /// The next thing to do. Call until `None` after every `handle_*`.
     pub fn poll_output(&mut self) -> Option<Output> {
+        loop {
+            if !self.minority.changes.is_empty() {
+                self.replay_tentative();
+            }
+            let output = self.next_output()?;
+            if let Some(output) = self.intercept(output) {
+                return Some(output);
+            }
+        }
+    }
+
+    fn next_output(&mut self) -> Option<Output> {
         if self.outputs.is_empty() {
             // Everything that was handled since the last drain is written to disk together.
             if core::mem::take(&mut self.unsaved) {
                 self.cluster.stored.clone_from(&self.cluster.label);
                 let label = self.cluster.label.as_ref();
-                let steps = store::write(&self.cib, label, self.next_backup).into_iter().chain(self.company.steps());
-                self.outputs.extend(steps.map(Output::Persist));
+                let steps = store::write(&self.cib, &self.minority.changes, label, self.next_backup);
+                self.outputs.extend(steps.into_iter().chain(self.company.steps()).map(Output::Persist));
                 self.last_backup = self.next_backup;
                 self.next_backup = store::following(self.next_backup);
             }
@@ -223,6 +239,7 @@ impl Replica {
     pub fn handle_quorum(&mut self, _now: Duration, quorate: bool) {
         self.quorate = quorate;
         self.parting = false;
+        self.minority.outdated = true;
         self.answer_held();
         if self.phase == Phase::Synchronized {
             self.pass_on();
@@ -244,6 +261,10 @@ impl Replica {
 
     /// A request of a local client. Queries are answered from the local copy at once.
     pub fn handle_request(&mut self, _now: Duration, id: RequestId, request: Request) {
+        self.submit(id, request);
+    }
+
+    fn submit(&mut self, id: RequestId, request: Request) {
         match self.admit(request) {
             Err(code) => self.outputs.push_back(Output::Reply { id, result: Err(code), output: None }),
             Ok(request) if request.operation.modifies() && !self.may_change(&request) => {
@@ -448,6 +469,7 @@ impl Replica {
         }
         let before = self.cib.version();
         let holder = if self.has_say() { Holder::Member } else { Holder::Minority };
+        let attributes = self.before_tentative(from, number);
         let earlier = self.before_tool(request);
         let is_passed_over = !self.follows_histories
             && earlier.is_none()
@@ -464,6 +486,9 @@ impl Replica {
             }
         };
         let output = if outcome.result.is_ok() { self.follow(earlier, request) } else { Output::Changed };
+        if let Some(before) = attributes {
+            self.note_tentative(before);
+        }
         if outcome.changed {
             // Also if only the version rose, because an acknowledged version must not be lost.
             let after = self.cib.version();
@@ -472,6 +497,7 @@ impl Replica {
             let writes =
                 rose || outcome.configuration || (request.operation.writes_through() && !is_of_status(request));
             self.unsaved |= writes;
+            self.minority.outdated |= writes;
             self.check_later(now);
             if outcome.configuration {
                 self.cluster.configured |= self.needs_quorum(request);
@@ -588,6 +614,7 @@ impl Replica {
 
     fn synchronized(&mut self, now: Duration, owner: Option<MemberId>) {
         self.phase = Phase::Synchronized;
+        self.minority.outdated = true;
         self.take_identity(now);
         self.offers.clear();
         self.choice = None;

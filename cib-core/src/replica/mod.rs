@@ -56,11 +56,13 @@ mod machine;
 mod message;
 mod progress;
 pub mod store;
+mod tentative;
 
 pub use identity::{ClusterId, Conflict, Label};
 pub use machine::Replica;
 pub use message::{Decoded, Message, MessageError, Offer};
 pub use progress::Progress;
+pub use tentative::Tentative;
 
 use core::fmt;
 use core::time::Duration;
@@ -199,6 +201,8 @@ pub enum Output {
     /// The members hold copies of different clusters. If this one is refused, the driver must take it out of the group:
     /// the others wait for that. Only after [`Replica::identify`].
     Conflict(Conflict),
+    /// A change that was [accepted without quorum](Replica::handle_tentative) conflicts with another, and is dropped.
+    Superseded(Tentative),
     /// A request hit a bug of this crate. It was refused on all members alike, and changed nothing.
     Failed {
         /// The member that it came from.

@@ -1,6 +1,6 @@
 //! The document on disk: the order of writing, and reading it again after a crash [CB-12].
 
-use super::Label;
+use super::{Label, Tentative};
 use crate::cib::{Cib, Code, Version, empty};
 use crate::patch::digest;
 use crate::schema;
@@ -113,8 +113,9 @@ pub fn stored_form(doc: &Document) -> Document {
 
 /// The steps that write a document. After a crash at any point, with the loss of everything that was not synchronised by
 /// then, either this document or the previous one can be read again.
-pub(super) fn write(doc: &Document, label: Option<&Label>, number: u32) -> Vec<Step> {
+pub(super) fn write(doc: &Document, tentative: &[Tentative], label: Option<&Label>, number: u32) -> Vec<Step> {
     let (mut content, digest) = digest::written_and_on_disk(&stored_form(doc));
+    content.extend(tentative.iter().map(Tentative::to_string));
     content.extend(label.map(Label::to_string));
     let (file, signature) = backup(number);
     let link = |from: &str, to: &str| Step::Link { from: from.into(), to: to.into() };
@@ -147,6 +148,7 @@ pub(super) fn following(number: u32) -> u32 {
 pub(super) struct Recovered {
     pub(super) cib: Cib,
     pub(super) label: Option<Label>,
+    pub(super) tentative: Vec<Tentative>,
     pub(super) findings: Vec<Finding>,
     /// The number of the next backup.
     pub(super) next: u32,
@@ -159,17 +161,18 @@ pub(super) fn recover(files: &[Stored]) -> Recovered {
     let next = next.filter(|&n: &u32| n < BACKUPS).unwrap_or(0);
     let mut doc = None;
     if let Some(file) = find(files, FILE) {
-        doc = read(files, file, &mut findings).map(|doc| (doc, Label::of_file(&file.content)));
+        doc = read(files, file, &mut findings).map(|doc| (doc, &file.content[..]));
     }
-    let (mut doc, label) = doc.or_else(|| newest_backup(files, &mut findings)).unwrap_or_else(|| {
+    let (mut doc, content) = doc.or_else(|| newest_backup(files, &mut findings)).unwrap_or_else(|| {
         findings.push(Finding::Empty);
-        (empty(None, 0), None)
+        (empty(None, 0), &[])
     });
     prepare(&mut doc);
     if schema::validate(&doc).is_err() {
         findings.push(Finding::Invalid);
     }
-    Recovered { cib: Cib::from_document(doc), label, findings, next }
+    let (label, tentative) = (Label::of_file(content), Tentative::of_file(content));
+    Recovered { cib: Cib::from_document(doc), label, tentative, findings, next }
 }
 
 /// Why a text cannot be the document of a new cluster.
@@ -222,7 +225,7 @@ fn read(files: &[Stored], file: &Stored, findings: &mut Vec<Finding>) -> Option<
 }
 
 /// The good backup of the newest version; among equals, the one that changed last.
-fn newest_backup(files: &[Stored], findings: &mut Vec<Finding>) -> Option<(Document, Option<Label>)> {
+fn newest_backup<'a>(files: &'a [Stored], findings: &mut Vec<Finding>) -> Option<(Document, &'a [u8])> {
     let mut best: Option<(Version, u64, &str, Document)> = None;
     for file in files.iter().filter(|f| f.name.starts_with("cib-") && !f.name.ends_with(".sig")) {
         let Some(doc) = read(files, file, findings) else { continue };
@@ -234,7 +237,7 @@ fn newest_backup(files: &[Stored], findings: &mut Vec<Finding>) -> Option<(Docum
     }
     let (version, _, name, doc) = best?;
     findings.push(Finding::Backup { name: name.into(), version });
-    Some((doc, Label::of_file(&find(files, name)?.content)))
+    Some((doc, &find(files, name)?.content))
 }
 
 /// The changes that every start makes to the document.

@@ -14,4 +14,5 @@ mod released_programs;
 mod replica;
 mod replica_disk;
 mod support;
+mod tentative;
 mod values_under_rules;

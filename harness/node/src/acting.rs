@@ -54,7 +54,9 @@ impl Services {
                 self.broadcast(Envelope::Fencer(to, message));
             }
             fencer::Output::Done(verdict) => self.fencing_done(now, &verdict),
-            fencer::Output::Notify { record, .. } => {
+            fencer::Output::Notify { mut record, .. } => {
+                // Pacemaker and older releases pass the name on as it was typed.
+                record.target = self.canonical_name(&record.target);
                 let outcome = translate::outcome(&record, &self.config.name);
                 // After a power cut of the whole cluster, nobody has seen a node that stays off.
                 let target = self.names.iter().find(|(_, name)| **name == record.target).map(|(&id, _)| id);

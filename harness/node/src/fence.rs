@@ -92,6 +92,11 @@ impl Stays {
 }
 
 impl Services {
+    /// Whether no other node could run a fence device, so that this one may fence itself.
+    pub(super) fn is_only_fencer(&self) -> bool {
+        self.fencers().into_iter().all(|id| id == self.config.id)
+    }
+
     /// The longest time the ring takes to notice that a member is gone and to form without it [TM-8.8, TM-8.9].
     pub(super) fn notices_within(&self) -> Duration {
         let timers = &self.config.totem.totem.timers;

@@ -157,7 +157,8 @@ impl Services {
         question: FencingQuestion,
     ) -> Result<Option<FencingReply>, RequestError> {
         match question {
-            FencingQuestion::Fence(order) => {
+            FencingQuestion::Fence(mut order) => {
+                order.target = self.canonical_name(&order.target);
                 self.permit_fencing(Some(&order.target))?;
                 if !matches!(order.action.as_str(), "off" | "reboot" | "on") {
                     let text = format!("'{}' is not a fencing action. Use off, reboot or on", order.action);
@@ -166,6 +167,7 @@ impl Services {
                 let request = fencer::Request {
                     delay_s: order.delay_s,
                     tolerance_s: order.tolerance_s,
+                    allow_self: self.is_only_fencer(),
                     token: format!("{TOKEN}{number}"),
                     ..fencer::Request::new(&order.client, &order.target, &order.action, order.timeout_s.max(1))
                 };
@@ -182,6 +184,7 @@ impl Services {
                 return Ok(Some(FencingReply::Devices(devices)));
             }
             FencingQuestion::DevicesFor { target } => {
+                let target = self.canonical_name(&target);
                 self.fencer.find_devices(now, number, &target);
                 return Ok(None);
             }

@@ -16,6 +16,7 @@ impl Services {
         if !self.asker.is_privileged() {
             return Err(RequestError::CannotFail);
         }
+        let node = &*self.canonical_name(node);
         let host = self.controller.remotes().find(|r| r.name == node && r.member).and_then(|r| r.host);
         let (to, remote) = match host {
             Some(host) => (host, Some(node.to_owned())),

@@ -29,6 +29,8 @@
 pub mod behaviour;
 
 mod acting;
+#[doc(hidden)]
+pub mod agent_writes;
 mod changes;
 mod cleanup;
 mod config;

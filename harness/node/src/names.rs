@@ -40,6 +40,18 @@ impl NodeConfig {
 }
 
 impl Services {
+    /// The cluster's spelling of a node's name, which may be typed in any letter case. An unknown name stays as it is.
+    pub(super) fn canonical_name(&self, typed: &str) -> String {
+        let cib = self.cib();
+        let known = || {
+            let sections = [cib.path(cib.root(), &["configuration", "nodes"]), cib.child(cib.root(), "status")];
+            let entries = sections.into_iter().flatten().flat_map(|section| cib.children(section));
+            self.names.values().map(String::as_str).chain(entries.filter_map(|entry| cib.attr(entry, "uname")))
+        };
+        let exact = known().find(|name| *name == typed);
+        exact.or_else(|| known().find(|name| name.eq_ignore_ascii_case(typed))).unwrap_or(typed).to_owned()
+    }
+
     /// Takes the names of unlisted nodes from the CIB; those in `fresh` are newer and replace them.
     pub(super) fn remember_names(&mut self, fresh: &BTreeMap<u32, String>) {
         let doc = self.replica.cib().document();

@@ -484,6 +484,7 @@ impl Services {
                 self.synchronized(now);
             }
             replica::Output::Conflict(conflict) => self.take_conflict(&conflict),
+            replica::Output::Superseded(change) => self.warn_of_superseded(change),
             replica::Output::Diverged { member, version } => {
                 self.tell(Event::Warning(format!(
                     "the CIB of {} differs at version {version}",

@@ -1,5 +1,6 @@
 //! Requests of administrators, tools and agents to a node.
 
+use super::agent_writes::PROMOTED_AGENT;
 use super::services::{OWN_CLIENT, Writer};
 use super::work::Task;
 use super::{Asker, Cleanup, Services};
@@ -29,7 +30,7 @@ pub enum Request {
         /// On or off.
         standby: bool,
     },
-    /// Set a node attribute.
+    /// Set a node attribute, as a resource agent does ([CB-14.10]).
     Attribute {
         /// The node.
         node: String,
@@ -107,6 +108,21 @@ pub enum Request {
         /// What to write.
         writes: Vec<CibWrite>,
     },
+}
+
+impl Request {
+    /// The name of the node that it is about.
+    fn node_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Request::Standby { node, .. } | Request::Attribute { node, .. } => Some(node),
+            Request::Fence { target, .. } | Request::ConfirmDown { target, .. } => Some(target),
+            Request::CleanUp { node, .. } | Request::ClearFailures { node, .. } | Request::ForgetFencing(node) => {
+                node.as_mut()
+            }
+            Request::AttributeAndWait { update, .. } => update.node.as_mut(),
+            _ => None,
+        }
+    }
 }
 
 /// The result of a request that had a number.
@@ -211,6 +227,7 @@ impl Services {
             _ => &mut [],
         };
         for update in updates {
+            update.node = update.node.as_deref().map(|node| self.canonical_name(node));
             update.remote = update.node.as_ref().is_some_and(|node| self.node_id(node).is_err());
         }
         self.on_behalf(now, asker, |services| {
@@ -228,7 +245,10 @@ impl Services {
         result
     }
 
-    fn accept(&mut self, now: Duration, request: Request) -> Result<(), RequestError> {
+    fn accept(&mut self, now: Duration, mut request: Request) -> Result<(), RequestError> {
+        if let Some(node) = request.node_mut() {
+            *node = self.canonical_name(node);
+        }
         match request {
             Request::Configure(text) => self.configure(now, &text),
             Request::Crm(line) => self.crm(now, &line),
@@ -305,7 +325,8 @@ impl Services {
         self.permit_fencing(Some(target))?;
         let token = if number == 0 { String::new() } else { format!("{TOKEN}{number}") };
         let request = fencer::Request::new("stonith_admin", target, action, 60);
-        self.fencer.request(now, fencer::Request { token, manual, ..request });
+        let allow_self = self.is_only_fencer();
+        self.fencer.request(now, fencer::Request { token, manual, allow_self, ..request });
         Ok(())
     }
 
@@ -360,8 +381,17 @@ impl Services {
             Err(_) if remote => node.to_owned(),
             Err(error) => return Err(error),
         };
-        self.write_for_client(now, 0, vec![node_attribute(&id, node, remote, name, value)])?;
-        if value.is_some() && settings::OF_NODES.contains(&name) { self.end_transient(node, name) } else { Ok(()) }
+        let writes = vec![node_attribute(&id, node, remote, name, value)];
+        if settings::OF_NODES.contains(&name) {
+            self.write_for_client(now, 0, writes)?;
+            return if value.is_some() { self.end_transient(node, name) } else { Ok(()) };
+        }
+        self.permit_writes(&writes)?;
+        if let Some(request) = CibWrite::to_request(&writes) {
+            let request = self.with_rights(request).from(&self.config.name, PROMOTED_AGENT);
+            self.submit_for_client(now, Writer::Client(0), request);
+        }
+        Ok(())
     }
 
     /// Unsets an attribute that lasts until the node's reboot, if there is one, because it would overrule the lasting one.
@@ -374,6 +404,7 @@ impl Services {
 
     /// Makes the cluster forget the state of a node: one that is present is probed again, one that is gone counts as down.
     fn clear_state(&mut self, now: Duration, node: &str) -> Result<(), RequestError> {
+        let node = &*self.canonical_name(node);
         let target = node.to_owned();
         match self.node_id(node) {
             Ok(id) if self.in_group.contains(&id) => self.clean_up(now, None, Some(target)),

@@ -12,9 +12,11 @@ use std::time::Duration;
 
 impl Services {
     /// Sends a request of a tool or an administrator.
-    pub(super) fn submit_for_client(&mut self, now: Duration, writer: Writer, request: Request) {
+    pub(super) fn submit_for_client(&mut self, now: Duration, writer: Writer, mut request: Request) {
         let id = self.await_reply(writer);
+        let is_tentative = self.admit_agent(now, &mut request);
         match self.screen(now, request) {
+            Ok(request) if is_tentative => self.replica.handle_tentative(now, id, request),
             Ok(request) => self.replica.handle_request(now, id, request),
             Err(code) => self.take_replica(now, replica::Output::Reply { id, result: Err(code), output: None }),
         }

@@ -61,9 +61,9 @@ impl Services {
     }
 
     pub(super) fn take_confirmation(&mut self, without: &[String]) -> Result<u32, Refusal> {
-        let format = self.upgrade().may_confirm(without)?;
+        let without: Vec<String> = without.iter().map(|name| self.canonical_name(name)).collect();
+        let format = self.upgrade().may_confirm(&without)?;
         if format > self.releases.confirmed() {
-            let without = without.to_vec();
             self.say(&Message::Confirmation(Confirmation { format, without }));
         }
         Ok(format)

@@ -15,6 +15,7 @@ use crate::cluster::{Live, Silent};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use crate::output::Output;
 use crate::source::Source;
+use harness_node::agent_writes;
 use policy_core::coordinator::attributes::{SyncPoint, Update};
 
 /// A name or value that the configuration cannot hold.
@@ -385,7 +386,7 @@ impl<'a> Call<'a> {
     }
 
     fn perform(&mut self, request: CibRequest, place: &Place, pair: &Pair, set: &str) -> Result<(), Failure> {
-        self.change(request).map_err(|code| {
+        self.change(place, request).map_err(|code| {
             let (name, value, section) = (&pair.name, &pair.value, place.name());
             let text = code.text();
             self.output.complain(&format!("Error setting {name}={value} (section={section}, set={set}): {text}"));
@@ -416,8 +417,20 @@ impl<'a> Call<'a> {
         Ok(self.found(place, &Wanted::Named { name: Some(other.to_owned()), id: None })?.0)
     }
 
-    fn change(&self, request: CibRequest) -> Result<(), Code> {
-        let request = CibRequest { client: Some("crm_attribute".to_owned()), ..request };
+    /// The name under which a change is sent. Agents may write node attributes without quorum [CB-14.10].
+    fn client(&self, place: &Place) -> &'static str {
+        let by_agent = self.around.variable("OCF_RESOURCE_INSTANCE").is_some();
+        if !(by_agent && self.source.is_live() && matches!(place, Place::Permanent { .. })) {
+            return TOOL.name;
+        }
+        match self.around.variable("OCF_RESKEY_CRM_meta_role").map(str::to_ascii_lowercase).as_deref() {
+            Some("promoted" | "master") => agent_writes::PROMOTED_AGENT,
+            _ => agent_writes::AGENT,
+        }
+    }
+
+    fn change(&self, place: &Place, request: CibRequest) -> Result<(), Code> {
+        let request = CibRequest { client: Some(self.client(place).to_owned()), ..request };
         self.source.perform(&request).map_err(|error| error.code())?.result
     }
 
@@ -469,7 +482,7 @@ impl<'a> Call<'a> {
             if let Some((live, node)) = self.manager(place) {
                 self.tell_manager(&live, place, &node, &pair, None)?;
             } else {
-                self.change(place.delete(&pair.id))?;
+                self.change(place, place.delete(&pair.id))?;
             }
             let kind = if matches!(place, Place::Permanent { .. } | Place::Transient(_) | Place::Capacity(_)) {
                 "attribute"

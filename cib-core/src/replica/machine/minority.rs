@@ -1,0 +1,155 @@
+//! Accepts node attributes without quorum, and commits them when there is quorum again [CB-14.10].
+//!
+//! Only the writer knows of this. The other members see ordinary requests, so they may run any release.
+
+use core::time::Duration;
+
+use sorted_runs::{SortedMap, SortedSet};
+
+use super::Replica;
+use crate::cib::{Code, Holder, Operation, Request};
+use crate::replica::{MemberId, Output, Phase, RequestId, Tentative};
+use crate::xml::{Document, Style};
+
+/// The id of the replica's own request.
+const REPLAY: RequestId = RequestId(u64::MAX);
+/// The client that commits, as `update-client` shows it.
+const CLIENT: &str = "crm_attribute";
+
+/// This member's writes without quorum.
+#[derive(Debug, Default)]
+pub(super) struct Minority {
+    /// The changes that wait for quorum, one for each attribute.
+    pub(super) changes: Vec<Tentative>,
+    /// Whether the configuration, the membership or quorum has changed since they were compared with the copy.
+    pub(super) outdated: bool,
+    /// Requests that are tried as usual first.
+    fallbacks: SortedMap<RequestId, Request>,
+    /// Those that were sent again without quorum, and are not applied yet.
+    sent: SortedSet<RequestId>,
+    /// The change that is being written again, and whether with quorum.
+    replay: Option<(Tentative, bool)>,
+}
+
+impl Minority {
+    pub(super) fn with(changes: Vec<Tentative>) -> Minority {
+        Minority { changes, ..Minority::default() }
+    }
+}
+
+impl Replica {
+    /// As [`handle_request`](Self::handle_request), but a request that only changes permanent node attributes also
+    /// succeeds without quorum. It does not raise the epoch then. This member stores the change, and repeats it when
+    /// there is quorum, unless others have changed the same attribute ([`Output::Superseded`]).
+    ///
+    /// This needs one of [`own_clients`](crate::replica::Config::own_clients). The id `u64::MAX` is reserved.
+    pub fn handle_tentative(&mut self, now: Duration, id: RequestId, request: Request) {
+        self.minority.fallbacks.insert(id, request.clone());
+        self.handle_request(now, id, request);
+    }
+
+    /// Takes the replies that are not final, or not meant for the driver.
+    pub(super) fn intercept(&mut self, output: Output) -> Option<Output> {
+        let Output::Reply { id, result, .. } = output else { return Some(output) };
+        if let Some((change, with_quorum)) = self.minority.replay.take_if(|_| id == REPLAY) {
+            match result {
+                Ok(()) if with_quorum => self.forget_tentative(&change),
+                Ok(()) | Err(Code::Enxio | Code::NoQuorum | Code::Ecomm) => {}
+                Err(_) => self.supersede(change),
+            }
+            return None;
+        }
+        if self.minority.sent.remove(&id) && result.is_ok() {
+            // Its effect came with a copy, so there is no record of it.
+            return Some(Output::Reply { id, result: Err(Code::Ecomm), output: None });
+        }
+        let refused = self.minority.fallbacks.remove(&id).filter(|_| result == Err(Code::NoQuorum));
+        let Some(request) = refused.filter(|request| self.may_be_tentative(request)) else { return Some(output) };
+        self.minority.sent.insert(id);
+        self.submit(id, Request { client: self.config.own_clients.first().cloned(), ..request });
+        None
+    }
+
+    fn may_be_tentative(&self, request: &Request) -> bool {
+        // Pacemaker raises the epoch without quorum, too.
+        if self.is_beside_pacemaker() || self.minority.changes.len() >= self.config.max_waiting {
+            return false;
+        }
+        let mut after = (*self.cib).clone();
+        let epochs = |cib: &crate::cib::Cib| (cib.version().admin_epoch, cib.version().epoch);
+        matches!(request.operation, Operation::Modify | Operation::Delete)
+            && after.perform_guarded(request, Holder::Minority).is_ok_and(|outcome| outcome.result.is_ok())
+            && epochs(&after) == epochs(&self.cib)
+            && without_attributes(&after) == without_attributes(&self.cib)
+    }
+
+    /// The attributes before a request, if that is a tentative one of this member.
+    pub(super) fn before_tentative(&mut self, from: MemberId, number: u64) -> Option<Vec<Tentative>> {
+        let id = self.unanswered.get(&number).filter(|_| from == self.config.member)?;
+        self.minority.sent.remove(id).then(|| Tentative::all(&self.cib))
+    }
+
+    /// Records what that request has changed. It is stored with the document, before the reply.
+    pub(super) fn note_tentative(&mut self, before: Vec<Tentative>) {
+        for change in Tentative::since(before, &self.cib) {
+            match self.minority.changes.iter_mut().find(|known| known.id == change.id) {
+                Some(known) => known.value = change.value,
+                None => self.minority.changes.push(change),
+            }
+        }
+    }
+
+    /// Writes the next change again: with quorum to commit it, without only if a copy that lacks it was taken.
+    pub(super) fn replay_tentative(&mut self) {
+        let is_ready = self.phase == Phase::Synchronized && !self.parting && self.minority.replay.is_none();
+        if !is_ready || !core::mem::take(&mut self.minority.outdated) || self.is_beside_pacemaker() {
+            return;
+        }
+        for change in self.minority.changes.clone() {
+            match change.is_in(&self.cib) {
+                None => self.supersede(change),
+                Some(true) if !self.has_say() => {}
+                Some(_) => {
+                    let request = self.replay_of(&change);
+                    self.minority.replay = Some((change, self.has_say()));
+                    return self.submit(REPLAY, request);
+                }
+            }
+        }
+    }
+
+    /// A transaction that fails with `ENXIO` if a quorum changes the configuration before it arrives.
+    fn replay_of(&self, change: &Tentative) -> Request {
+        let [admin_epoch, epoch, _] = self.cib.version().fields();
+        let unchanged = format!("/cib[@admin_epoch={admin_epoch}][@epoch={epoch}]");
+        let guard = Request::new(Operation::Modify).xpath(unchanged).input(Document::new("cib"));
+        // The epoch must rise even if this copy has the change: another copy of the same epoch may lack it.
+        let bump = self.has_say().then(|| Request::new(Operation::Bump));
+        let mut transaction = Document::new("cib_transaction");
+        for request in [guard, change.request()].into_iter().chain(bump) {
+            let message = request.to_message();
+            transaction.copy(transaction.root(), &message, message.root());
+        }
+        let client = self.config.own_clients.first().filter(|_| !self.has_say()).map_or(CLIENT, String::as_str);
+        Request::new(Operation::Commit).input(transaction).from(&self.config.node_name, client)
+    }
+
+    fn supersede(&mut self, change: Tentative) {
+        self.forget_tentative(&change);
+        self.outputs.push_back(Output::Superseded(change));
+    }
+
+    fn forget_tentative(&mut self, change: &Tentative) {
+        self.minority.changes.retain(|known| known != change);
+        self.minority.outdated = true;
+        self.unsaved = true;
+    }
+}
+
+/// The sections of a document as text, without the permanent attributes of nodes.
+fn without_attributes(cib: &Document) -> Vec<String> {
+    let mut rest = cib.clone();
+    let nodes = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
+    nodes.flat_map(|node| cib.children(node)).for_each(|set| rest.remove(set));
+    rest.children(rest.root()).map(|section| rest.write_node(section, Style::Compact)).collect()
+}
