@@ -3,7 +3,7 @@
 use sorted_runs::Arrange;
 
 use super::message::{ActionOffer, DeviceOffer};
-use super::operation::{Owned, Phase, stretched};
+use super::operation::{Owned, Phase, phase_of, stretched};
 
 /// The next step of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,6 +14,16 @@ pub(super) enum Choice {
     Wait,
     /// No peer can do the present part.
     Nobody,
+}
+
+impl Phase {
+    fn part(self, offer: &DeviceOffer) -> &ActionOffer {
+        match self {
+            Phase::Requested => &offer.requested,
+            Phase::Off => &offer.off,
+            Phase::On => &offer.on,
+        }
+    }
 }
 
 impl Owned {
@@ -31,21 +41,18 @@ impl Owned {
     }
 
     fn part<'a>(&self, offer: &'a DeviceOffer) -> &'a ActionOffer {
-        match self.phase {
-            Phase::Requested => &offer.requested,
-            Phase::Off => &offer.off,
-            Phase::On => &offer.on,
-        }
+        self.phase.part(offer)
     }
 
-    /// Enough answers to begin: every device of every level is somewhere but on the target (for `on` the target counts); without topology, a verified
-    /// device is somewhere but on the target.
+    /// Enough answers to begin: every device of every level is somewhere but on the target; without topology, a
+    /// verified device is. Unfencing with a topology waits for all answers, since each may name a required device.
     pub(super) fn has_enough(&self, target: &str) -> bool {
-        let elsewhere = |peer: &str| self.request.action == "on" || !peer.eq_ignore_ascii_case(target);
+        let elsewhere = |peer: &str| !peer.eq_ignore_ascii_case(target);
         if self.has_topology() {
-            return self.levels.iter().flatten().all(|device| {
-                self.offers.iter().any(|(peer, offers)| elsewhere(peer) && offers.iter().any(|o| o.id == *device))
-            });
+            return self.request.action != "on"
+                && self.levels.iter().flatten().all(|device| {
+                    self.offers.iter().any(|(peer, offers)| elsewhere(peer) && offers.iter().any(|o| o.id == *device))
+                });
         }
         let others = self.offers.iter().filter(|(peer, _)| !peer.eq_ignore_ascii_case(target));
         others.into_iter().any(|(_, offers)| offers.iter().any(|o| o.verified))
@@ -94,10 +101,10 @@ impl Owned {
     }
 
     /// What must run on the target besides the level's devices for it to be unfenced.
-    pub(super) fn required_devices(&self) -> Vec<String> {
+    pub(super) fn required_devices(&self, level: &[String]) -> Vec<String> {
         let mut found: Vec<String> = Vec::new();
         for offer in self.offers.iter().flat_map(|(_, offers)| offers).filter(|o| o.requested.required) {
-            if !self.devices.contains(&offer.id) && !found.contains(&offer.id) {
+            if !level.contains(&offer.id) && !found.contains(&offer.id) {
                 found.push(offer.id.clone());
             }
         }
@@ -106,28 +113,34 @@ impl Owned {
     }
 
     /// A device's own timeout or the request's, with its delay where delays count.
-    fn device_limit_s(&self, offer: &DeviceOffer) -> u64 {
-        let part = self.part(offer);
+    fn device_limit_s(&self, part: &ActionOffer) -> u64 {
         let limit = part.timeout_ms.map_or(self.request.timeout_s, |ms| ms / 1000);
         let delay = if part.delay_max_ms > 0 { part.delay_max_ms } else { part.delay_base_ms };
         let counts = self.request.delay_s.is_some();
         limit.saturating_add(if counts { delay / 1000 } else { 0 })
     }
 
+    /// The devices of a level with the action that they get there, and those that unfencing requires after them.
+    fn level_limit_s(&self, level: &Vec<String>) -> u64 {
+        let phase = phase_of(&self.request.action, Some(level));
+        let part = |device: &String| {
+            let offers = self.offers.iter().flat_map(|(_, offers)| offers).filter(|offer| offer.id == *device);
+            offers.map(|offer| phase.part(offer)).find(|part| !part.disallowed)
+        };
+        let required = self.required_devices(level);
+        let parts = level.iter().chain(&required).filter_map(part);
+        parts.map(|part| self.device_limit_s(part)).fold(0, u64::saturating_add)
+    }
+
     /// The whole operation: every device of every level once, or all devices of the peer that is asked.
     pub(super) fn total_s(&self) -> u64 {
         let sum: u64 = if self.has_topology() {
-            let offer = |device: &String| {
-                let usable = |(peer, offers): &&(String, Vec<DeviceOffer>)| {
-                    offers.iter().any(|o| o.id == *device && !self.part(o).disallowed && !peer.is_empty())
-                };
-                let (_, offers) = self.offers.iter().find(usable)?;
-                offers.iter().find(|o| o.id == *device)
-            };
-            self.levels.iter().flatten().filter_map(offer).map(|o| self.device_limit_s(o)).fold(0, u64::saturating_add)
+            self.levels.iter().map(|level| self.level_limit_s(level)).fold(0, u64::saturating_add)
         } else {
             let asked = self.asked.as_ref().map(|(peer, _)| peer.as_str());
-            self.peer_devices(asked.unwrap_or_default()).map(|o| self.device_limit_s(o)).fold(0, u64::saturating_add)
+            self.peer_devices(asked.unwrap_or_default())
+                .map(|o| self.device_limit_s(self.part(o)))
+                .fold(0, u64::saturating_add)
         };
         let sum = if sum == 0 { self.request.timeout_s } else { sum };
         stretched(sum.saturating_add(self.request.delay_s.unwrap_or(0)))
@@ -138,7 +151,7 @@ impl Owned {
         let sum: u64 = self
             .peer_devices(peer)
             .filter(|offer| device.is_none_or(|d| d == offer.id))
-            .map(|offer| self.device_limit_s(offer))
+            .map(|offer| self.device_limit_s(self.part(offer)))
             .fold(0, u64::saturating_add);
         let sum = if sum == 0 { self.request.timeout_s } else { sum };
         stretched(self.delay_s.unwrap_or(0)).saturating_add(stretched(sum))

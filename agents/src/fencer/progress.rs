@@ -103,7 +103,7 @@ impl Fencer {
             }
             Phase::Requested if owned.request.action == "on" && !owned.extended => {
                 owned.extended = true;
-                let required = owned.required_devices();
+                let required = owned.required_devices(&owned.devices);
                 owned.devices.extend(required);
                 if owned.cursor < owned.devices.len() {
                     return true;

@@ -242,3 +242,27 @@ fn f8_levels_by_pattern_and_by_attribute() {
         assert_eq!(c.ran(), [expected], "{target:?}");
     }
 }
+
+#[test]
+fn unfencing_has_time_for_required_devices_outside_of_the_topology() {
+    let mut c = Cluster::new(&["n1", "n2", "n3"]);
+    c.device("n1", "power", "fence_dummy", Agent::Pass, &[]);
+    c.device("n3", "disks", "fence_auto", Agent::Pass, &[("pcmk_on_timeout", "60")]);
+    c.device("n2", "disks", "fence_auto", Agent::Pass, &[("pcmk_on_timeout", "60")]);
+    c.levels(&[&["power"]]);
+    assert!(c.fence("on", 10));
+    assert_eq!(c.ran(), ["power on", "disks on"]);
+    assert_eq!(c.totals, [Duration::from_secs(84)]);
+}
+
+#[test]
+fn each_level_has_the_timeouts_of_its_own_action() {
+    let mut c = Cluster::new(&["n1", "n2"]);
+    c.device("n1", "board", "fence_dummy", Agent::Fail, &[]);
+    for plug in ["a", "b"] {
+        c.device("n1", plug, "fence_dummy", Agent::Pass, &[("pcmk_off_timeout", "45")]);
+    }
+    c.levels(&[&["board"], &["a", "b"]]);
+    assert!(c.fence("reboot", 10));
+    assert_eq!(c.totals, [Duration::from_secs(120)]);
+}
