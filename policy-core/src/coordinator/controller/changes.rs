@@ -223,13 +223,15 @@ impl Controller {
         for change in changes {
             let path = change.path.as_str();
             let object = change.object.map_or("", |n| patch.name(n));
-            if change.kind == ChangeKind::Move && !path.contains("/cib/configuration/resources") {
+            if change.kind == ChangeKind::Move && !path.contains("/cib/configuration") {
                 continue;
             }
-            let expected_down = || {
-                node_state_of(path)
-                    .is_some_and(|id| change.kind == ChangeKind::Delete && self.transition.takes_down(id).is_some())
-            };
+            let is_deleted = change.kind == ChangeKind::Delete && !path.contains("/lrm_rsc_op[");
+            if let Some(node) = node_state_of(path).filter(|id| is_deleted && self.transition.takes_down(id).is_some())
+            {
+                self.note_deletion_of_downed(now, node, path);
+                continue;
+            }
             if path.contains("/cib/configuration") {
                 return self.abort(now, Abort::restart("Configuration change"));
             }
@@ -237,36 +239,41 @@ impl Controller {
                 return self.abort(now, Abort::restart("Ticket attribute change"));
             }
             if path.contains("/transient_attributes[") || object == "transient_attributes" {
-                if !expected_down() {
-                    // An agent may write one each time it is notified. Then the plan is carried out to its end before the next one is made.
-                    let waits = self.repetitions.never_ends() && !changes.iter().any(|c| is_urgent(c, patch));
-                    let priority = if waits { 0 } else { INFINITY };
-                    self.abort(now, Abort::new(priority, Completion::Restart, "Transient attribute change"));
-                }
-                return;
+                // An agent may write one each time it is notified. Then the plan is carried out to its end first.
+                let waits = self.repetitions.never_ends() && !changes.iter().any(|c| is_urgent(c, patch));
+                let priority = if waits { 0 } else { INFINITY };
+                return self.abort(now, Abort::new(priority, Completion::Restart, "Transient attribute change"));
             }
             if change.kind == ChangeKind::Delete {
-                let down = expected_down();
-                self.note_deletion(now, path, down);
+                self.note_deletion(now, path);
             } else if let Some(element) = change.object {
                 self.note_object(now, patch, element, path);
             }
         }
     }
 
-    fn note_deletion(&mut self, now: Duration, path: &str, expected_down: bool) {
+    /// A part of the state of a node that the last transition takes down was deleted. That transition goes on, but a
+    /// new one must follow a clean-up, and the end of a remote node's attribute `shutdown`.
+    fn note_deletion_of_downed(&mut self, now: Duration, node: &str, path: &str) {
+        let is_cleanup = path.contains("/lrm_resource[") || path.contains("/nvpair[");
+        if is_cleanup || (path.contains("/transient_attributes[") && self.remotes.contains_key(node)) {
+            self.abort(now, Abort::new(0, Completion::Restart, "Node state removal"));
+        }
+    }
+
+    fn note_deletion(&mut self, now: Duration, path: &str) {
         if path.contains("/lrm_rsc_op[") {
             let node = node_state_of(path).map(str::to_owned);
             let key = last_id(path).unwrap_or("").to_owned();
             if !self.confirm_cancel(&key, node.as_deref()) {
                 self.abort(now, Abort::restart("Resource operation removal"));
             }
-        } else if path.contains("/lrm[") && !expected_down {
+        } else if path.contains("/lrm[") {
             // The history of a remote node is deleted whenever it is connected.
             let comes = node_state_of(path).is_some_and(|node| self.transition.is_connecting(node));
             let abort = if comes { Abort::for_remote } else { Abort::restart };
             self.abort(now, abort("Resource state removal"));
-        } else if path.contains("/node_state[") && !path.contains("/lrm[") && !expected_down {
+        } else if path.contains("/node_state[") {
             self.abort(now, Abort::restart("Node state removal"));
         }
     }

@@ -219,6 +219,10 @@ impl Controller {
                     peer.set_phase(JoinPhase::None);
                 }
                 self.join_check();
+                if self.transition.is_complete() && self.fencing.failures.contains_key(&name) {
+                    // Fencing was given up while the node was there, so this loss was not planned.
+                    self.abort(now, Abort::restart("Node failure"));
+                }
             }
             Some((action, task)) if task == "do_shutdown" && !appeared => {
                 if let Some(peer) = self.peers.get_mut(id) {

@@ -422,6 +422,10 @@ impl Controller {
         };
         let call_id = if remembered.last_call == 0 { WITHOUT_HISTORY } else { remembered.last_call + 1 };
         let agent = remembered.agent.clone();
+        if call_id == i64::from(lrm.next_call) {
+            // A stop with the same call id would not count as later than the failure, and be repeated.
+            lrm.next_call += 1;
+        }
         let operation = Operation {
             call: 0,
             remote: remote.map(str::to_owned),

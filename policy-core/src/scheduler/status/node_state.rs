@@ -162,7 +162,9 @@ fn with_fencing(m: &mut Model, node: NodeIx, peer: &Peer<'_>) -> bool {
         return member;
     }
     if peer.terminate {
-        if !member && peer.online <= 0 && peer.join == Some("down") {
+        // A node that was fenced is expected to be down. Any other may only be cut off.
+        let is_unfenced = m.strict.enabled && m[node].is(NodeFlags::EXPECTED_UP);
+        if !member && peer.online <= 0 && peer.join == Some("down") && !is_unfenced {
             return false;
         }
         mark_for_fencing(m, node, "fencing was requested", false);

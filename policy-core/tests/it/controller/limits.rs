@@ -268,7 +268,7 @@ fn a_simulated_failure_is_an_outside_event_and_clean_up_forgets_it() {
     let key = cluster.value(entry, "transition-key").unwrap();
     assert!(key.ends_with(":-1:0:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"), "{key}");
     assert_eq!(cluster.value(entry, "exit-reason").as_deref(), Some("Simulated failure"));
-    assert!(cluster.executed.iter().any(|(_, r, task)| r == "d" && task == "stop"));
+    assert_eq!(cluster.executed.iter().filter(|(_, r, task)| r == "d" && task == "stop").count(), 1);
     let deletion = Deletion { resource: Some("d".into()), ..Deletion::default() };
     cluster.with(host, |c, now| c.handle_message(now, host, Receiver::Node(host), Message::DeleteHistory(deletion)));
     cluster.pass(10);
