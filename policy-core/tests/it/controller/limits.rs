@@ -502,3 +502,18 @@ fn probes_that_find_no_agent_cause_one_new_plan_for_all() {
     assert_eq!(aborts, [aborts[0]; 20], "all in one transition");
     assert!(cluster.executed.iter().all(|(.., task)| task != "start"), "{:?}", cluster.executed);
 }
+
+/// [CT-5.12], [ST-5.5]
+#[test]
+fn a_lost_node_with_the_attribute_terminate_does_not_count_as_fenced() {
+    let options = [("fencing-max-attempts", "2"), ("strict-planning", "true")];
+    let mut cluster = Cluster::configured(&options, &format!("{DUMMY}{DEVICE}"), "").up(3);
+    cluster.fencing_fails = 2;
+    let set = "<instance_attributes id='s'><nvpair id='t' name='terminate' value='true'/></instance_attributes>";
+    cluster.change(CibWrite::Merge { xml: format!("<nodes><node id='3'>{set}</node></nodes>") });
+    cluster.pass(60);
+    assert_eq!((cluster.fencing_fails, cluster.fenced.len()), (0, 0));
+    cluster.kill(3);
+    cluster.pass(30);
+    assert_eq!(cluster.fenced, ["n3"]);
+}
