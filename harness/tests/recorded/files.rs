@@ -59,7 +59,7 @@ fn step(text: &str) -> Step {
 pub(crate) fn differences() -> BTreeMap<u64, Differences> {
     let mut listed: BTreeMap<u64, Differences> = BTreeMap::new();
     for entry in read("differences.txt").split("\n\n").filter(|entry| !entry.starts_with('#')) {
-        let kinds = ["fault: ", "race: ", "deliberate: ", "open: "];
+        let kinds = ["fault: ", "race: ", "lab: ", "deliberate: ", "open: "];
         assert!(kinds.iter().any(|kind| entry.starts_with(kind)), "an entry begins with one of {kinds:?}: {entry}");
         let (_, places) = entry.split_once("\n  ").unwrap_or_else(|| panic!("an entry names no step: {entry}"));
         for place in places.split_whitespace() {
