@@ -1,4 +1,4 @@
-//! Any text as meta-data, because agents can print anything.
+//! Any text as meta-data and as output for the log, because agents can print anything.
 #![no_main]
 
 use agents::standard::document::Element;
@@ -28,4 +28,6 @@ fuzz_target!(|data: &[u8]| {
     let script = format!("### BEGIN INIT INFO\n{text}");
     let _ = Metadata::parse(&lsb_metadata("s", &script));
     let _ = exit_reason(&text);
+    let lines = agents::process::kept_lines(&[data, b"hunter22", data, b" password=", data].concat(), "hunter22");
+    assert!(lines.len() < 20 && !lines.iter().any(|line| line.contains("hunter22")));
 });

@@ -45,6 +45,8 @@ pub use meta::MetadataError;
 pub use places::{Found, Places};
 #[doc(hidden)]
 pub use redact::SECRET_NAMES;
+#[doc(hidden)]
+pub use tail::kept_lines;
 
 use crate::executor::KillScope;
 #[cfg(feature = "systemd")]

@@ -71,6 +71,16 @@ impl Tail {
     }
 }
 
+/// The lines that are kept of an output, without a secret: for the fuzzer.
+#[doc(hidden)]
+pub fn kept_lines(output: &[u8], secret: &str) -> Vec<String> {
+    let (mut tail, mut redactor) = (Tail::default(), Redactor::default());
+    redactor.add(secret);
+    redactor.add_from(&String::from_utf8_lossy(output));
+    tail.push(output);
+    tail.lines(&redactor)
+}
+
 /// Removes the time with which `ocf_log` begins a line [RA-2.3]: logs have their own.
 fn without_time(line: &[u8]) -> &[u8] {
     match line {
