@@ -71,6 +71,12 @@ impl Services {
     }
 }
 
+/// The remote host in whose status a path is. Its id is its name, while `on_node` names the member that connects to it.
+fn remote_host(path: &str) -> Option<&str> {
+    let (id, _) = path.split_once("node_state[@id='")?.1.split_once('\'')?;
+    id.parse::<u32>().is_err().then_some(id)
+}
+
 /// Operations that ended, as the status section shows them; probes and successful monitors are left out.
 fn operations(patch: &Patch, told_here: impl Fn(&str) -> bool) -> Vec<Event> {
     let doc = patch.document();
@@ -91,7 +97,8 @@ fn operations(patch: &Patch, told_here: impl Fn(&str) -> bool) -> Vec<Event> {
             let number = |name: &str| text(name).parse::<i32>().unwrap_or(0);
             // `ACTION:TRANSITION:EXPECTED:COORDINATOR`
             let expected = text("transition-key").split(':').nth(2).and_then(|rc| rc.parse().ok()).unwrap_or(0);
-            let (task, place, failed) = (text("operation"), text("on_node"), number("rc-code") != expected);
+            let (task, place, failed) =
+                (text("operation"), remote_host(change.path).unwrap_or(text("on_node")), number("rc-code") != expected);
             let is_over = number("op-status") >= 0 && number("rc-code") != 193;
             if !is_over || place.is_empty() || told_here(place) || (task == "monitor" && !failed) {
                 continue;
@@ -246,5 +253,6 @@ mod tests {
         assert_eq!(told("", &ill, "n1"), ["Result of monitor operation for web on n2: Not running (gone)"]);
         assert_eq!(told(&well, &ill, "n1").len(), 1);
         assert!(told("", &ill, "n2").is_empty() && told("", &well, "n1").is_empty());
+        assert_eq!(remote_host("/cib/status/node_state[@id='far']/lrm[@id='far']"), Some("far"));
     }
 }

@@ -26,6 +26,8 @@ pub struct Recoveries {
     well: bool,
     /// Whether anything was started since the fault.
     started: bool,
+    /// Whether fencing has failed in this transition, which still counts that action as completed.
+    unfenced: bool,
     /// Resources that have failed and were not started since.
     failed: SortedMap<String, Failure>,
 }
@@ -50,7 +52,11 @@ impl Recoveries {
             (self.ill, self.well, self.started) = (entry.resource.clone(), false, false);
         }
         self.follow(entry, failed);
+        self.unfenced |= entry.kind == Kind::Fencing && entry.severity == Severity::Error && self.open.is_some();
         let end = entry.transition.as_ref().filter(|transition| transition.step == Step::End)?;
+        if std::mem::take(&mut self.unfenced) {
+            return None;
+        }
         // If actions were skipped or could not be done, another decision follows.
         let [completed, 0, 0] = end.tally? else { return None };
         // Nodes that stop their resources for want of quorum recover nothing.
@@ -165,5 +171,15 @@ mod tests {
         };
         assert_eq!(after(Severity::Error), (vec![], 1));
         assert_eq!(after(Severity::Notice), (vec![(1, 4)], 0));
+    }
+
+    #[test]
+    fn fencing_that_fails_is_no_recovery() {
+        let entry = |fields| Entry::read(&format!(r#"{{"time":1,"node":"n1",{fields}}}"#)).unwrap();
+        let (lost, failed) = (r#""kind":"node","operation":"lost""#, r#""kind":"fencing","severity":"error""#);
+        let end = r#""transition":{"step":"end","tally":[1,0,0]}"#;
+        let mut recoveries = Recoveries::default();
+        let found = [lost, failed, end, end].map(|fields| recoveries.take(&entry(fields)).is_some());
+        assert_eq!(found, [false, false, false, true]);
     }
 }

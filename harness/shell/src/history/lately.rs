@@ -10,7 +10,7 @@ use policy_core::display::report::printable;
 use sorted_runs::SortedSet;
 use std::time::{Duration, Instant};
 
-/// These sentences are an addition, for which a tool does not wait long.
+/// These sentences are an addition, for which `crm status` does not wait long.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// The most sentences.
 const MOST: usize = 5;
@@ -46,13 +46,15 @@ pub(crate) fn of_resource(live: &Live, cib: &Document, id: &str) -> String {
 fn section(live: &Live, with_output: bool, wanted: impl Fn(&Story<'_>) -> bool) -> String {
     let Ok(report) = live.status() else { return String::new() };
     let question = RecordQuestion::new("events").between(Some(jiff::Timestamp::now().as_millisecond() - DAY), None);
+    // `why` is often asked while a machine is overloaded.
+    let patience = if with_output { nodes::PATIENCE } else { PATIENCE };
     let part = |node: String| {
-        let entries = nodes::entries(live, &node, question.clone(), PATIENCE).unwrap_or_default();
+        let entries = nodes::entries(live, &node, question.clone(), patience).unwrap_or_default();
         Part { node, entries, inputs: Vec::new() }
     };
     let asked: SortedSet<String> = report.dc.into_iter().chain([report.name]).collect();
     let mut history = History { parts: asked.into_iter().map(part).collect(), ..History::default() };
-    let more = transcripts(live, &report.online, &history, &last_stories(&history, &wanted));
+    let more = transcripts(live, &report.online, &history, &last_stories(&history, &wanted), patience);
     history.parts.push(Part { entries: more, ..Part::default() });
     let line = |story: &Story<'_>| {
         let output = quoted(story.transcript.filter(|_| with_output).into_iter().flat_map(|it| it.details()));
@@ -70,7 +72,7 @@ fn last_stories<'h>(history: &'h History, wanted: impl Fn(&Story<'_>) -> bool) -
 }
 
 /// Fetches the transcripts that these stories lack from the members that ran the agents.
-fn transcripts(live: &Live, members: &[String], known: &History, told: &[Story<'_>]) -> Vec<Entry> {
+fn transcripts(live: &Live, members: &[String], known: &History, told: &[Story<'_>], patience: Duration) -> Vec<Entry> {
     let lacking = || told.iter().filter(|story| story.entry.is_fault() && story.transcript.is_none());
     let Some(first) = lacking().next() else { return Vec::new() };
     let question = RecordQuestion::new("events").between(Some(first.entry.time - TOGETHER), None);
@@ -79,6 +81,6 @@ fn transcripts(live: &Live, members: &[String], known: &History, told: &[Story<'
     let asked = members.iter().filter(|&node| hosts().any(|host| host == node || !members.contains(host)));
     let asked = asked.filter(|&node| known.parts.iter().all(|part| part.node != *node));
     let began = Instant::now();
-    let entries = |node: &String| nodes::entries(live, node, question.clone(), PATIENCE).unwrap_or_default();
-    asked.take_while(|_| began.elapsed() < PATIENCE).flat_map(entries).filter(Entry::is_failed_run).collect()
+    let entries = |node: &String| nodes::entries(live, node, question.clone(), patience).unwrap_or_default();
+    asked.take_while(|_| began.elapsed() < patience).flat_map(entries).filter(Entry::is_failed_run).collect()
 }
