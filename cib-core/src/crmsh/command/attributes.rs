@@ -119,6 +119,8 @@ pub(super) fn target_role(
     if !copy.is_promotable(resource) {
         return outcome.error(format!("{id} is not a promotable resource"));
     }
-    let role = if circumstances.preferences.new_role_names { new } else { old };
+    // Schema 4.0 has dropped the old names.
+    let is_new_schema = cib.attr(cib.root(), "validate-with").is_some_and(|name| name.starts_with("pacemaker-4."));
+    let role = if is_new_schema || circumstances.preferences.new_role_names { new } else { old };
     change(cib, "meta_attributes", &Request { of: id, name: "target-role", change: Change::Set(role) })
 }

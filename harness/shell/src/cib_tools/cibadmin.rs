@@ -420,7 +420,11 @@ fn unavailable(mut report: Report, error: &Unavailable) -> Finished {
 }
 
 /// Ends after a failure. A query that was aborted must not look like one without matches.
-fn failed(report: Report, code: Code, request: &Request, cib: impl FnOnce() -> Option<Document>) -> Finished {
+fn failed(mut report: Report, code: Code, request: &Request, cib: impl FnOnce() -> Option<Document>) -> Finished {
+    if code == Code::SchemaUnchanged {
+        report.document("", &format!("Upgrade unnecessary: {}\n", code.text()));
+        return report.finish(0);
+    }
     let xpath = request.section.as_deref().filter(|_| code == Code::Enxio && request.options.has(CallOptions::XPATH));
     if let Some(xpath) = xpath.and_then(|text| XPath::parse(text).ok())
         && let Some(doc) = cib()

@@ -20,7 +20,7 @@ use std::time::Duration;
 const NO_CLUSTER: u8 = 102;
 /// The action failed.
 const FAILED: u8 = 1;
-/// There is no such device, agent or node.
+/// There is no such device or agent.
 pub(super) const NO_DEVICE: u8 = 105;
 /// It took too long.
 pub(super) const TOO_LATE: u8 = 124;
@@ -245,7 +245,7 @@ fn carry_out(args: &Arguments, output: &mut Output) -> Result<(), Failure> {
             let index = number(args, "index")?.and_then(|index| u32::try_from(index).ok());
             ask(FencingQuestion::DeregisterLevel { target: value, index })?;
         }
-        "confirm" => return confirm(&live, value),
+        "confirm" => return confirm(&live, value, output),
         action => return fence(&live, args, action, &value, timeout_s),
     }
     Ok(())
@@ -261,15 +261,15 @@ fn deregister(live: &Live, device: &str) -> Result<(), Failure> {
     }
 }
 
-/// Confirms that a node is down. A mistyped name is refused, because the cluster would go on waiting.
-fn confirm(live: &Live, target: String) -> Result<(), Failure> {
+/// Confirms that a node is down. Warns of a name that may be mistyped; it may also be of a node that never joined.
+fn confirm(live: &Live, target: String, output: &mut Output) -> Result<(), Failure> {
     let is_unknown = |cib: Document| {
         let is_name = |text: Option<&str>| text.is_some_and(|text| text.eq_ignore_ascii_case(&target));
         let is_meant = |node| cib.attr(node, "uname").is_some_and(|name| is_name(Some(name)) || is_name(cib.id(node)));
         node_name(&cib, &target).is_none() && !cib.descendants(cib.root()).any(is_meant)
     };
-    if live.read().is_ok_and(is_unknown) && history(live, Some(&target))?.is_empty() {
-        return Err(Failure { code: NO_DEVICE, text: format!("no node is called '{target}'") });
+    if live.read().is_ok_and(is_unknown) {
+        output.note(&format!("warning: the CIB has no node '{target}': check the name"));
     }
     match live.ask(Request::ConfirmDown { target })? {
         Answer::Fenced { ok: false, reason } => {

@@ -82,9 +82,6 @@ pub(super) fn clean_up(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fai
         call.output.info(&format!("Dry run: skipping clean-up of {place} due to CIB_file"));
         return Ok(());
     };
-    let node = subject.node.map(|node| m.node_name(node).to_owned());
-    let request = Request::ClearFailures { resource: None, operation: only.clone(), node };
-    live.order(request).map_err(|error| lost(&format!("Unable to clean up all failures on {place}"), &error))?;
     let nodes: Vec<NodeIx> = subject.node.map_or_else(|| m.nodes_in_order().collect(), |node| vec![node]);
     let mut replies = 0;
     for node in nodes {
@@ -96,6 +93,10 @@ pub(super) fn clean_up(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fai
             replies += 1;
         }
     }
+    // After the histories, or a resource would start before it is probed.
+    let node = subject.node.map(|node| m.node_name(node).to_owned());
+    let request = Request::ClearFailures { resource: None, operation: only, node };
+    live.order(request).map_err(|error| lost(&format!("Unable to clean up all failures on {place}"), &error))?;
     call.output.info(&format!("Cleaned up all resources on {place}"));
     call.tell_replies(replies);
     Ok(())
@@ -153,13 +154,13 @@ fn request_for(m: &Model, r: ResourceIx, node: NodeIx, refresh: bool, only: &Onl
     }
 }
 
-/// Cleans up a resource with all resources in it and around it [TR-8.2]. Reports errors and continues.
+/// Cleans up a resource with all resources in it and around it [TR-8.2].
 fn of_resource(call: &mut Call<'_>, subject: &Subject, refresh: bool) -> Result<(), Failure> {
     let (m, found) = (subject.model(), subject.resource()?);
     let whole = if call.force() { found } else { m.top(found) };
     let live = call.cluster()?;
     let only = if refresh { None } else { call.only() };
-    let (mut replies, mut well, mut refused) = (0, true, false);
+    let (mut requests, mut lines, mut well) = (Vec::new(), Vec::new(), true);
     // The instances of an anonymous clone share their history on a node.
     let mut done = SortedSet::new();
     for r in m.leaves(whole) {
@@ -172,29 +173,29 @@ fn of_resource(call: &mut Call<'_>, subject: &Subject, refresh: bool) -> Result<
                 well = false;
                 continue;
             }
-            let Some(live) = &live else {
+            if live.is_none() {
                 call.output.complain(&format!("Dry run: skipping clean-up of {id} on {place} due to CIB_file"));
                 continue;
-            };
-            if done.insert((history_name(m, r), place)) {
-                let request = request_for(m, r, node, refresh, &only);
-                let has_reply = matches!(request, Request::CleanUp { .. });
-                if let Err(error) = live.order(request) {
-                    call.output.complain(&format!("Unable to clean up {id} failures on {place}: {error}"));
-                    refused = true;
-                    continue;
-                }
-                replies += usize::from(has_reply);
             }
-            call.output.info(&format!("Cleaned up {id} on {place}"));
+            if done.insert((history_name(m, r), place)) {
+                requests.push(request_for(m, r, node, refresh, &only));
+            }
+            lines.push(format!("Cleaned up {id} on {place}"));
         }
     }
+    let replies = requests.iter().filter(|request| matches!(request, Request::CleanUp { .. })).count();
+    if let Some(live) = live {
+        // A group's last member first: a plan made in between would restart the members after a forgotten one.
+        let sent = requests.into_iter().rev().try_for_each(|request| live.order(request));
+        sent.map_err(|error| lost(&format!("Unable to clean up {}", m.id(whole)), &error))?;
+    }
+    lines.iter().for_each(|line| call.output.info(line));
     // Explains why a resource stays stopped, if it does.
-    if well && !refused && !call.output.is_quiet() && !call.output.is_xml() {
+    if well && !call.output.is_quiet() && !call.output.is_xml() {
         places::tell(call, m, whole, None, None);
     }
     call.tell_replies(replies);
-    if refused { Err(Failure::silent(1)) } else { Ok(()) }
+    Ok(())
 }
 
 pub(super) fn fail(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure> {
