@@ -176,7 +176,8 @@ fn remove(live: &Live, name: &str, online: &[String], force: bool) -> Result<(),
     if entries.is_empty() {
         eprintln!("crm_node: no node is called '{name}', so there is nothing to remove");
     }
-    for &entry in entries.iter().rev() {
+    // The configuration first: a node that is configured and has no state gets fenced.
+    for entry in entries {
         let section = if cib.name(entry) == "node" { "nodes" } else { "status" };
         let mut input = Document::new(cib.name(entry));
         let root = input.root();
