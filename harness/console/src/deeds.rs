@@ -95,7 +95,7 @@ fn write(live: &Live, before: &Document, after: &Document) -> Result<(), NotMade
 
 fn finish(live: &Live, before: &Document, after: &Document, orders: Vec<Request>) -> Result<Instant, NotMade> {
     write(live, before, after)?;
-    orders.into_iter().try_for_each(|order| live.order(order)).map_err(|error| NotMade::Refused(error.to_string()))?;
+    live.order_all(orders).map_err(|error| NotMade::Refused(error.to_string()))?;
     Ok(Instant::now())
 }
 

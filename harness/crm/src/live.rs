@@ -58,7 +58,7 @@ pub(super) fn cleanup(session: &mut Session, arguments: &[String]) -> bool {
         Ok(orders) => orders,
         Err(error) => return session.fail(&error.to_string()),
     };
-    if let Err(error) = orders.into_iter().try_for_each(|request| live.order(request)) {
+    if let Err(error) = live.order_all(orders) {
         return session.fail(&error.to_string());
     }
     let done = !session.options.is_true("core.wait") || wait(session);

@@ -4,7 +4,7 @@ use super::RequestError;
 use cib_core::xml::{Document, XmlNode};
 use policy_core::scheduler::model::{Model, base_name};
 use policy_core::{Options, prepare};
-use sorted_runs::{Arrange, SortedMap, SortedSet};
+use sorted_runs::SortedSet;
 
 /// The orders of a clean-up or a refresh.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,22 +47,12 @@ impl Cleanup {
                 }
             }
         }
-        last_members_first(cib, &mut histories);
         let failures = match names {
             Some(_) => counted.into_iter().map(|name| (Some(name), on())).collect(),
             None => vec![(None, None)],
         };
         Ok(Cleanup { failures, histories })
     }
-}
-
-/// Sorts against the order of groups: a plan made between two requests would restart the members after a forgotten one.
-fn last_members_first(cib: &Document, histories: &mut [(Option<String>, Option<String>)]) {
-    let primitives = cib.descendants(cib.root()).filter(|&element| cib.name(element) == "primitive");
-    let positions: SortedMap<&str, usize> = primitives.filter_map(|element| cib.id(element)).zip(0..).collect();
-    histories.arrange_by_key(|(id, _)| {
-        std::cmp::Reverse(id.as_deref().and_then(|id| positions.get(base_name(id)).copied()))
-    });
 }
 
 /// The name of a node as the CIB spells it. The nodes of bundles are only in the status.

@@ -42,6 +42,11 @@ pub enum Question {
         /// What to read.
         question: RecordQuestion,
     },
+    /// Forget several histories at once, so that no plan is made from a part of them. At most [`Question::HISTORIES`].
+    CleanUp {
+        /// Resource and node of each, as in [`crate::cluster::Request::CleanUp`].
+        histories: Vec<(Option<String>, Option<String>)>,
+    },
     /// Set or remove a private node attribute, which is not written to the CIB. It needs the same rights as other attributes.
     SetPrivateAttribute {
         /// The node; the asked one if absent.
@@ -90,6 +95,11 @@ pub enum Reply {
         /// Why.
         reason: String,
     },
+}
+
+impl Question {
+    /// The most histories in a [`Question::CleanUp`].
+    pub const HISTORIES: usize = 256;
 }
 
 /// The program that runs as a node, a ring member or a remote host.

@@ -60,6 +60,13 @@ impl Answers {
                 };
                 return drop(asked.reply.send(said));
             }
+            Question::CleanUp { .. } if parts.as_ref().is_some_and(|parts| parts.ring.is_busy()) => {
+                let reason = "the node is busy: try again".to_owned();
+                return drop(asked.reply.send(control::Reply::Refused { reason }));
+            }
+            Question::CleanUp { histories } => {
+                return drop(asked.reply.send(clean_up(node, now, &asked.asker, histories)));
+            }
             Question::SetPrivateAttribute { node: of, name, value } => {
                 let update = Update::new(&name, value.as_deref(), of.as_deref().unwrap_or(node.name()));
                 let said = match node.set_private_attribute(now, asked.asker, update) {
@@ -193,6 +200,22 @@ impl Answers {
             // The tool may have gone.
             let _ = tool.send(control::Reply::Answer(control::Answer::Cluster(later(reply))));
         }
+    }
+}
+
+fn clean_up(
+    services: &mut Services,
+    now: Duration,
+    asker: &Asker,
+    histories: Vec<(Option<String>, Option<String>)>,
+) -> control::Reply {
+    if histories.len() > Question::HISTORIES {
+        return control::Reply::Refused { reason: format!("more than {} histories", Question::HISTORIES) };
+    }
+    let forget = |(resource, node)| services.request_by(now, asker.clone(), Ask::CleanUp { resource, node });
+    match histories.into_iter().try_for_each(forget) {
+        Ok(()) => control::Reply::Accepted,
+        Err(error) => control::Reply::Refused { reason: error.to_string() },
     }
 }
 

@@ -12,6 +12,5 @@ pub fn cleanup_orders(cib: &Document, refresh: bool, arguments: &[&str]) -> Resu
     let Cleanup { failures, histories, .. } = Cleanup::of(cib, refresh, arguments)?;
     let failures =
         failures.into_iter().map(|(resource, node)| Request::ClearFailures { resource, operation: None, node });
-    // Histories first, or a resource would start before it is probed.
     Ok(histories.into_iter().map(|(resource, node)| Request::CleanUp { resource, node }).chain(failures).collect())
 }

@@ -151,6 +151,27 @@ impl Live {
         self.ask(request).map(|_| ())
     }
 
+    /// Sends several such requests. Histories are forgotten first and together: a plan made in between would start a
+    /// resource before its probe, or restart the members of a cloned group that follow a forgotten one.
+    #[doc(hidden)]
+    pub fn order_all(&self, requests: Vec<Request>) -> Result<(), Silent> {
+        let (mut histories, mut others) = (Vec::new(), Vec::new());
+        for request in requests {
+            match request {
+                Request::CleanUp { resource, node } => histories.push((resource, node)),
+                other => others.push(other),
+            }
+        }
+        let alone = |(resource, node)| self.order(Request::CleanUp { resource, node });
+        for some in histories.chunks(Question::HISTORIES) {
+            match self.inquire(Question::CleanUp { histories: some.to_vec() }) {
+                Err(Silent::Older(_)) => some.iter().cloned().try_for_each(alone)?,
+                reply => drop(reply?),
+            }
+        }
+        others.into_iter().try_for_each(|request| self.order(request))
+    }
+
     /// Its name, which costs it much less than its [status](Self::status).
     #[doc(hidden)]
     pub fn name(&self) -> Option<String> {

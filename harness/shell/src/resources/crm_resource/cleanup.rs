@@ -83,20 +83,11 @@ pub(super) fn clean_up(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fai
         return Ok(());
     };
     let nodes: Vec<NodeIx> = subject.node.map_or_else(|| m.nodes_in_order().collect(), |node| vec![node]);
-    let mut replies = 0;
-    for node in nodes {
-        for r in failed(m, node, &only) {
-            let request =
-                Request::CleanUp { resource: Some(history_name(m, r)), node: Some(m.node_name(node).to_owned()) };
-            live.order(request)
-                .map_err(|error| lost(&format!("Unable to clean up all failures on {place}"), &error))?;
-            replies += 1;
-        }
-    }
-    // After the histories, or a resource would start before it is probed.
-    let node = subject.node.map(|node| m.node_name(node).to_owned());
-    let request = Request::ClearFailures { resource: None, operation: only, node };
-    live.order(request).map_err(|error| lost(&format!("Unable to clean up all failures on {place}"), &error))?;
+    let histories = nodes.into_iter().flat_map(|node| failed(m, node, &only).into_iter().map(move |r| (r, node)));
+    let mut requests: Vec<Request> = histories.map(|(r, node)| request_for(m, r, node, true, &None)).collect();
+    let (replies, node) = (requests.len(), subject.node.map(|node| m.node_name(node).to_owned()));
+    requests.push(Request::ClearFailures { resource: None, operation: only, node });
+    live.order_all(requests).map_err(|error| lost(&format!("Unable to clean up all failures on {place}"), &error))?;
     call.output.info(&format!("Cleaned up all resources on {place}"));
     call.tell_replies(replies);
     Ok(())
@@ -185,9 +176,7 @@ fn of_resource(call: &mut Call<'_>, subject: &Subject, refresh: bool) -> Result<
     }
     let replies = requests.iter().filter(|request| matches!(request, Request::CleanUp { .. })).count();
     if let Some(live) = live {
-        // A group's last member first: a plan made in between would restart the members after a forgotten one.
-        let sent = requests.into_iter().rev().try_for_each(|request| live.order(request));
-        sent.map_err(|error| lost(&format!("Unable to clean up {}", m.id(whole)), &error))?;
+        live.order_all(requests).map_err(|error| lost(&format!("Unable to clean up {}", m.id(whole)), &error))?;
     }
     lines.iter().for_each(|line| call.output.info(line));
     // Explains why a resource stays stopped, if it does.
