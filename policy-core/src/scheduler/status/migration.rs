@@ -81,6 +81,13 @@ fn unknown_on(m: &Model, case: &Case, node: Symbol) -> bool {
     !histories(m, case, node).iter().flat_map(|&h| m[h].entries()).any(|e| m[e].rc.is_some_and(|rc| rc != 193))
 }
 
+/// Whether the history on a node only says that the resource runs there, as after a refresh.
+fn is_found_running(m: &Model, case: &Case, node: Symbol) -> bool {
+    let is_running =
+        |e: EntryIx| matches!(m[e].task, Some(Task::Monitor | Task::ReloadAgent)) && matches!(m[e].rc, Some(0 | 193));
+    !unknown_on(m, case, node) && histories(m, case, node).iter().flat_map(|&h| m[h].entries()).all(is_running)
+}
+
 /// Whether the source has not ended a migration, and only clocks could say that the target was stopped since.
 fn is_order_unknown(m: &Model, case: &Case, target: Symbol) -> bool {
     let coordinator = |e: EntryIx| m[e].magic.map(|key| key.uuid);
@@ -117,7 +124,8 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     let Some((source, target)) = ends(m, case, |m, c| m[c.entry].migrate_source) else { return };
     let source_newer = non_monitor_after(m, case, source, case.entry);
     let from = one(m, case, Task::MigrateFrom, target, Wanted { source: Some(source), ..Wanted::default() });
-    if (from.is_some() && source_newer) || is_superseded(m, case, source) {
+    let has_arrived = from.is_some() || (m.strict.enabled && is_found_running(m, case, target));
+    if (has_arrived && source_newer) || is_superseded(m, case, source) {
         return;
     }
     let rc = from.and_then(|f| m[f].rc).unwrap_or(0);
