@@ -23,6 +23,8 @@ pub(super) async fn readers_that_lag_are_told_so_and_get_the_latest_values() {
         map.delete(key).await.done().unwrap();
     }
     map.put("large", "last").await.done().unwrap();
+    // The answer to a write may arrive before the watcher has its change.
+    fleet.current().await.unwrap();
     assert_eq!(changes.next().await.unwrap().key, "deleted");
     for _ in 0..17 {
         assert!(matches!(events.next().await, Some(News::Event { .. })) && !changes.next().await.unwrap().lagged);
