@@ -120,10 +120,10 @@ pub struct File {
     /// Whether a folder around it is closed to other users. Then so is one that has to be made for it.
     pub enclosed: bool,
     /// Its access ACL; empty if it has only a mode.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) acl: Vec<AclEntry>,
     /// The folders around it, the innermost first. Release 0.3.0 sends none.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) folders: Vec<Access>,
 }
 
@@ -165,6 +165,7 @@ pub struct Finding {
     /// The file that was asked for.
     pub file: Option<File>,
     /// After [`Errand::Put`]: whether its release writes ACLs.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub writes_acls: bool,
 }
 
