@@ -10,7 +10,12 @@ use std::time::Duration;
 impl Controller {
     /// Starts the actions of a pass, and those deferred before, unless they have to wait for a connection.
     pub(super) fn start_routed(&mut self, now: Duration, fired: &[u32]) {
-        for id in self.transition.route(fired) {
+        let (remotes, peers) = (&self.remotes, &self.peers);
+        let holder = |remote: &str| {
+            let host = remotes.get(remote).filter(|remote| remote.member)?.host?;
+            peers.get(host).filter(|peer| peer.is_active()).map(|peer| peer.name.as_str())
+        };
+        for id in self.transition.route(fired, holder) {
             self.start_action(now, id);
             // A deferred action that is not awaited may have been the last one.
             self.pass_wanted |= fired.is_empty();

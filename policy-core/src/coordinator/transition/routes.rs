@@ -20,6 +20,10 @@ impl Action {
         tasks.contains(&self.element.operation.as_str()).then_some(&connection.id)
     }
 
+    fn fences(&self, node: &str) -> bool {
+        self.element.operation == "stonith" && self.element.node.as_ref().is_some_and(|place| place.name == node)
+    }
+
     /// The remote node to which a member passes it on.
     fn routed_to(&self) -> Option<&str> {
         self.element.router.as_ref().and(self.element.node.as_ref()).map(|place| place.name.as_str())
@@ -31,10 +35,17 @@ impl Transition {
     ///
     /// A connection migrates or stops when the actions that use it have ended. While it is being opened, actions on
     /// its node wait, and then go through the member that has opened it.
-    pub(in crate::coordinator) fn route(&mut self, fired: &[u32]) -> Vec<u32> {
+    ///
+    /// `holder` names the present member that has the connection to a remote node. While that member is being fenced,
+    /// the connection is not started elsewhere: the member would live to report the takeover as a failure.
+    pub(in crate::coordinator) fn route<'p>(
+        &mut self,
+        fired: &[u32],
+        holder: impl Fn(&str) -> Option<&'p str>,
+    ) -> Vec<u32> {
         let earlier = std::mem::take(&mut self.routes.deferred).into_iter().filter(|&id| self.is_in_flight(id));
         let mut due: Vec<u32> = earlier.chain(fired.iter().copied()).collect();
-        due.iter().for_each(|&id| self.route_connection(id));
+        due.iter().for_each(|&id| self.route_connection(id, &holder));
         due.iter().for_each(|&id| self.route_operation(id));
         due.retain(|&id| !self.is_deferred(id));
         due
@@ -45,7 +56,7 @@ impl Transition {
         self.routes.deferred.contains(&id)
     }
 
-    fn route_connection(&mut self, id: u32) {
+    fn route_connection<'p>(&mut self, id: u32, holder: impl Fn(&str) -> Option<&'p str>) {
         let Some(action) = self.action(id) else { return };
         let is_used = |node| self.in_flight().any(|other| other.routed_to() == Some(node));
         let is_old = |node: &&str| !self.routes.opened.contains_key(*node);
@@ -53,6 +64,9 @@ impl Transition {
             self.routes.deferred.insert(id);
         } else if let Some((node, member)) = action.on_connection(["start", "migrate_from"]).zip(action.receiver()) {
             let (node, member) = (node.to_owned(), member.to_owned());
+            if holder(&node).is_some_and(|holder| self.in_flight().any(|other| other.fences(holder))) {
+                self.routes.deferred.insert(id);
+            }
             self.routes.opened.insert(node, (id, member));
         }
     }
