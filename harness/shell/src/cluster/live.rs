@@ -251,10 +251,19 @@ impl Live {
     /// Changes the CIB from `before` to `after`. Only the differences are sent, so that changes by others in the meantime stay.
     #[doc(hidden)]
     pub fn write(&self, before: &Document, after: &Document, client: &str) -> Result<Result<(), Code>, Silent> {
-        let Some(patch) = diff_without_version(before, after, Ordered::No) else { return Ok(Ok(())) };
-        let mut request = CibRequest::new(Operation::Patch).input(patch.document().clone());
-        request.client = Some(client.to_owned());
-        let result = self.perform(&request)?.result;
+        let send = |before: &Document| {
+            let Some(patch) = diff_without_version(before, after, Ordered::No) else { return Ok(Ok(())) };
+            let mut request = CibRequest::new(Operation::Patch).input(patch.document().clone());
+            request.client = Some(client.to_owned());
+            self.perform(&request).map(|ended| ended.result)
+        };
+        let mut result = send(before)?;
+        // The first coordinator of a cluster may have created the set meanwhile, so that the patch repeats its id.
+        if result == Err(Code::SchemaValidation)
+            && let Some(before) = with_new_option_set(before, after)
+        {
+            result = send(&before)?.or(result);
+        }
         for (node, name) in settings::lapsed(before, after).into_iter().filter(|_| result.is_ok()) {
             self.update(Update::new(name, None, &node), None)?;
         }
@@ -293,6 +302,17 @@ impl Live {
         }
         Ok(())
     }
+}
+
+/// `before` with an empty set of cluster options, if only `after` has that set.
+fn with_new_option_set(before: &Document, after: &Document) -> Option<Document> {
+    const ID: &str = "cib-bootstrap-options";
+    let has_set = |cib: &Document| cib.find_id(cib.root(), ID).is_some();
+    let mut cib = (has_set(after) && !has_set(before)).then(|| before.clone())?;
+    let options = cib.path(cib.root(), &["configuration", "crm_config"])?;
+    let set = cib.append(options, "cluster_property_set");
+    cib.set_attr(set, "id", ID);
+    Some(cib)
 }
 
 pub(super) fn unexpected() -> Silent {

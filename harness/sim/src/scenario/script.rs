@@ -291,6 +291,7 @@ fn is_command(words: &Words<'_>) -> bool {
     match [2, 3, 4].map(|further| words.peek_at(further).unwrap_or_default()) {
         ["on", ..]
         | ["crm", "configure", "assist" | "erase" | "get_property" | "schema" | "show" | "upgrade" | "verify"] => true,
+        ["crm", "node", "standby"] => (5..).map_while(|further| words.peek_at(further)).last() == Some("reboot"),
         [name, ..] => name != "crm" && tools::NAMES.contains(&name),
     }
 }
