@@ -1,7 +1,7 @@
 //! Starts, stops and watches services through their *agents*: OCF agents, init scripts, systemd units, or your own in Rust.
 //!
 //! ```toml
-//! agents = { version = "0.3", features = ["process"] }
+//! agents = { path = "../metronome/agents", features = ["process"] }
 //! ```
 //!
 //! ```no_run

@@ -2,7 +2,7 @@
 //!
 //! ```toml
 //! [dependencies]
-//! harness = { version = "0.3", default-features = false, features = ["drive"] }
+//! harness = { path = "../metronome/harness", default-features = false, features = ["drive"] }
 //! tokio = { version = "1", features = ["macros", "rt"] }
 //! ```
 //!
