@@ -26,7 +26,7 @@ impl Certificate {
         let all: Vec<CertificateDer<'static>> = all.map_err(|error| wrong(chain, &error))?;
         let summaries = all.iter().filter_map(|one| Summary::of(one)).collect();
         let private = PrivateKeyDer::from_pem_file(key).map_err(|error| wrong(key, &error))?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(harness_drive::certificates::crypto_provider());
         let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let builder = builder.map_err(|error| error.to_string())?.with_no_client_auth();
         let config = builder.with_single_cert(all, private).map_err(|error| wrong(chain, &error))?.into();

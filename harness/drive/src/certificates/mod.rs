@@ -5,6 +5,7 @@ mod nss;
 
 use jiff::Timestamp;
 use rustls::RootCertStore;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::fmt::Display;
@@ -165,6 +166,12 @@ impl Credentials {
         let summaries = chain.iter().chain(&authorities).filter_map(|one| Summary::of(one)).collect();
         Ok(Credentials { roots, own: key.map(|key| (chain, key)), summaries })
     }
+}
+
+/// The cryptography of all TLS connections: that of `ring`, which has no post-quantum key exchange.
+#[allow(deprecated, reason = "rustls 0.23.48 deprecates it for that lack; its other provider compiles all of AWS-LC")]
+pub fn crypto_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }
 
 #[cfg(test)]

@@ -4,8 +4,9 @@
 //! and its hash function puts the blank back. The transcript that both sides sign is therefore what was really sent. The arbiter makes no use of the name.
 //! This needs TLS 1.3, where only hashes of the transcript are signed (RFC 8446, 4.4.3).
 
+use crate::certificates::crypto_provider;
 use rustls::crypto::hash::{Context, Hash, HashAlgorithm, Output};
-use rustls::crypto::{CipherSuiteCommon, CryptoProvider, ring};
+use rustls::crypto::{CipherSuiteCommon, CryptoProvider};
 use rustls::{SupportedCipherSuite, Tls13CipherSuite};
 use std::sync::{Arc, LazyLock};
 
@@ -39,7 +40,7 @@ pub(super) fn next_record(received: &mut Vec<u8>) -> Option<Vec<u8>> {
 
 /// The ciphers for connections whose records come from [`next_record`].
 pub(super) static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
-    let mut provider = ring::default_provider();
+    let mut provider = crypto_provider();
     for suite in &mut provider.cipher_suites {
         if let SupportedCipherSuite::Tls13(suite) = suite {
             let hash_provider = Box::leak(Box::new(AsSent(suite.common.hash_provider)));
@@ -109,7 +110,7 @@ mod tests {
             received.extend(&hello);
             let record = next_record(&mut received).unwrap();
             assert!(record.ends_with(read) && received.is_empty());
-            assert_eq!(hash(&PROVIDER, &record[HEADER..]), hash(&ring::default_provider(), &hello));
+            assert_eq!(hash(&PROVIDER, &record[HEADER..]), hash(&crypto_provider(), &hello));
         }
     }
 }

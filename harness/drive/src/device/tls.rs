@@ -11,7 +11,7 @@ use crate::certificates::{self, ARBITER_NAME, Credentials, Summary};
 use bytes::Bytes;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
-use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{
@@ -151,7 +151,7 @@ fn receive(socket: &mut impl Read) -> io::Result<Message> {
 
 fn certificates(folder: &Path) -> io::Result<(ClientConfig, Vec<Summary>)> {
     let Credentials { roots, own, summaries } = Credentials::read(folder, certificates::NODE)?;
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(crate::certificates::crypto_provider());
     let verifier = Arc::new(Verifier { roots, provider: provider.clone() });
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -274,7 +274,7 @@ mod tests {
             if !receive(&mut socket).is_ok_and(|message| message.kind == Kind::StartTls) {
                 return;
             }
-            let provider = Arc::new(ring::default_provider());
+            let provider = Arc::new(crate::certificates::crypto_provider());
             let mut roots = RootCertStore::empty();
             roots.add(CertificateDer::from_pem_slice(ROOT.as_bytes()).unwrap()).unwrap();
             let clients =
