@@ -41,13 +41,19 @@ pub mod fencer;
 mod host;
 pub mod model;
 pub mod native;
-#[cfg(feature = "process")]
+#[cfg(all(feature = "process", unix))]
 pub mod process;
 pub mod standard;
 pub mod transcript;
 
+#[cfg(all(feature = "process", not(unix)))]
+compile_error!(
+    "the feature `process` of `agents` needs Unix, and real nodes, which use it, need Linux. \
+     See \"Platforms\" in Metronome's README."
+);
+
 pub use host::Host;
-#[cfg(feature = "process")]
+#[cfg(all(feature = "process", unix))]
 #[doc(inline)]
 pub use process::{Local, Places, RunError, Watch};
 #[doc(inline)]

@@ -23,73 +23,83 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod calendar;
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod certificates;
-#[cfg(feature = "node")]
-pub mod cluster;
-#[cfg(feature = "node")]
-pub mod control;
-#[cfg(feature = "node")]
-mod counters;
-#[cfg(feature = "node")]
-pub mod desk;
-#[cfg(feature = "node")]
-pub mod device;
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod guard;
-mod interfaces;
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod invitation;
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod ipc;
-#[doc(hidden)]
-pub mod keys;
-mod lifelines;
-#[doc(hidden)]
-pub mod locked;
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod names;
-#[cfg(feature = "node")]
-pub mod node;
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod notify;
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod pacemaker;
-#[cfg(feature = "node")]
-mod ports;
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod priority;
-#[doc(hidden)]
-pub mod queues;
-#[cfg(feature = "node")]
-pub mod remote;
-pub mod ring;
-mod ring_store;
-pub mod ring_udp;
-mod sealed;
-#[doc(hidden)]
-pub mod threads;
-#[cfg(feature = "node")]
-mod traced;
-pub mod transport;
-#[doc(hidden)]
-pub mod turn;
-#[cfg(feature = "node")]
-#[doc(hidden)]
-pub mod users;
-#[cfg(feature = "node")]
-pub mod watchdog;
+cfg_if::cfg_if! {
+    if #[cfg(not(any(target_os = "linux", target_os = "android", all(target_os = "macos", not(feature = "node")))))] {
+        compile_error!(
+            "real nodes need Linux: the program `metronome`, the feature `drive` of `harness`, and `placement`. \
+             The crate `harness-fleet` needs Linux or macOS. See \"Platforms\" in Metronome's README."
+        );
+    } else {
+        #[cfg(feature = "node")]
+        #[doc(hidden)]
+        pub mod calendar;
+        #[cfg(feature = "node")]
+        #[doc(hidden)]
+        pub mod certificates;
+        #[cfg(feature = "node")]
+        pub mod cluster;
+        #[cfg(feature = "node")]
+        pub mod control;
+        #[cfg(feature = "node")]
+        mod counters;
+        #[cfg(feature = "node")]
+        pub mod desk;
+        #[cfg(feature = "node")]
+        pub mod device;
+        #[cfg(feature = "node")]
+        #[doc(hidden)]
+        pub mod guard;
+        mod interfaces;
+        #[cfg(feature = "node")]
+        #[doc(hidden)]
+        pub mod invitation;
+        #[cfg(feature = "node")]
+        #[doc(hidden)]
+        pub mod ipc;
+        #[doc(hidden)]
+        pub mod keys;
+        mod lifelines;
+        #[doc(hidden)]
+        pub mod locked;
+        #[cfg(feature = "node")]
+        #[doc(hidden)]
+        pub mod names;
+        #[cfg(feature = "node")]
+        pub mod node;
+        #[cfg(feature = "node")]
+        #[doc(hidden)]
+        pub mod notify;
+        #[cfg(feature = "node")]
+        #[doc(hidden)]
+        pub mod pacemaker;
+        #[cfg(feature = "node")]
+        mod ports;
+        #[cfg(feature = "node")]
+        #[doc(hidden)]
+        pub mod priority;
+        #[doc(hidden)]
+        pub mod queues;
+        #[cfg(feature = "node")]
+        pub mod remote;
+        pub mod ring;
+        mod ring_store;
+        pub mod ring_udp;
+        mod sealed;
+        mod sys;
+        #[doc(hidden)]
+        pub mod threads;
+        #[cfg(feature = "node")]
+        mod traced;
+        pub mod transport;
+        #[doc(hidden)]
+        pub mod turn;
+        #[cfg(feature = "node")]
+        #[doc(hidden)]
+        pub mod users;
+        #[cfg(feature = "node")]
+        pub mod watchdog;
 
-#[cfg(feature = "node")]
-pub use node::Embedded;
+        #[cfg(feature = "node")]
+        pub use node::Embedded;
+    }
+}

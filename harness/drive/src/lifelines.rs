@@ -8,8 +8,8 @@
 //! The guardian of a node [holds](Kept) the same ends, because services may run as long as it lives.
 
 use super::queues::{self, Ordered, Orders};
-use crate::threads;
-use nix::sys::socket::{ControlMessage, MsgFlags, sendmsg, setsockopt, sockopt};
+use crate::{sys, threads};
+use nix::sys::socket::{ControlMessage, MsgFlags, sendmsg};
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 use sorted_runs::{SortedMap, SortedSet};
 use std::io::{self, Read};
@@ -177,9 +177,9 @@ impl Drop for Lifelines {
 /// Listens at an address that the machine may not have yet.
 fn listen(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-    match address {
-        SocketAddr::V4(_) => socket.set_freebind_v4(true)?,
-        SocketAddr::V6(_) => socket.set_freebind_v6(true).and_then(|()| socket.set_only_v6(true))?,
+    sys::allow_nonlocal_bind(&socket, address)?;
+    if address.is_ipv6() {
+        socket.set_only_v6(true)?;
     }
     // The ends that a guardian holds do not keep the port from a node that returns.
     socket.set_reuse_address(true)?;
@@ -277,8 +277,7 @@ async fn watch(host: NodeId, own: SocketAddr, to: SocketAddr, say: Orders<NodeId
 
 async fn connect(own: SocketAddr, to: SocketAddr) -> io::Result<TcpStream> {
     let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    // ip(7): the port is chosen when the connection is made, so that they do not run out.
-    let _ = setsockopt(&socket, sockopt::IpBindAddressNoPort, &true);
+    sys::defer_port_choice(&socket);
     socket.bind(with_port(own, 0))?;
     let line = tokio::time::timeout(PATIENCE, socket.connect(to)).await??;
     keep_alive(&line)?;

@@ -3,9 +3,9 @@
 //! Orders go to the ring, which waits for its sockets and is woken by a [bell](Orders::wake). Back goes what the ring has heard, and a [`Backlog`]
 //! counts it: if the services are too far behind, the ring stops listening, so that the others go on without this member.
 
-use nix::sys::eventfd::{EfdFlags, EventFd};
+use crate::sys::Waker;
 use std::io;
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, TryRecvError};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -30,13 +30,12 @@ impl<T> Clone for Orders<T> {
     }
 }
 
-/// Makes the descriptor of the other end readable (eventfd(2)).
-struct Bell(OwnedFd);
+/// Makes the descriptor of the other end readable.
+struct Bell(Arc<Waker>);
 
 impl Bell {
     fn ring(&self) {
-        // If the counter is full, the loop is going to wake anyway.
-        let _ = nix::unistd::write(&self.0, &1u64.to_ne_bytes());
+        self.0.wake();
     }
 }
 
@@ -50,15 +49,15 @@ impl Drop for Bell {
 pub struct Ordered<T> {
     /// Only its owner takes from it. Threads may share released types that have one, so it needs a lock.
     queue: Mutex<mpsc::Receiver<T>>,
-    woken: OwnedFd,
+    woken: Arc<Waker>,
     /// Whether the ring has been woken for the orders that wait.
     rung: Arc<AtomicBool>,
 }
 
 /// Makes the two ends.
 pub fn orders<T>() -> io::Result<(Orders<T>, Ordered<T>)> {
-    let woken = OwnedFd::from(EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?);
-    let bell = Bell(woken.try_clone()?);
+    let woken = Arc::new(Waker::new()?);
+    let bell = Bell(woken.clone());
     let (give, take) = mpsc::channel();
     let rung = Arc::new(AtomicBool::new(false));
     Ok((
@@ -100,9 +99,8 @@ impl<T> Orders<T> {
 impl<T> Ordered<T> {
     /// Call this when the descriptor is readable, and then take all orders.
     pub fn silence(&mut self) {
-        // It fails if the counter is 0 already.
-        let _ = nix::unistd::read(&self.woken, &mut [0; 8]);
-        // This must come after resetting the counter and before reading the orders. Orders given from here on wake the loop again, and earlier ones are read
+        self.woken.reset();
+        // This must come after resetting the waker and before reading the orders. Orders given from here on wake the loop again, and earlier ones are read
         // next. In another order, a wake-up could be lost, and no later order would be noticed.
         self.rung.swap(false, Ordering::AcqRel);
     }

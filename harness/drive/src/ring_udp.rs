@@ -1,14 +1,11 @@
 //! UDP for a ring: `udpu` (one datagram per node) and `udp` (multicast or broadcast), in batches. [TM-6]
 
+use crate::sys::{self, Received};
 use bytes::{Bytes, BytesMut};
-use nix::sys::socket::{
-    ControlMessage, ControlMessageOwned, MsgFlags, MultiHeaders, SockaddrStorage, recvmmsg, recvmsg, sendmsg,
-    setsockopt, sockopt,
-};
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 use std::collections::VecDeque;
-use std::io::{self, IoSlice, IoSliceMut};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
+use std::io::{self, IoSlice};
+use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, IntoRawFd};
 use totem_core::member::Symptom;
 
@@ -84,16 +81,9 @@ fn socket(address: SocketAddr, dscp: u8) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
     socket.set_nonblocking(true)?;
     // An error does not matter: the member also works with smaller buffers and without priority or traffic class.
-    if setsockopt(&socket, sockopt::RcvBufForce, &BUFFER).is_err() {
-        let _ = socket.set_recv_buffer_size(BUFFER);
-    }
+    let _ = socket.set_recv_buffer_size(BUFFER);
     let _ = socket.set_send_buffer_size(BUFFER);
-    let _ = setsockopt(&socket, sockopt::Priority, &6);
-    // ip(7): asks for error reports about datagrams that were sent, such as that nothing listens at their destination.
-    let _ = match address {
-        SocketAddr::V4(_) => setsockopt(&socket, sockopt::Ipv4RecvErr, &true),
-        SocketAddr::V6(_) => setsockopt(&socket, sockopt::Ipv6RecvErr, &true),
-    };
+    sys::tune(&socket, address, BUFFER);
     if dscp != 0 {
         match address {
             SocketAddr::V4(_) => socket.set_tos_v4(u32::from(dscp) << 2)?,
@@ -117,10 +107,8 @@ enum Sharing {
 /// Opens and binds a socket. With `early`, the machine need not have the address yet.
 fn bound(address: SocketAddr, dscp: u8, early: bool, sharing: Sharing) -> io::Result<Socket> {
     let socket = socket(address, dscp)?;
-    match address {
-        SocketAddr::V4(_) if early => socket.set_freebind_v4(true)?,
-        SocketAddr::V6(_) if early => socket.set_freebind_v6(true)?,
-        _ => {}
+    if early {
+        sys::allow_nonlocal_bind(&socket, address)?;
     }
     if address.is_ipv6() {
         socket.set_only_v6(true)?;
@@ -192,6 +180,7 @@ impl RingSockets {
     }
 
     /// The same for an address that the machine does not have yet, for instance because a network card is missing. It works once the address is there.
+    /// Only Linux allows that.
     ///
     /// # Errors
     /// Whatever the system refuses.
@@ -207,10 +196,7 @@ impl RingSockets {
             sender = Some(group_sender(group, options, early, sharing)?);
         }
         receivers.push(bound(options.own, options.dscp, early, sharing)?);
-        for receiver in &receivers {
-            // Older systems do not know this option, and deliver each datagram by itself.
-            let _ = setsockopt(receiver, sockopt::UdpGroSegment, &true);
-        }
+        receivers.iter().for_each(sys::accept_segments);
         let guarded = receivers.iter().filter(|_| sharing == Sharing::Heir);
         let copies = guarded.map(Socket::try_clone).collect::<io::Result<_>>()?;
         Ok(Self {
@@ -219,7 +205,7 @@ impl RingSockets {
             receivers,
             sender,
             queue: Vec::with_capacity(BATCH),
-            segments: true,
+            segments: sys::SEGMENTATION,
             segments_allowed: true,
             slots: vec![BytesMut::new(); SLOTS],
             lent: VecDeque::new(),
@@ -334,15 +320,11 @@ impl RingSockets {
         queue.sort_by_key(|(to, _)| *to);
         let mut rest = &queue[..];
         let mut failures = 0;
-        while let Some((to, first)) = rest.first() {
+        while let Some((to, _)) = rest.first() {
             let run = if self.segments && self.segments_allowed { run_length(rest) } else { 1 };
             let (now, later) = rest.split_at(run);
             let slices: Vec<IoSlice<'_>> = now.iter().map(|(_, d)| IoSlice::new(d)).collect();
-            let size = first.len() as u16;
-            let segments = [ControlMessage::UdpGsoSegments(&size)];
-            let control = if run > 1 { &segments[..] } else { &[] };
-            let address = SockaddrStorage::from(*to);
-            match sendmsg(fd, &slices, control, MsgFlags::MSG_DONTWAIT, Some(&address)) {
+            match sys::send(fd, *to, &slices) {
                 Ok(_) => self.sent += run as u64,
                 Err(nix::Error::EINTR) => continue,
                 // If the error is about an earlier datagram, it comes only once, and this one was not sent yet.
@@ -424,29 +406,13 @@ impl RingSockets {
         let mut any = false;
         let refused = &mut self.refused;
         for socket in self.receivers.iter().chain(&self.sender) {
-            for _ in 0..REPORTS {
-                let mut cut = [0; 1];
-                let mut slices = [IoSliceMut::new(&mut cut)];
-                let mut space = nix::cmsg_space!(nix::libc::sock_extended_err, nix::libc::sockaddr_in6);
-                let flags = MsgFlags::MSG_ERRQUEUE | MsgFlags::MSG_DONTWAIT;
-                let Ok(report) = recvmsg::<SockaddrStorage>(socket.as_raw_fd(), &mut slices, Some(&mut space), flags)
-                else {
-                    break;
-                };
+            for report in std::iter::from_fn(|| sys::next_report(socket)).take(REPORTS) {
                 any = true;
-                let error = report.cmsgs().ok().and_then(|mut all| {
-                    all.find_map(|c| match c {
-                        ControlMessageOwned::Ipv4RecvErr(error, _) | ControlMessageOwned::Ipv6RecvErr(error, _) => {
-                            Some(error)
-                        }
-                        _ => None,
-                    })
-                });
-                let (Some(error), Some(to)) = (error, report.address.as_ref().and_then(address)) else { continue };
-                if is_prohibited(&error) {
+                let Some(to) = report.to else { continue };
+                if report.prohibited {
                     note_blocked(&mut self.blocked, to, Symptom::Rejected);
                 }
-                if error.ee_errno == ECONNREFUSED && !refused.contains(&to) && refused.len() < REPORTS {
+                if report.refused && !refused.contains(&to) && refused.len() < REPORTS {
                     refused.push(to);
                 }
             }
@@ -464,32 +430,11 @@ impl RingSockets {
                 *slot = old.unwrap_or_else(|| BytesMut::zeroed(SLOT));
             }
         }
-        let mut failed = None;
-        // bytes, segment size, sender
-        let mut got: Vec<(usize, usize, SocketAddr)> = Vec::with_capacity(offered);
-        {
-            let mut slices: Vec<[IoSliceMut<'_>; 1]> =
-                self.slots[..offered].iter_mut().map(|slot| [IoSliceMut::new(slot)]).collect();
-            let mut headers = MultiHeaders::<SockaddrStorage>::preallocate(offered, Some(nix::cmsg_space!(i32)));
-            let fd = self.receivers[i].as_raw_fd();
-            match recvmmsg(fd, &mut headers, &mut slices, MsgFlags::MSG_DONTWAIT, None) {
-                Ok(results) => {
-                    for message in results {
-                        let from = message.address.as_ref().and_then(address);
-                        let from = from.unwrap_or(SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)));
-                        let size = message.cmsgs().ok().and_then(|mut all| {
-                            all.find_map(|c| match c {
-                                ControlMessageOwned::UdpGroSegments(n) => usize::try_from(n).ok(),
-                                _ => None,
-                            })
-                        });
-                        got.push((message.bytes, size.unwrap_or(0), from));
-                    }
-                }
-                Err(nix::Error::EAGAIN | nix::Error::EINTR) => {}
-                Err(e) => failed = Some(e),
-            }
-        }
+        let (got, failed) = match sys::receive(&self.receivers[i], &mut self.slots[..offered]) {
+            Ok(got) => (got, None),
+            Err(nix::Error::EAGAIN | nix::Error::EINTR) => (Vec::new(), None),
+            Err(error) => (Vec::new(), Some(error)),
+        };
         match failed {
             None => self.failures = 0,
             Some(_) if self.look_at_reports() => {}
@@ -502,7 +447,7 @@ impl RingSockets {
             }
         }
         self.offered = if got.len() == offered { (2 * offered).min(SLOTS) } else { got.len().clamp(FEW, offered) };
-        for (k, &(len, size, from)) in got.iter().enumerate() {
+        for (k, &Received { len, segment, from }) in got.iter().enumerate() {
             let mut whole = if len <= SMALL {
                 if self.small.capacity() < len {
                     self.small = BytesMut::with_capacity(SLOT);
@@ -517,7 +462,7 @@ impl RingSockets {
                 self.lent.push_back(slot.clone());
                 slot.slice(..len)
             };
-            let size = if size == 0 { len } else { size };
+            let size = if segment == 0 { len } else { segment };
             while whole.len() > size {
                 self.received += 1;
                 hand(from, whole.split_to(size));
@@ -527,17 +472,6 @@ impl RingSockets {
         }
         Ok(got.len())
     }
-}
-
-const ECONNREFUSED: u32 = nix::Error::ECONNREFUSED as u32;
-
-/// Whether a report says "administratively prohibited" (RFC 1812, 5.2.7.1; RFC 4443, 3.1).
-fn is_prohibited(error: &nix::libc::sock_extended_err) -> bool {
-    use nix::libc::{SO_EE_ORIGIN_ICMP, SO_EE_ORIGIN_ICMP6};
-    matches!(
-        (error.ee_origin, error.ee_type, error.ee_code),
-        (SO_EE_ORIGIN_ICMP, 3, 9 | 10 | 13) | (SO_EE_ORIGIN_ICMP6, 1, 1 | 5)
-    )
 }
 
 fn note_blocked(blocked: &mut Vec<(SocketAddr, Symptom)>, to: SocketAddr, symptom: Symptom) {
@@ -570,20 +504,10 @@ fn run_length(queue: &[(SocketAddr, Bytes)]) -> usize {
     n
 }
 
-fn address(storage: &SockaddrStorage) -> Option<SocketAddr> {
-    if let Some(v4) = storage.as_sockaddr_in() {
-        return Some(SocketAddr::V4(SocketAddrV4::from(*v4)));
-    }
-    storage.as_sockaddr_in6().map(|v6| {
-        let v6 = SocketAddrV6::from(*v6);
-        let ip: Ipv6Addr = *v6.ip();
-        SocketAddr::new(ip.into(), v6.port())
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::net::Ipv4Addr;
 
     #[test]
     fn an_address_belongs_to_one_member() {
@@ -631,6 +555,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(portable, ignore = "needs Linux")]
     fn the_port_of_a_missing_card_goes_over_too() {
         // An address for documentation [RFC 5737], which no machine has; nothing is sent.
         let own = SocketAddr::from((Ipv4Addr::new(192, 0, 2, 1), 5405));
@@ -642,6 +567,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(portable, ignore = "needs Linux")]
     fn a_closed_port_is_reported_and_costs_no_datagram() {
         let (mut a, b, closed) = pair();
         let (_, mut c, open) = pair();

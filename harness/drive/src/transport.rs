@@ -340,8 +340,8 @@ impl Transport {
                 .map_or(PollTimeout::MAX, |ms| PollTimeout::try_from(ms).unwrap_or(PollTimeout::MAX)),
         };
         // Somebody else may have closed a socket, which would then be ready for ever.
-        let closed = PollFlags::from_bits_retain(nix::libc::POLLRDHUP) | PollFlags::POLLHUP | PollFlags::POLLNVAL;
-        let news = [self.interface.as_ref().map(AsFd::as_fd), self.lifelines.as_ref().map(AsFd::as_fd)];
+        let closed = crate::sys::POLL_SHUT_DOWN | PollFlags::POLLHUP | PollFlags::POLLNVAL;
+        let news = [self.interface.as_ref().and_then(Interface::fd), self.lifelines.as_ref().map(AsFd::as_fd)];
         let own = news.into_iter().flatten().chain(self.readable()).filter(|_| listening);
         let mut fds: Vec<PollFd<'_>> =
             others.iter().copied().chain(own).map(|fd| PollFd::new(fd, PollFlags::POLLIN | closed)).collect();
@@ -531,6 +531,7 @@ mod tests {
     use std::os::fd::AsRawFd;
 
     #[test]
+    #[cfg_attr(portable, ignore = "needs Linux")]
     fn a_socket_that_somebody_has_closed_is_opened_again_and_told_of_once() {
         let free = std::net::UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr()).unwrap();
         let options = RingSocketOptions { own: free, group: None, ttl: 1, dscp: 0, interface: 0 };

@@ -10,10 +10,18 @@ use std::task::Poll;
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// clock_gettime(2): it includes the time that the system is suspended.
+#[cfg(not(target_os = "macos"))]
+const CLOCK: ClockId = ClockId::CLOCK_BOOTTIME;
+/// Apple's clock_gettime(3): like its `CLOCK_MONOTONIC`, which "will continue to increment while the system is asleep",
+/// but unaffected by adjustments of the time. The Linux clock of this name stops during a suspend.
+#[cfg(target_os = "macos")]
+const CLOCK: ClockId = ClockId::from_raw(nix::libc::CLOCK_MONOTONIC_RAW);
+
 /// The time since this machine was started, the time that it was suspended included: a lease must not last longer because its holder slept.
 /// [SV-12.10]
 pub(super) fn now() -> Duration {
-    clock_gettime(ClockId::CLOCK_BOOTTIME).expect("Linux has had this clock since 2.6.39").into()
+    clock_gettime(CLOCK).expect("Linux has had this clock since 2.6.39, macOS since 10.12").into()
 }
 
 /// What a member and its handles read.

@@ -1,11 +1,13 @@
 //! Writes files that belong to users.
 
-use std::fs::{self, File, Metadata, OpenOptions, Permissions};
+#[cfg_attr(unix, path = "file/unix.rs")]
+#[cfg_attr(not(unix), path = "file/portable.rs")]
+mod sys;
+
+use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{CWD, FallocateFlags, RenameFlags, fallocate, renameat_with};
 use tempfile::{NamedTempFile, TempPath};
 
 /// The most symbolic links to follow from a name to its file.
@@ -47,7 +49,7 @@ pub fn write_page(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Resu
     let is_new = !path.as_ref().exists();
     replace(path.as_ref(), Mode::Kept { new: 0o644 }, |file| {
         if is_new {
-            file.set_permissions(Permissions::from_mode(0o644))?;
+            sys::set_mode(file, 0o644)?;
         }
         file.write_all(content.as_ref())
     })
@@ -76,7 +78,7 @@ impl Mode {
     fn after(self, old: Option<&Metadata>) -> u32 {
         match (self, old) {
             (Mode::Private, _) => 0o600,
-            (Mode::Kept { .. } | Mode::InPlace { .. }, Some(old)) => old.mode() & 0o7777,
+            (Mode::Kept { .. } | Mode::InPlace { .. }, Some(old)) => sys::mode(old),
             (Mode::Kept { new } | Mode::InPlace { new }, None) => new,
         }
     }
@@ -106,8 +108,8 @@ fn replace<T, E: From<io::Error>>(
         Err(error) => return Err(error.into()),
     };
     let path = followed(path)?;
-    let fresh = Permissions::from_mode(if old.is_some() { 0o600 } else { mode.after(None) });
-    let new = tempfile::Builder::new().prefix(TEMPORARY).permissions(fresh).tempfile_in(folder_of(&path));
+    let fresh = if old.is_some() { 0o600 } else { mode.after(None) };
+    let new = sys::temporary(fresh).prefix(TEMPORARY).tempfile_in(folder_of(&path));
     // The error has the name of the temporary file, which means nothing to the user.
     let new = new.map_err(|error| io::Error::from(error.kind()));
     let mut new = match (new, &old) {
@@ -131,11 +133,11 @@ fn replace<T, E: From<io::Error>>(
 fn in_place(path: &Path, mut new: NamedTempFile, between: &mut dyn FnMut()) -> io::Result<()> {
     let content = content_of(new.as_file_mut())?;
     let mut file = OpenOptions::new().write(true).open(path)?;
-    reserve(&file, content.len() as u64)?;
+    sys::reserve(&file, content.len() as u64)?;
     between();
     // A file that is mounted by itself, as in containers, cannot leave its name.
     let Ok(aside) = stand_in(path, new.into_temp_path()) else { return overwrite(&mut file, &content) };
-    if fs::symlink_metadata(&aside)?.ino() != file.metadata()?.ino() {
+    if !sys::is_same_file(&fs::symlink_metadata(&aside)?, &file.metadata()?) {
         // Another writer has taken the file aside first. Both writing into it would mix their contents.
         return Ok(());
     }
@@ -148,7 +150,7 @@ fn in_place(path: &Path, mut new: NamedTempFile, between: &mut dyn FnMut()) -> i
 
 /// Gives `new` the name `path`, and returns a temporary name of the file that had it.
 fn stand_in(path: &Path, new: TempPath) -> io::Result<TempPath> {
-    if renameat_with(CWD, &*new, CWD, path, RenameFlags::EXCHANGE).is_ok() {
+    if sys::exchange(&new, path) {
         return Ok(new);
     }
     // Not every file system can exchange names, see rename(2).
@@ -189,19 +191,16 @@ fn followed(path: &Path) -> io::Result<PathBuf> {
             Err(_) => return Ok(path),
         }
     }
-    Err(rustix::io::Errno::LOOP.into())
+    Err(sys::too_many_links())
 }
 
 /// Gives a new file the owner and mode of the old one; `false` if this user may not.
 fn alike(new: &File, old: &Metadata, mode: Mode) -> io::Result<bool> {
-    let made = new.metadata()?;
-    if (made.uid(), made.gid()) != (old.uid(), old.gid()) {
-        match fchown(new, Some(old.uid()), Some(old.gid())) {
-            Err(error) if error.kind() == ErrorKind::PermissionDenied => return Ok(false),
-            done => done?,
-        }
+    match sys::copy_owner(new, old) {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => return Ok(false),
+        done => done?,
     }
-    new.set_permissions(Permissions::from_mode(mode.after(Some(old))))?;
+    sys::set_mode(new, mode.after(Some(old)))?;
     Ok(true)
 }
 
@@ -212,31 +211,20 @@ fn over<T, E: From<io::Error>>(path: &Path, mode: Mode, fill: impl FnOnce(&mut F
     let content = content_of(&mut aside)?;
     let mut file = OpenOptions::new().write(true).open(path)?;
     let old = file.metadata()?;
-    if mode.after(Some(&old)) != old.mode() & 0o7777 {
-        file.set_permissions(Permissions::from_mode(mode.after(Some(&old))))?;
+    if mode.after(Some(&old)) != sys::mode(&old) {
+        sys::set_mode(&file, mode.after(Some(&old)))?;
     }
-    reserve(&file, content.len() as u64)?;
+    sys::reserve(&file, content.len() as u64)?;
     overwrite(&mut file, &content)?;
     Ok(result)
 }
 
-/// Reserves room on the disk. If the file system cannot do that, writing shows whether there is enough.
-fn reserve(file: &File, length: u64) -> io::Result<()> {
-    if length == 0 {
-        return Ok(());
-    }
-    match fallocate(file, FallocateFlags::KEEP_SIZE, 0, length) {
-        Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => Ok(()),
-        // Gives back the part that was reserved.
-        Err(error) => file.set_len(file.metadata()?.len()).and(Err(error.into())),
-        Ok(()) => Ok(()),
-    }
-}
-
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
-    use std::os::unix::fs::symlink;
+    use std::fs::Permissions;
+    use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 
     fn names(folder: &Path) -> Vec<String> {
         let mut names: Vec<_> =

@@ -8,6 +8,7 @@
 pub mod file;
 pub mod options;
 pub mod packing;
+#[cfg(unix)]
 pub mod program;
 pub mod reading;
 

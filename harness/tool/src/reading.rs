@@ -3,9 +3,8 @@
 use std::borrow::Cow;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind, Read};
-use std::os::fd::IntoRawFd;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
+#[cfg(unix)]
+use std::os::{fd::IntoRawFd, unix::ffi::OsStrExt, unix::fs::MetadataExt};
 
 use cib_core::encoding;
 
@@ -46,7 +45,11 @@ fn at_rest(name: &std::path::Path) -> io::Result<Vec<u8>> {
     const TRIES: usize = 3;
     let state = || {
         let file = std::fs::metadata(name).ok().filter(std::fs::Metadata::is_file)?;
-        Some((file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
+        #[cfg(unix)]
+        let changed = (file.ino(), file.ctime(), file.ctime_nsec());
+        #[cfg(not(unix))]
+        let changed = file.modified().ok();
+        Some((file.len(), changed))
     };
     for _ in 0..TRIES {
         let (before, bytes) = (state(), std::fs::read(name)?);
@@ -100,11 +103,20 @@ pub fn variable(name: &str) -> Option<String> {
 /// # Errors
 /// An argument that is not UTF-8 and no file. The message says which.
 pub fn arguments(given: impl Iterator<Item = OsString>) -> Result<Vec<String>, String> {
-    given.map(|argument| argument.into_string().or_else(|argument| leading_to(&argument))).collect()
+    given
+        .map(|argument| {
+            argument.into_string().or_else(|argument| {
+                leading_to(&argument).ok_or_else(|| {
+                    format!("'{}' is not UTF-8, and no file has that name", argument.as_encoded_bytes().escape_ascii())
+                })
+            })
+        })
+        .collect()
 }
 
 /// Replaces the name of a file by `/dev/fd/N`, also after `--OPTION=`. The file stays open until the program ends.
-fn leading_to(argument: &OsStr) -> Result<String, String> {
+#[cfg(unix)]
+fn leading_to(argument: &OsStr) -> Option<String> {
     let bytes = argument.as_bytes();
     let value = match bytes.iter().position(|&b| b == b'=') {
         Some(at) if bytes.starts_with(b"--") => at + 1,
@@ -112,13 +124,16 @@ fn leading_to(argument: &OsStr) -> Result<String, String> {
     };
     let option = std::str::from_utf8(&bytes[..value]).ok();
     let file = std::fs::File::open(OsStr::from_bytes(&bytes[value..])).ok();
-    match option.zip(file) {
-        Some((option, file)) => Ok(format!("{option}/dev/fd/{}", file.into_raw_fd())),
-        None => Err(format!("'{}' is not UTF-8, and no file has that name", bytes.escape_ascii())),
-    }
+    option.zip(file).map(|(option, file)| format!("{option}/dev/fd/{}", file.into_raw_fd()))
+}
+
+#[cfg(not(unix))]
+fn leading_to(_: &OsStr) -> Option<String> {
+    None
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
     use std::os::unix::ffi::OsStringExt;

@@ -30,6 +30,9 @@
 //! # std::io::Result::Ok(())
 //! ```
 //!
+//! These two are helpers for drivers, and the only code of this crate that uses files or a thread. Neither a node nor
+//! the [`Recorder`], which turns its events into entries, calls them.
+//!
 //! # Rules for the format
 //!
 //! This is format 1. New fields may be added, but none is removed or changes its meaning. All fields except `time`, `node` and `text` may be missing.

@@ -3,6 +3,7 @@
 use super::{Entry, Kind, Severity, reader};
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
+#[cfg(unix)]
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -65,7 +66,8 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Continues the journal in a folder. If there is none, it is made, and only its owner can read it. On a disk that is full or fails, it is made later.
+    /// Continues the journal in a folder. If there is none, it is made, and on Unix only its owner can read it.
+    /// On a disk that is full or fails, it is made later.
     ///
     /// # Errors
     /// The folder cannot be made or read for another reason, or the thread cannot be made.
@@ -128,7 +130,10 @@ impl Drop for Writer {
 }
 
 fn make(folder: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(folder)
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    builder.mode(0o700);
+    builder.recursive(true).create(folder)
 }
 
 /// Whether a disk is full, cannot be written to, or fails: `EIO` has no kind of its own.
@@ -136,7 +141,7 @@ fn is_of_disk(error: &io::Error) -> bool {
     const EIO: i32 = 5;
     let full =
         matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::ReadOnlyFilesystem);
-    full || error.raw_os_error() == Some(EIO)
+    full || (cfg!(unix) && error.raw_os_error() == Some(EIO))
 }
 
 /// The number of the last entry; 0 if there is none.
@@ -269,7 +274,10 @@ impl Store {
 
     fn begin(&self, number: u64) -> io::Result<Open> {
         let path = self.folder.join(format!("events-{number}.jsonl"));
-        let file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&path)?;
+        let mut options = OpenOptions::new();
+        #[cfg(unix)]
+        options.mode(0o600);
+        let file = options.write(true).create(true).truncate(true).open(&path)?;
         Ok(Open { file, path, length: 0 })
     }
 
