@@ -20,7 +20,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         } else {
             let before = cib.document().clone();
             let request = Request::from_message(&message, message.root())?;
-            let outcome = cib.perform_as_peer(&request)?;
+            let outcome = cib.try_perform_as_peer(&request)?;
             result = outcome.result;
             if !request.options.has(CallOptions::DRY_RUN) {
                 amiss = judge(before, &outcome, &cib);

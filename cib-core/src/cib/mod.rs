@@ -68,6 +68,15 @@ pub struct Cib {
     summed: bool,
 }
 
+/// A request hit a bug of this crate. The document is as before.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+#[non_exhaustive]
+pub struct Panicked {
+    /// The message of the panic.
+    pub message: String,
+}
+
 impl Cib {
     /// A new CIB without any configuration: epoch 0, newest schema [CB-3.4].
     pub fn empty() -> Cib {
@@ -143,18 +152,24 @@ impl Cib {
     /// once. The document is then as before, too.
     ///
     /// # Errors
-    /// The text of the panic.
-    pub fn perform_guarded(&mut self, request: &Request, holder: Holder) -> Result<Outcome, String> {
+    /// The request caused a panic.
+    pub fn try_perform(&mut self, request: &Request, holder: Holder) -> Result<Outcome, Panicked> {
         self.perform_described(request, holder, Described::Everything)
     }
 
-    /// The same, perhaps without a patch set.
+    /// As [`Self::try_perform`], with the error as text.
+    #[deprecated(note = "use `try_perform`, which has a typed error")]
+    pub fn perform_guarded(&mut self, request: &Request, holder: Holder) -> Result<Outcome, String> {
+        self.try_perform(request, holder).map_err(|error| error.to_string())
+    }
+
+    /// As [`Self::try_perform`], perhaps without a patch set.
     pub(crate) fn perform_described(
         &mut self,
         request: &Request,
         holder: Holder,
         described: Described,
-    ) -> Result<Outcome, String> {
+    ) -> Result<Outcome, Panicked> {
         self.guarded(|cib| perform::perform(cib, request, holder, described))
     }
 
@@ -169,14 +184,14 @@ impl Cib {
         doc.make_room(histories * 5 / 2, histories * 25, histories * 320);
     }
 
-    fn guarded<T>(&mut self, work: impl FnOnce(&mut Cib) -> T) -> Result<T, String> {
+    fn guarded<T>(&mut self, work: impl FnOnce(&mut Cib) -> T) -> Result<T, Panicked> {
         catch_unwind(AssertUnwindSafe(|| work(self))).map_err(|panic| {
             if self.doc.has_checkpoint() {
                 self.doc.rollback();
                 self.index.clear();
             }
             let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-            text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_default()
+            Panicked { message: text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_default() }
         })
     }
 }

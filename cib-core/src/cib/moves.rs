@@ -1,5 +1,7 @@
 //! Moving and banning resources by hand: the constraints that `crm resource` and `crm_resource` write, and remove again [TR-7, SH-12.4].
 
+use core::fmt;
+
 use crate::rules::DateTime;
 use crate::xml::{Document, XmlNode};
 
@@ -106,17 +108,44 @@ fn promoted_role(cib: &Document) -> &'static str {
 ///
 /// # Errors
 /// There is no such node. The text tells the administrator what to do.
-pub fn node_to_leave<N: Copy>(resource: &str, active: &[N], promoted: Option<&[N]>) -> Result<N, String> {
-    let refusal = format!("Resource '{resource}' not moved: active in {} locations", active.len());
-    let advice = format!("To prevent '{resource}' from running on a specific location, specify a node.");
+pub fn source_node<N: Copy>(resource: &str, active: &[N], promoted: Option<&[N]>) -> Result<N, NoSourceNode> {
     match (active, promoted) {
         ([node], _) | (_, Some([node])) => Ok(*node),
-        (_, None) => Err(format!("{refusal}.\n{advice}")),
-        (_, Some(promoted)) => Err(format!(
-            "{refusal} (promoted in {}).\n{advice}\
-             To prevent '{resource}' from being promoted at a specific location, specify a node and the --promoted option.",
-            promoted.len()
-        )),
+        _ => Err(NoSourceNode { resource: resource.into(), active: active.len(), promoted: promoted.map(<[N]>::len) }),
+    }
+}
+
+/// As [`source_node`], with the error as text.
+#[deprecated(note = "use `source_node`, which has a typed error")]
+pub fn node_to_leave<N: Copy>(resource: &str, active: &[N], promoted: Option<&[N]>) -> Result<N, String> {
+    source_node(resource, active, promoted).map_err(|error| error.to_string())
+}
+
+/// A resource cannot be moved without a target, because it runs on no node or on several.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub struct NoSourceNode {
+    /// The resource.
+    pub resource: String,
+    /// On how many nodes it is active.
+    pub active: usize,
+    /// On how many it is promoted, if it has that role.
+    pub promoted: Option<usize>,
+}
+
+impl fmt::Display for NoSourceNode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let NoSourceNode { resource, active, promoted } = self;
+        let refusal = format!("Resource '{resource}' not moved: active in {active} locations");
+        let advice = format!("To prevent '{resource}' from running on a specific location, specify a node.");
+        match promoted {
+            None => write!(f, "{refusal}.\n{advice}"),
+            Some(promoted) => write!(
+                f,
+                "{refusal} (promoted in {promoted}).\n{advice}To prevent '{resource}' from being promoted at a \
+                 specific location, specify a node and the --promoted option."
+            ),
+        }
     }
 }
 

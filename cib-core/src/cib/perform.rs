@@ -264,9 +264,9 @@ mod tests {
         let tags = Document::parse("<tag id='t'><obj_ref id='x'/></tag>").unwrap();
         let request = Request::new(Operation::Modify).section("tags").options(CallOptions::MAY_CREATE).input(tags);
         let mistaken = request.clone().from("n1", MISTAKEN);
-        assert_eq!(cib.perform_guarded(&mistaken, Holder::Member).unwrap_err(), "half a change");
+        assert_eq!(cib.try_perform(&mistaken, Holder::Member).unwrap_err().to_string(), "half a change");
         assert_eq!(cib.write(), before);
-        assert_eq!(cib.perform_guarded(&request, Holder::Member).unwrap().result, Ok(()));
+        assert_eq!(cib.try_perform(&request, Holder::Member).unwrap().result, Ok(()));
     }
 
     #[test]

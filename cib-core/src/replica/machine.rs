@@ -480,7 +480,8 @@ impl Replica {
             if is_passed_over { Described::NotHistoriesBeside(self.config.member.0) } else { Described::Everything };
         let outcome = match Arc::make_mut(&mut self.cib).perform_described(request, holder, described) {
             Ok(outcome) => outcome,
-            Err(why) => {
+            Err(panic) => {
+                let why = panic.message;
                 self.outputs.push_back(Output::Failed { origin: from, operation: request.operation, why });
                 return self.acknowledge(now, from, number, request, Err(Code::Error), None);
             }

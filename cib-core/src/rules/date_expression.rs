@@ -2,6 +2,7 @@
 
 use super::context::{Context, Evaluation};
 use super::date::DateTime;
+use super::malformed::Malformed;
 use super::value::{is_c_space, parse_integer};
 use crate::xml::{Document, XmlNode};
 
@@ -17,7 +18,7 @@ pub(super) enum DateVerdict {
     /// After the range.
     After,
     /// The expression cannot be evaluated, and why.
-    Malformed(String),
+    Malformed(Malformed),
 }
 
 /// Evaluates one `date_expression`, and records its next change.
@@ -35,20 +36,20 @@ fn verdict(
     node: XmlNode,
     context: &Context<'_>,
     evaluation: &mut Evaluation,
-) -> Result<DateVerdict, String> {
+) -> Result<DateVerdict, Malformed> {
     if doc.id(node).is_none() {
-        return Err("it has no 'id'".to_owned());
+        return Err(Malformed::Missing("id"));
     }
     let now = &context.now;
-    let date = |name: &str| {
+    let date = |name: &'static str| {
         let text = doc.attr(node, name);
-        text.map(|text| DateTime::parse(text, &context.local).map_err(|_| format!("'{text}' is not a valid '{name}'")))
+        text.map(|text| DateTime::parse(text, &context.local).map_err(|_| Malformed::Attribute(name, text.into())))
             .transpose()
     };
     let operation = doc.attr(node, "operation").unwrap_or("in_range");
     match operation.to_ascii_lowercase().as_str() {
         "gt" => {
-            let start = date("start")?.ok_or("'gt' requires 'start'")?;
+            let start = date("start")?.ok_or(Malformed::Requires("gt", "start"))?;
             if *now > start {
                 return Ok(DateVerdict::InRange);
             }
@@ -56,7 +57,7 @@ fn verdict(
             Ok(DateVerdict::Before)
         }
         "lt" => {
-            let end = date("end")?.ok_or("'lt' requires 'end'")?;
+            let end = date("end")?.ok_or(Malformed::Requires("lt", "end"))?;
             if *now >= end {
                 return Ok(DateVerdict::After);
             }
@@ -71,10 +72,10 @@ fn verdict(
             in_range(now, start, end, evaluation)
         }
         "date_spec" => {
-            let spec = doc.child(node, "date_spec").ok_or("it has no 'date_spec'")?;
+            let spec = doc.child(node, "date_spec").ok_or(Malformed::Missing("date_spec"))?;
             date_spec(doc, spec, now)
         }
-        _ => Err(format!("'{operation}' is not a valid 'operation'")),
+        _ => Err(Malformed::Attribute("operation", operation.into())),
     }
 }
 
@@ -84,9 +85,9 @@ fn in_range(
     start: Option<DateTime>,
     end: Option<DateTime>,
     evaluation: &mut Evaluation,
-) -> Result<DateVerdict, String> {
+) -> Result<DateVerdict, Malformed> {
     if start.is_none() && end.is_none() {
-        return Err("'in_range' requires at least one of 'start' or 'end'".to_owned());
+        return Err(Malformed::Unbounded);
     }
     if let Some(start) = start.filter(|start| now < start) {
         evaluation.may_change_at(now, start);
@@ -102,9 +103,9 @@ fn in_range(
 }
 
 /// `start` plus the attributes of a `duration`, largest unit first.
-fn add_duration(doc: &Document, node: XmlNode, start: DateTime) -> Result<DateTime, String> {
+fn add_duration(doc: &Document, node: XmlNode, start: DateTime) -> Result<DateTime, Malformed> {
     if doc.id(node).is_none() {
-        return Err("its 'duration' has no 'id'".to_owned());
+        return Err(Malformed::ChildWithoutId("duration"));
     }
     type Add = fn(DateTime, i64) -> DateTime;
     let units: [(&str, Add); 7] = [
@@ -119,14 +120,14 @@ fn add_duration(doc: &Document, node: XmlNode, start: DateTime) -> Result<DateTi
     units.into_iter().try_fold(start, |date, (name, add)| {
         let Some(text) = doc.attr(node, name) else { return Ok(date) };
         let amount = parse_integer(text).filter(|amount| i32::try_from(*amount).is_ok());
-        amount.map(|amount| add(date, amount)).ok_or_else(|| format!("'{text}' is not a valid number of {name}"))
+        amount.map(|amount| add(date, amount)).ok_or_else(|| Malformed::Number(name, text.into()))
     })
 }
 
 /// The first range that does not hold decides.
-fn date_spec(doc: &Document, node: XmlNode, now: &DateTime) -> Result<DateVerdict, String> {
+fn date_spec(doc: &Document, node: XmlNode, now: &DateTime) -> Result<DateVerdict, Malformed> {
     if doc.id(node).is_none() {
-        return Err("its 'date_spec' has no 'id'".to_owned());
+        return Err(Malformed::ChildWithoutId("date_spec"));
     }
     let (month, day) = now.month_and_day();
     let (hour, minute, second) = now.hour_minute_second();
@@ -145,7 +146,7 @@ fn date_spec(doc: &Document, node: XmlNode, now: &DateTime) -> Result<DateVerdic
     ];
     for (name, value) in fields {
         let Some(text) = doc.attr(node, name) else { continue };
-        let (low, high) = parse_range(text).ok_or_else(|| format!("'{text}' is not a valid range of {name}"))?;
+        let (low, high) = parse_range(text).ok_or_else(|| Malformed::Range(name, text.into()))?;
         if low.is_some_and(|low| value < low) {
             return Ok(DateVerdict::Before);
         }

@@ -25,6 +25,7 @@ mod date;
 mod date_expression;
 mod date_text;
 mod duration;
+mod malformed;
 mod nvset;
 mod period;
 mod references;

@@ -4,6 +4,7 @@ use core::cmp::Ordering;
 
 use super::context::{Context, Evaluation};
 use super::date_expression::{self, DateVerdict};
+use super::malformed::Malformed;
 use super::references::Rules;
 use super::value::{compare_versions, parse_integer, parse_interval, parse_number};
 use crate::xml::XmlNode;
@@ -96,9 +97,9 @@ impl Rules<'_> {
     }
 
     /// `expression` [IN-6.2]; `Err` holds the reason why it does not pass.
-    fn expression(&self, node: XmlNode, walk: &Walk<'_, '_>) -> Result<bool, String> {
+    fn expression(&self, node: XmlNode, walk: &Walk<'_, '_>) -> Result<bool, Malformed> {
         let doc = self.document();
-        let required = |name: &str| doc.attr(node, name).ok_or_else(|| format!("it has no '{name}'"));
+        let required = |name: &'static str| doc.attr(node, name).ok_or(Malformed::Missing(name));
         required("id")?;
         let name = substitute(required("attribute")?, walk.context.matches);
         let operation = Operation::parse(required("operation")?)?;
@@ -106,11 +107,11 @@ impl Rules<'_> {
         let actual = walk.context.node_attributes.and_then(|attributes| attributes.value(&name));
         if let Operation::Defined(wanted) = operation {
             return match value {
-                Some(_) => Err("'value' is not allowed when 'operation' is 'defined' or 'not_defined'".to_owned()),
+                Some(_) => Err(Malformed::UnexpectedValue),
                 None => Ok(actual.is_some() == wanted),
             };
         }
-        let value = value.ok_or("'value' is required for its 'operation'")?;
+        let value = value.ok_or(Malformed::MissingValue)?;
         let reference = match doc.attr(node, "value-source") {
             None => Some(value),
             Some(source) if source.eq_ignore_ascii_case("literal") => Some(value),
@@ -121,7 +122,7 @@ impl Rules<'_> {
                 walk.context.meta.and_then(|table| table.value(value))
             }
             Some(source) => {
-                return Err(format!("'value-source' is '{source}' instead of 'literal', 'param' or 'meta'"));
+                return Err(Malformed::ValueSource(source.into()));
             }
         };
         let kind = match doc.attr(node, "type") {
@@ -193,7 +194,7 @@ enum Operation {
 }
 
 impl Operation {
-    fn parse(text: &str) -> Result<Operation, String> {
+    fn parse(text: &str) -> Result<Operation, Malformed> {
         let order = |wanted, or_equal| Operation::Order { wanted, or_equal };
         Ok(match text.to_ascii_lowercase().as_str() {
             "defined" => Operation::Defined(true),
@@ -204,7 +205,7 @@ impl Operation {
             "lte" => order(Ordering::Less, true),
             "gt" => order(Ordering::Greater, false),
             "gte" => order(Ordering::Greater, true),
-            _ => return Err(format!("'{text}' is not a valid 'operation'")),
+            _ => return Err(Malformed::Attribute("operation", text.into())),
         })
     }
 
@@ -230,13 +231,13 @@ enum Comparison {
 }
 
 impl Comparison {
-    fn parse(text: &str) -> Result<Comparison, String> {
+    fn parse(text: &str) -> Result<Comparison, Malformed> {
         Ok(match text.to_ascii_lowercase().as_str() {
             "string" => Comparison::Text,
             "integer" => Comparison::Integer,
             "number" => Comparison::Number,
             "version" => Comparison::Version,
-            _ => return Err(format!("'{text}' is not a valid type")),
+            _ => return Err(Malformed::Type(text.into())),
         })
     }
 

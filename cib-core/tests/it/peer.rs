@@ -27,7 +27,7 @@ fn request(operation: Operation, section: &str, input: &str) -> Request {
 
 fn after(request: &Request) -> (Outcome, Cib) {
     let mut cib = start();
-    (cib.perform_as_peer(request).unwrap(), cib)
+    (cib.try_perform_as_peer(request).unwrap(), cib)
 }
 
 fn text(cib: &Cib, xpath: &str) -> String {
@@ -66,7 +66,7 @@ fn an_equal_replacement_is_no_change_unless_siblings_look_alike() {
     let twins = START
         .replace("type=\"a\"/>", "type='a'><meta_attributes id-ref='o'/><meta_attributes id-ref='r'/></primitive>");
     let mut cib = Cib::parse(&twins).unwrap();
-    cib.perform_as_peer(&request(Operation::Replace, "", &twins)).unwrap();
+    cib.try_perform_as_peer(&request(Operation::Replace, "", &twins)).unwrap();
     assert_eq!(cib.version().to_string(), "0.6.0");
 }
 
@@ -187,7 +187,7 @@ fn requests_keep_to_what_peers_know() {
     let mut older = Cib::parse(&START.replace("pacemaker-3.9", "pacemaker-3.5")).unwrap();
     let upgrade = older.request_for_peers(Request::new(Operation::Upgrade)).unwrap();
     assert_eq!(upgrade.schema_max.as_deref(), Some(peer::HIGHEST_SCHEMA));
-    older.perform_as_peer(&upgrade).unwrap();
+    older.try_perform_as_peer(&upgrade).unwrap();
     assert_eq!(older.version().to_string(), "1.1.2");
 }
 
@@ -205,7 +205,7 @@ fn a_recorded_life_has_the_recorded_digests() {
             digests += 1;
         } else if message.name(root) != "cib-reply" && (pair[0].contains("-> all") || pair[0].contains("-> rec1")) {
             let request = Request::from_message(&message, root).unwrap();
-            cib.perform_as_peer(&request).unwrap();
+            cib.try_perform_as_peer(&request).unwrap();
             requests += usize::from(request.operation.modifies());
         }
     }

@@ -147,8 +147,8 @@ fn wanted(args: &Arguments, form: Form) -> Result<Monitor, Refused> {
             "fence-history" if form == Form::Xml && value != Some("0") => {}
             "fence-history" => level(&mut what, value)?,
             "neg-locations" => what.bans = Some(value.unwrap_or_default().to_owned()),
-            "hide-headers" => what.select("summary", false).unwrap_or_default(),
-            "quiet" => what.select("times", false).unwrap_or_default(),
+            "hide-headers" => what.select_sections("summary", false).unwrap_or_default(),
+            "quiet" => what.select_sections("times", false).unwrap_or_default(),
             "include" => select(&mut what, value.unwrap_or_default(), true, form)?,
             "exclude" => select(&mut what, value.unwrap_or_default(), false, form)?,
             _ => {}
@@ -165,7 +165,7 @@ fn select(what: &mut Monitor, words: &str, on: bool, form: Form) -> Result<(), R
             None => word.to_ascii_lowercase(),
         };
         let adds = matches!(name.as_str(), "default" | "defaults");
-        if (adds && !on) || what.select(&name, on).is_err() {
+        if (adds && !on) || what.select_sections(&name, on).is_err() {
             let (option, prefix, default) =
                 if on { ("include", "[:PREFIX]", "default, ") } else { ("exclude", "", "") };
             let text = format!("--{option} options: all, attributes, bans{prefix}, counts, dc, {default}{SECTIONS}");

@@ -11,7 +11,7 @@
 //! let node = Document::parse(r#"<node id="3" uname="cedar"/>"#)?;
 //! let request = Request::new(Operation::Modify).section("nodes").options(CallOptions::MAY_CREATE).input(node);
 //! let request = cib.request_for_peers(request)?;
-//! assert!(cib.perform_as_peer(&request)?.configuration);
+//! assert!(cib.try_perform_as_peer(&request)?.configuration);
 //! assert_eq!(cib.version().to_string(), "0.0.1"); // `Cib::perform` would make it 0.1.0
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -23,7 +23,7 @@ mod sum;
 mod translate;
 mod work;
 
-use super::{CallOptions, Cib, Code, Outcome, Request};
+use super::{CallOptions, Cib, Code, Outcome, Panicked, Request};
 use crate::patch::digest;
 use crate::xml::{Document, WriteOptions, XmlNode};
 
@@ -91,9 +91,15 @@ impl Cib {
     /// linear in the document.
     ///
     /// # Errors
-    /// As [`perform_guarded`](Self::perform_guarded).
-    pub fn perform_as_peer(&mut self, request: &Request) -> Result<Outcome, String> {
+    /// As [`try_perform`](Self::try_perform).
+    pub fn try_perform_as_peer(&mut self, request: &Request) -> Result<Outcome, Panicked> {
         self.guarded(|cib| perform::perform(cib, request))
+    }
+
+    /// As [`Self::try_perform_as_peer`], with the error as text.
+    #[deprecated(note = "use `try_perform_as_peer`, which has a typed error")]
+    pub fn perform_as_peer(&mut self, request: &Request) -> Result<Outcome, String> {
+        self.try_perform_as_peer(request).map_err(|error| error.to_string())
     }
 
     /// Turns a request that is meant for [`perform`](Self::perform) into one that has its effect among peers.

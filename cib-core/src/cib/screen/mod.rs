@@ -79,7 +79,7 @@ impl Cib {
     fn trial(&self, request: &Request) -> Result<Cib, Code> {
         let request = Request { final_versions: true, ..request.clone() }.options(CallOptions::NO_TRACKING);
         let mut after = self.clone();
-        after.perform_guarded(&request, Holder::Member).map_err(|_| Code::Error)?.result.map(|()| after)
+        after.try_perform(&request, Holder::Member).map_err(|_| Code::Error)?.result.map(|()| after)
     }
 }
 

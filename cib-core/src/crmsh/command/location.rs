@@ -3,7 +3,7 @@
 use super::attributes::find;
 use super::nodes::node_name;
 use super::{Circumstances, Outcome};
-use crate::cib::moves::{self, Order};
+use crate::cib::moves::{self, NoSourceNode, Order};
 use crate::crmsh::running::Running;
 use crate::rules::{DateTime, IsoDuration};
 use crate::xml::Document;
@@ -24,7 +24,7 @@ pub(super) fn constrain(
         [rest @ .., "force"] => (true, rest),
         rest => (circumstances.force, rest),
     };
-    let end = |text: &str| lifetime_end(text, circumstances.now);
+    let end = |text: &str| lifetime_end(text, circumstances.now).map_err(|error| error.to_string());
     let known = rest.first().and_then(|node| node_name(cib, node)).map(str::to_owned);
     let (target, end) = match *rest {
         [] => (None, Ok(None)),
@@ -51,7 +51,7 @@ pub(super) fn constrain(
         (Some(node), _) if ban => Some(node.to_owned()),
         (Some(node), present) => present.ok().filter(|present| force && present != node),
         (None, Ok(present)) => Some(present),
-        (None, Err(text)) => return outcome.complain(format!("crm_resource: {text}")),
+        (None, Err(error)) => return outcome.complain(format!("crm_resource: {error}")),
     };
     if let Some(node) = target.filter(|_| !ban) {
         Order::prefer(id, node).until(end.as_deref()).give(cib);
@@ -72,22 +72,31 @@ pub(super) fn constrain(
     outcome.done()
 }
 
+/// Why a lifetime is refused.
+#[derive(Debug, thiserror::Error)]
+enum LifetimeError {
+    #[error("{0}: there is no clock here, and no constraint can end")]
+    NoClock(String),
+    #[error("Invalid lifetime: {0}")]
+    Invalid(String),
+}
+
 /// When the constraint ends: never, or at a time.
-fn lifetime_end(text: &str, now: Option<DateTime>) -> Result<Option<DateTime>, String> {
+fn lifetime_end(text: &str, now: Option<DateTime>) -> Result<Option<DateTime>, LifetimeError> {
     if matches!(text, "forever" | "reboot") {
         return Ok(None);
     }
-    let now = now.ok_or_else(|| format!("{text}: there is no clock here, and no constraint can end"))?;
+    let now = now.ok_or_else(|| LifetimeError::NoClock(text.into()))?;
     let duration = IsoDuration::parse(text).map(|duration| duration.after(now));
-    duration.or_else(|_| DateTime::parse(text, &now)).map(Some).map_err(|_| format!("Invalid lifetime: {text}"))
+    duration.or_else(|_| DateTime::parse(text, &now)).map(Some).map_err(|_| LifetimeError::Invalid(text.into()))
 }
 
 /// The node that a resource leaves when it is moved; for a clone, that of its promoted instance.
-fn place_to_leave(cib: &Document, id: &str) -> Result<String, String> {
+fn place_to_leave(cib: &Document, id: &str) -> Result<String, NoSourceNode> {
     let places = Running::new(cib).places(id);
     let active: Vec<&String> = places.iter().map(|(node, _)| node).collect();
     let promoted: Vec<&String> = places.iter().filter(|(_, promoted)| *promoted).map(|(node, _)| node).collect();
-    moves::node_to_leave(id, &active, (!promoted.is_empty()).then_some(&promoted)).cloned()
+    moves::source_node(id, &active, (!promoted.is_empty()).then_some(&promoted)).cloned()
 }
 
 /// `clear`: the constraints of `move` and `ban` go.

@@ -108,8 +108,8 @@ pub(super) fn resource_sets(
                 sets.close(p, parent);
                 (sets.bracket, sets.sequential, sets.require_all) = (None, true, true);
             }
-            text if text.contains('=') => sets.flag(text).map_err(|message| fault(message, Some(token)))?,
-            text => sets.resource(p, parent, text).map_err(|message| fault(message, None))?,
+            text if text.contains('=') => sets.flag(text).map_err(|error| fault(error.to_string(), Some(token)))?,
+            text => sets.resource(p, parent, text).map_err(|error| fault(error.to_string(), None))?,
         }
     }
     if sets.bracket.is_some() {
@@ -131,6 +131,19 @@ fn split_bracket(token: &str) -> Vec<String> {
         }
     }
     vec![token.to_owned()]
+}
+
+/// Why a token of a set is refused.
+#[derive(Debug, thiserror::Error)]
+enum SetError {
+    #[error("Extra = in {0}")]
+    ExtraEquals(String),
+    #[error("Unknown attribute")]
+    UnknownAttribute,
+    #[error("Not a boolean: {0}")]
+    NotBoolean(String),
+    #[error("Invalid {0} for {1}")]
+    Qualifier(&'static str, String),
 }
 
 impl Sets {
@@ -156,25 +169,25 @@ impl Sets {
         self.qualifier = None;
     }
 
-    fn flag(&mut self, token: &str) -> Result<(), String> {
+    fn flag(&mut self, token: &str) -> Result<(), SetError> {
         let (name, value) = token.split_once('=').unwrap_or((token, ""));
         if value.contains('=') {
-            return Err(format!("Extra = in {token}"));
+            return Err(SetError::ExtraEquals(token.into()));
         }
         let flag = match name {
             "sequential" => &mut self.sequential,
             "require-all" => &mut self.require_all,
-            _ => return Err("Unknown attribute".to_owned()),
+            _ => return Err(SetError::UnknownAttribute),
         };
         let word =
             ["yes", "true", "on", "1", "no", "false", "off", "0"].iter().any(|word| value.eq_ignore_ascii_case(word));
-        *flag = parse_boolean(value).filter(|_| word).ok_or_else(|| format!("Not a boolean: {value}"))?;
+        *flag = parse_boolean(value).filter(|_| word).ok_or_else(|| SetError::NotBoolean(value.into()))?;
         Ok(())
     }
 
-    fn resource(&mut self, p: &mut Parser<'_>, parent: XmlNode, token: &str) -> Result<(), String> {
+    fn resource(&mut self, p: &mut Parser<'_>, parent: XmlNode, token: &str) -> Result<(), SetError> {
         let (name, text) = token.split_once(':').map_or((token, None), |(name, text)| (name, Some(text)));
-        let invalid = || format!("Invalid {} for {token}", self.kind.word());
+        let invalid = || SetError::Qualifier(self.kind.word(), token.into());
         let qualifier = text.map(|text| p.qualifier(self.kind, text).ok_or_else(invalid)).transpose()?;
         if qualifier != self.qualifier {
             self.close(p, parent);

@@ -78,7 +78,7 @@ impl Replica {
         let mut after = (*self.cib).clone();
         let epochs = |cib: &crate::cib::Cib| (cib.version().admin_epoch, cib.version().epoch);
         matches!(request.operation, Operation::Modify | Operation::Delete)
-            && after.perform_guarded(request, Holder::Minority).is_ok_and(|outcome| outcome.result.is_ok())
+            && after.try_perform(request, Holder::Minority).is_ok_and(|outcome| outcome.result.is_ok())
             && epochs(&after) == epochs(&self.cib)
             && without_attributes(&after) == without_attributes(&self.cib)
     }

@@ -105,8 +105,8 @@ impl Replica {
         }
         let (before, operation) = (self.cib.version(), request.operation);
         let earlier = self.before_tool(request);
-        let outcome = Arc::make_mut(&mut self.cib).perform_as_peer(request).map_err(|why| {
-            self.outputs.push_back(Output::Failed { origin, operation, why });
+        let outcome = Arc::make_mut(&mut self.cib).try_perform_as_peer(request).map_err(|panic| {
+            self.outputs.push_back(Output::Failed { origin, operation, why: panic.message });
             Code::Error
         })?;
         let output =

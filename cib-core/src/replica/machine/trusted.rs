@@ -72,8 +72,8 @@ impl Replica {
             let cib = Arc::make_mut(&mut trusted);
             // A request that fails on this status leaves it as it is.
             let _ = match self.is_beside_pacemaker() {
-                true => cib.perform_as_peer(request),
-                false => cib.perform_guarded(request, Holder::Member),
+                true => cib.try_perform_as_peer(request),
+                false => cib.try_perform(request, Holder::Member),
             };
         }
         if is_tool && screen::has_overwritten(&previous, &trusted, request) {

@@ -283,7 +283,8 @@ impl Session<'_> {
         self.printed = true;
         let mut unseen = Report::new();
         let shown = if quiet { &mut unseen } else { &mut self.report };
-        simulate::inject(&mut copy, model, &self.arguments.injections, shown).map_err(|text| (exit::SOFTWARE, text))
+        simulate::try_inject(&mut copy, model, &self.arguments.injections, shown)
+            .map_err(|error| (exit::SOFTWARE, error.to_string()))
     }
 
     /// Runs the scheduler, and prints scores and the summary.

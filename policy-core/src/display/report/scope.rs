@@ -229,7 +229,7 @@ mod tests {
         let mut model = Model::read(&cib, &Options { clock: 1_700_000_000, ..Options::default() }).unwrap();
         let scope = Scope::of(&model, node, resource);
         let mut what = Monitor::default();
-        what.select("none,nodes,resources", true).unwrap();
+        what.select_sections("none,nodes,resources", true).unwrap();
         let mut report = form;
         monitor_of(&mut model, &cib, &what, &scope, 0, &mut report);
         report

@@ -51,11 +51,25 @@ impl Injections {
     }
 }
 
+/// Why a change cannot be injected.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum InjectError {
+    /// The CIB has no id for the node with this name.
+    #[error("Could not determine the id of node '{0}'")]
+    UnknownNode(String),
+}
+
 /// Changes the copy. `model` is the model of the unchanged document.
 ///
 /// # Errors
 /// A change is impossible, such as for a node without id. The copy keeps the changes before it.
-pub fn inject(copy: &mut Copy<'_>, model: &Model, what: &Injections, report: &mut Report) -> Result<(), String> {
+pub fn try_inject(
+    copy: &mut Copy<'_>,
+    model: &Model,
+    what: &Injections,
+    report: &mut Report,
+) -> Result<(), InjectError> {
     report
         .open_as("modifications", "Performing Requested Modifications")
         .maybe("quorum", what.quorum.as_ref())
@@ -95,11 +109,17 @@ pub fn inject(copy: &mut Copy<'_>, model: &Model, what: &Injections, report: &mu
     Ok(())
 }
 
+/// As [`try_inject`], with the error as text.
+#[deprecated(note = "use `try_inject`, which has a typed error")]
+pub fn inject(copy: &mut Copy<'_>, model: &Model, what: &Injections, report: &mut Report) -> Result<(), String> {
+    try_inject(copy, model, what, report).map_err(|error| error.to_string())
+}
+
 fn report_node(action: &str, text: std::fmt::Arguments<'_>, node: &str, report: &mut Report) {
     report.tell("modify_node", text).with("action", action).with("node", node);
 }
 
-fn nodes(copy: &mut Copy<'_>, what: &Injections, report: &mut Report) -> Result<(), String> {
+fn nodes(copy: &mut Copy<'_>, what: &Injections, report: &mut Report) -> Result<(), InjectError> {
     for name in &what.node_up {
         report_node("Online", format_args!("Bringing node {name} online"), name, report);
         let state = copy.node_state(name, None)?;
@@ -168,7 +188,7 @@ fn set_ticket(copy: &mut Copy<'_>, id: &str, attribute: &str, value: &str) {
 }
 
 /// [SM-4.2]
-fn operation(copy: &mut Copy<'_>, model: &Model, spec: &str, report: &mut Report) -> Result<(), String> {
+fn operation(copy: &mut Copy<'_>, model: &Model, spec: &str, report: &mut Report) -> Result<(), InjectError> {
     let at = spec.find('@');
     let equals = at.and_then(|at| spec[at..].find('=').map(|e| at + e));
     let fields = match (at, equals) {

@@ -1,6 +1,6 @@
 //! Simulates a graph on a copy of the CIB, with injected changes.
 //!
-//! [`inject`] makes the changes that a tester wants: nodes come and go, tickets are granted, operations fail. [`execute`] then
+//! [`try_inject`] makes the changes that a tester wants: nodes come and go, tickets are granted, operations fail. [`execute`] then
 //! carries out the actions of a graph one after the other, each with its expected result unless a failure was requested, and
 //! writes the results into the status section. It changes nothing outside the document.
 
@@ -14,7 +14,7 @@ mod state;
 
 pub(crate) use declare::{Condition, recorded_name};
 pub use execute::{Failure, execute, execute_compact};
-pub use inject::{Injections, inject};
+pub use inject::{InjectError, Injections, inject, try_inject};
 pub use key::{OperationKey, parse_key};
 pub(crate) use state::Target;
 

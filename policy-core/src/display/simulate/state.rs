@@ -1,6 +1,6 @@
 //! Node states, history elements, fail counts [SM-4.1] [SM-4.3] [SM-7.3].
 
-use super::{Copy, Histories};
+use super::{Copy, Histories, InjectError};
 use crate::display::report::Report;
 use crate::scheduler::config::valid_id;
 use crate::scheduler::model::Element;
@@ -25,7 +25,7 @@ pub(super) struct Agent<'a> {
 
 impl Copy<'_> {
     /// Finds or creates the `node_state` of a node. An unknown node has no id, and so no state.
-    pub(super) fn node_state(&mut self, name: &str, id: Option<&str>) -> Result<Element, String> {
+    pub(super) fn node_state(&mut self, name: &str, id: Option<&str>) -> Result<Element, InjectError> {
         if self.add_nodes {
             self.add_node(name);
         }
@@ -40,7 +40,7 @@ impl Copy<'_> {
         }
         let id = match id.map(str::to_owned).or_else(|| self.node_id(name)) {
             Some(id) => id,
-            None => return Err(format!("Could not determine the id of node '{name}'")),
+            None => return Err(InjectError::UnknownNode(name.into())),
         };
         let by_id = self.cib.children_named(status, "node_state").find(|&s| self.cib.id(s) == Some(&*id));
         let state = match by_id {

@@ -84,8 +84,8 @@ pub(super) fn resource(
     };
     let (element, template) = match template::merge(m, element) {
         Ok(merged) => merged,
-        Err(text) => {
-            m.config_error(text);
+        Err(error) => {
+            m.config_error(error.to_string());
             ignore(m, &name, &id, parent);
             return None;
         }

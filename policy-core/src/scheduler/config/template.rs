@@ -3,17 +3,23 @@
 use crate::scheduler::model::{Element, Model, Symbol};
 use rustc_hash::FxHashMap;
 
+/// Why a primitive cannot use its template.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TemplateError {
+    #[error("The resource object '{0}' should not reference itself")]
+    SelfReference(String),
+    #[error("No template named '{0}'")]
+    Unknown(String),
+}
+
 /// The effective element of a primitive: itself, or a copy of its template with its own children appended.
-///
-/// # Errors
-/// The message about an invalid template.
-pub(super) fn merge(m: &mut Model, element: Element) -> Result<(Element, Option<Symbol>), String> {
+pub(super) fn merge(m: &mut Model, element: Element) -> Result<(Element, Option<Symbol>), TemplateError> {
     let Some(name) = m.config.attr(element, "template").map(str::to_owned) else { return Ok((element, None)) };
     let id = m.config.id(element).unwrap_or_default().to_owned();
     if name == id {
-        return Err(format!("The resource object '{id}' should not reference itself"));
+        return Err(TemplateError::SelfReference(id));
     }
-    let Some(template) = find(m, &name) else { return Err(format!("No template named '{name}'")) };
+    let Some(template) = find(m, &name) else { return Err(TemplateError::Unknown(name)) };
     let holder = super::resources::holder(m);
     let merged = m.config.duplicate(holder, None, template);
     m.config.rename(merged, "primitive");

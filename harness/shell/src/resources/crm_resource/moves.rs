@@ -78,7 +78,8 @@ pub(super) fn ban(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure>
         None => {
             let r = subject.resource()?;
             let promoted = m[r].is(ResourceFlags::PROMOTABLE).then(|| promoted_nodes(m, r));
-            moves::node_to_leave(call.name(), &active_nodes(m, r), promoted.as_deref()).map_err(usage)?
+            moves::source_node(call.name(), &active_nodes(m, r), promoted.as_deref())
+                .map_err(|error| usage(error.to_string()))?
         }
     };
     call.ban_from(m.node_name(node))

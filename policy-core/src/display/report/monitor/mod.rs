@@ -70,6 +70,15 @@ impl Default for Monitor {
     }
 }
 
+/// A word that names no section of the display.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("unknown section '{name}'")]
+#[non_exhaustive]
+pub struct UnknownSection {
+    /// The word.
+    pub name: String,
+}
+
 impl Monitor {
     /// All sections, for a report of elements.
     #[must_use]
@@ -83,11 +92,17 @@ impl Monitor {
     ///
     /// # Errors
     /// The first word that names no section.
-    pub fn select(&mut self, words: &str, on: bool) -> Result<(), String> {
+    pub fn select_sections(&mut self, words: &str, on: bool) -> Result<(), UnknownSection> {
         for word in words.split(',').filter(|word| !word.is_empty()) {
-            self.select_one(word, on).ok_or_else(|| word.to_owned())?;
+            self.select_one(word, on).ok_or_else(|| UnknownSection { name: word.to_owned() })?;
         }
         Ok(())
+    }
+
+    /// As [`Self::select_sections`], with the error as text.
+    #[deprecated(note = "use `select_sections`, which has a typed error")]
+    pub fn select(&mut self, words: &str, on: bool) -> Result<(), String> {
+        self.select_sections(words, on).map_err(|error| error.name)
     }
 
     fn select_one(&mut self, word: &str, on: bool) -> Option<()> {
