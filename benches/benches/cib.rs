@@ -27,6 +27,11 @@ fn whole(c: &mut Criterion) {
     group.bench_function("clone", |b| b.iter(|| black_box(doc).clone()));
     group.bench_function("diff one change", |b| b.iter(|| patch::diff(black_box(doc), changed, Ordered::Yes)));
     group.bench_function("exact diff one change", |b| b.iter(|| cib_core::diff(black_box(doc), changed)));
+    group.bench_function("merge two changes", |b| {
+        let mut theirs = doc.clone();
+        theirs.set_attr(doc.find_id(doc.root(), "rsc0-ma-p").expect("the first"), "value", "98");
+        b.iter(|| cib_core::merge(black_box(doc), changed, &theirs).expect("no conflict"));
+    });
 
     // The status, which is most of the text, has no schema.
     group.throughput(Throughput::Elements(RESOURCES as u64));

@@ -16,12 +16,16 @@
 //!
 //! - [`Document`] is any XML, to read, search with XPath and change. It keeps elements, attributes, text and comments in their order, but no blanks that stand
 //!   alone between tags, and no processing instructions.
-//! - [`diff`] makes a [`Diff`], and [`merge`] a document or [`Conflicts`].
+//! - [`diff`] makes a [`Diff`], and [`merge`] a document or [`Conflicts`]. Changes of a CIB that are valid alone but
+//!   [not together](ConflictKind) are a conflict, too.
 //! - [`Cib`] is a cluster's document, with versions, a schema and Pacemaker's operations. [`crmsh`] reads and prints it in the language of administrators,
 //!   [`patch`] has Pacemaker's patch sets and digests, and [`replica`] keeps its copies equal.
 //!
 //! The crate does no I/O, reads no clock and starts no thread: the same inputs give the same outputs, bit for bit. Input that it cannot understand is an error
 //! that says what is wrong, and where.
+//!
+//! The feature `serde` covers documents, differences, requests, and a replica's configuration, status and outputs. A
+//! document is written as its whole XML text, with any passwords in it.
 //!
 //! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of the repository.
 
@@ -41,13 +45,15 @@ pub mod patch;
 pub mod replica;
 pub mod rules;
 pub mod schema;
+#[cfg(feature = "serde")]
+mod serialization;
 pub mod xml;
 
 #[doc(inline)]
 pub use {
     cib::Cib,
     patch::PatchError,
-    patch::conflict::{Conflict, Conflicts},
+    patch::conflict::{Conflict, ConflictKind, Conflicts},
     patch::exact::{Diff, Edit, diff},
     patch::merge::merge,
     xml::{Document, XmlError, XmlNode},

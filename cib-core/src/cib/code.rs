@@ -9,6 +9,7 @@ macro_rules! codes {
         /// Three number spaces exist: internal codes, "legacy" codes used in messages, and process exit codes.
         #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
         #[non_exhaustive]
+        #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
         pub enum Code {
             $($(#[$doc])* $variant,)*
         }

@@ -14,6 +14,7 @@ pub const FEATURE_SET: &str = "3.20.5";
 
 /// Who holds the document.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Holder {
     /// A member of the cluster: changes are tracked, and documents of newer clusters refused.
     Member,
@@ -34,6 +35,7 @@ pub(crate) enum Described {
 
 /// The result of an operation.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Outcome {
     /// Whether it succeeded.
     pub result: Result<(), Code>,

@@ -9,6 +9,7 @@ macro_rules! operations {
         /// The operation of a request.
         #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
         #[non_exhaustive]
+        #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
         pub enum Operation { $($(#[$doc])* $variant,)* }
 
         impl Operation {
@@ -91,6 +92,7 @@ operations! {
 
 /// Call options of a request: a set of flags.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct CallOptions(u32);
 
 impl CallOptions {
@@ -150,6 +152,7 @@ impl CallOptions {
 
 /// One request.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Request {
     /// What to do.
     pub operation: Operation,

@@ -9,6 +9,7 @@ pub const VERSION_ATTRIBUTES: [&str; 3] = ["admin_epoch", "epoch", "num_updates"
 
 /// `admin_epoch.epoch.num_updates`; compares as the cluster compares documents.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Version {
     /// Changed by administrators, erase and upgrade.
     pub admin_epoch: i32,

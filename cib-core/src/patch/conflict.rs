@@ -2,15 +2,22 @@
 
 use core::fmt;
 
+use crate::schema::Problem;
 use crate::xml::Document;
 
-/// Something that both sides changed, in different ways.
+/// Something that both sides changed, in different ways, or changes of a CIB that are invalid together.
 ///
 /// The three versions are values of attributes, texts, XML, or lists of children whose order is in dispute; `None` where a document has nothing.
+/// For an invalid CIB they are the XML of the element whose id is in [`kind`](Self::kind), or else of the nearest
+/// element with an id at [`path`](Self::path).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Conflict {
+    /// What is wrong.
+    pub kind: ConflictKind,
     /// Its XPath in the base, or in our document if both added it: `/site/server[@id='a']/@port`.
+    /// For an invalid CIB, the XPath that the invalid element would have.
     pub path: String,
     /// What it was.
     pub base: Option<String>,
@@ -18,6 +25,34 @@ pub struct Conflict {
     pub ours: Option<String>,
     /// What they made of it.
     pub theirs: Option<String>,
+}
+
+/// The cause of a [`Conflict`]. Only CIBs have another one than `BothChanged`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+pub enum ConflictKind {
+    /// Both sides changed the same thing.
+    #[error("both sides changed it")]
+    BothChanged,
+    /// Two elements would have this id, or two nodes this name.
+    #[error("'{0}' is used twice")]
+    DuplicateId(String),
+    /// A reference to this id or node name would lead to nothing, or to the wrong kind of element.
+    #[error("'{0}' does not exist, or is of the wrong kind")]
+    DanglingReference(String),
+    /// Another violation of the schema, such as an empty group, or settings that contradict each other.
+    #[error("{0}")]
+    Invalid(Problem),
+}
+
+impl ConflictKind {
+    pub(super) fn id(&self) -> Option<&str> {
+        match self {
+            Self::DuplicateId(id) | Self::DanglingReference(id) => Some(id),
+            Self::BothChanged | Self::Invalid(_) => None,
+        }
+    }
 }
 
 /// The error of [`merge`](crate::merge): one or more [`Conflict`]s, displayed one in a line. It can be used as a slice of them.
@@ -29,6 +64,9 @@ pub struct Conflicts {
 
 impl Conflicts {
     /// The merged document, with our version wherever there is a conflict. To prefer theirs, merge with the sides swapped.
+    ///
+    /// Where a CIB would be invalid, it has our version of the whole resources, constraints and other objects involved.
+    /// If that is not enough, it has our whole configuration.
     pub fn prefer_ours(self) -> Document {
         *self.ours
     }
@@ -53,6 +91,9 @@ impl<'a> IntoIterator for &'a Conflicts {
 
 impl fmt::Display for Conflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.kind != ConflictKind::BothChanged {
+            return write!(f, "the changes together make {} invalid: {}", self.path, self.kind);
+        }
         let shown = |version: &Option<String>| version.as_ref().map_or("absent".into(), |text| format!("'{text}'"));
         let [base, ours, theirs] = [&self.base, &self.ours, &self.theirs].map(shown);
         write!(f, "both changed {}: it was {base}, ours is {ours}, theirs is {theirs}", self.path)

@@ -5,9 +5,10 @@ use std::collections::VecDeque;
 use sorted_runs::{SortedMap, SortedSet};
 
 use super::address::Addresses;
-use super::conflict::{Conflict, Conflicts};
+use super::conflict::{Conflict, ConflictKind, Conflicts};
 use super::digest::TRACKING;
 use super::pairing::{Hashed, key, pair, tally};
+use super::validity;
 use crate::cib::{VERSION_ATTRIBUTES, Version};
 use crate::xml::{Document, Kind, Style, XmlNode};
 
@@ -39,6 +40,9 @@ type Versions = [Option<XmlNode>; 3];
 ///
 /// # Errors
 /// All that both sides changed, added, reordered or moved in different ways, and all that one changed and the other removed.
+///
+/// If there is none of these, and both sides are CIBs that follow their schema: up to 100 defects that the result would
+/// have and neither side has. [`ConflictKind`] lists them.
 pub fn merge(base: &Document, ours: &Document, theirs: &Document) -> Result<Document, Conflicts> {
     let docs = [base, ours, theirs].map(Document::with_joined_text);
     let docs = SIDES.map(|side| &*docs[side]);
@@ -56,7 +60,10 @@ pub fn merge(base: &Document, ours: &Document, theirs: &Document) -> Result<Docu
         merge.children(elements, target);
     }
     merge.moved_apart();
-    let Merge { result, conflicts, .. } = merge;
+    let Merge { mut result, conflicts, .. } = merge;
+    let invalid = validity::enforce(docs, &mut result);
+    // After a conflict, the result may be invalid only because our side was taken there.
+    let conflicts = if conflicts.is_empty() { invalid } else { conflicts };
     if conflicts.is_empty() { Ok(result) } else { Err(Conflicts { all: conflicts, ours: Box::new(result) }) }
 }
 
@@ -140,7 +147,7 @@ impl<'a> Merge<'a> {
 
     /// Notes a conflict, and returns the side that is taken for the time being.
     fn conflict(&mut self, path: String, [base, ours, theirs]: [Option<String>; 3]) -> usize {
-        self.conflicts.push(Conflict { path, base, ours, theirs });
+        self.conflicts.push(Conflict { kind: ConflictKind::BothChanged, path, base, ours, theirs });
         OURS
     }
 

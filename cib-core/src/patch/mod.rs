@@ -28,6 +28,7 @@ pub(crate) mod exact;
 pub(crate) mod merge;
 mod pairing;
 mod path;
+mod validity;
 
 pub use apply::PatchError;
 pub(crate) use apply::apply;

@@ -9,6 +9,7 @@ use super::message::Offer;
 
 /// The random identity of a cluster.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ClusterId(pub(super) u64);
 
 impl ClusterId {
@@ -63,6 +64,7 @@ impl fmt::Display for Label {
 /// The members hold copies of different clusters. No copy is taken and no request is applied in this membership.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Conflict {
     /// The clusters, each with the members that hold its copies. `None` stands for copies without an identity.
     pub clusters: Vec<(Option<ClusterId>, Vec<MemberId>)>,

@@ -74,6 +74,7 @@ use store::Step;
 
 /// A member of the group: the cluster node's number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct MemberId(pub u32);
 
 impl fmt::Display for MemberId {
@@ -84,6 +85,7 @@ impl fmt::Display for MemberId {
 
 /// The identity of a membership.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct View {
     /// The same for all its members, and different from that of every other membership, so that a message of one membership is
     /// not taken for an answer in another.
@@ -94,11 +96,13 @@ pub struct View {
 
 /// The driver's name for a request.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct RequestId(pub u64);
 
 /// The settings of a replica.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Config {
     /// Its own number.
     pub member: MemberId,
@@ -159,6 +163,7 @@ impl Config {
 /// Instructions to the driver, to be carried out in order.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
     /// Send to all members, oneself included, in the total order.
     Broadcast(Vec<u8>),
@@ -216,6 +221,7 @@ pub enum Output {
 
 /// A change of the copy.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Changed {
     /// The change as a patch set; `None` if the content is the same (an equal replacement).
     pub patch: Option<Patch>,
@@ -229,6 +235,7 @@ pub struct Changed {
 
 /// Why a copy changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Cause {
     /// A request.
     Request {
@@ -246,6 +253,7 @@ pub enum Cause {
 
 /// The phase of a replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Phase {
     /// No membership yet.
     Alone,
@@ -259,6 +267,7 @@ pub enum Phase {
 
 /// The state of a replica.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Status<'a> {
     /// Its phase.
     pub phase: Phase,

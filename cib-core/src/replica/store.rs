@@ -23,6 +23,7 @@ const NEW_SIGNATURE: &str = "cib.new.sig";
 
 /// One step of writing. Names are those of files in one directory that nobody else writes to.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Step {
     /// Remove a file, if it exists.
     Remove(String),

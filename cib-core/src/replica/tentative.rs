@@ -11,6 +11,7 @@ const LINE_END: &str = " -->";
 /// A change of a permanent node attribute that no quorum has stored yet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Tentative {
     /// The id of the node.
     pub node: String,

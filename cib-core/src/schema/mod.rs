@@ -22,6 +22,7 @@ mod types;
 mod upgrade;
 mod validator;
 
+pub(crate) use grammar::problems;
 pub(crate) use upgrade::{Fate, fate};
 pub use upgrade::{Upgrade, UpgradeError, upgrade, upgrade_to};
 pub use validator::{Invalid, Problem, Violation};

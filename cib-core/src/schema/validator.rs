@@ -62,6 +62,7 @@ impl fmt::Display for Violation {
 /// What is wrong with an element.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub enum Problem {
     /// A required attribute is missing.
     #[error("attribute '{0}' is missing")]
@@ -173,13 +174,25 @@ pub(super) type Child = (&'static str, Times, Rule);
 pub(super) struct Validator<'a> {
     pub(super) doc: &'a Document,
     pub(super) level: Level,
-    violations: Vec<Violation>,
+    violations: Vec<(XmlNode, Problem)>,
     ids: HashMap<&'a str, XmlNode, FxBuildHasher>,
     references: Vec<(XmlNode, &'static str, &'a str)>,
 }
 
 /// Checks a document; `whole` is the rule for all of it.
 pub(super) fn validate(doc: &Document, level: Level, whole: fn(&mut Validator<'_>)) -> Result<(), Invalid> {
+    let violation = |(n, problem)| Violation {
+        line: doc.line(n),
+        element: doc.name(n).into(),
+        id: doc.id(n).map(str::to_owned),
+        problem,
+    };
+    let violations: Vec<_> = problems(doc, level, whole).into_iter().map(violation).collect();
+    if violations.is_empty() { Ok(()) } else { Err(Invalid::Violations(violations)) }
+}
+
+/// As [`validate`], with the element of each problem.
+pub(super) fn problems(doc: &Document, level: Level, whole: fn(&mut Validator<'_>)) -> Vec<(XmlNode, Problem)> {
     let mut validator = Validator {
         doc,
         level,
@@ -189,15 +202,13 @@ pub(super) fn validate(doc: &Document, level: Level, whole: fn(&mut Validator<'_
     };
     whole(&mut validator);
     validator.resolve();
-    if validator.violations.is_empty() { Ok(()) } else { Err(Invalid::Violations(validator.violations)) }
+    validator.violations
 }
 
 impl<'a> Validator<'a> {
     pub(super) fn report(&mut self, n: XmlNode, problem: Problem) {
         if self.violations.len() < MAX {
-            let id = self.doc.id(n).map(str::to_owned);
-            let (line, element) = (self.doc.line(n), self.doc.name(n).to_owned());
-            self.violations.push(Violation { line, element, id, problem });
+            self.violations.push((n, problem));
         }
     }
 

@@ -8,11 +8,14 @@ mod crmsh_corpus;
 mod crmsh_properties;
 mod crmsh_texts;
 mod diff_reference;
+mod merge_cibs;
 mod peer;
 mod random_pairs;
 mod released_programs;
 mod replica;
 mod replica_disk;
+#[cfg(feature = "serde")]
+mod serialization;
 mod support;
 mod tentative;
 mod values_under_rules;

@@ -25,6 +25,11 @@ pub(super) fn validate(doc: &Document, level: Level) -> Result<(), Invalid> {
     validator::validate(doc, level, document)
 }
 
+/// The violations of the declared schema by element. Without a schema, those of the last one that accepts older syntax.
+pub(crate) fn problems(doc: &Document) -> Vec<(XmlNode, Problem)> {
+    validator::problems(doc, doc.attr(doc.root(), "validate-with").and_then(Level::named).unwrap_or(V3_10), document)
+}
+
 fn document(v: V<'_, '_>) {
     let (doc, root) = (v.doc, v.doc.root());
     if doc.name(root) != "cib" {
