@@ -30,6 +30,16 @@
 //! [`services`] has leaders, locks, queues and replicated state on top of a member, [`link`] redundant and encrypted links below it. [`ring::Ring`] is order and
 //! membership alone. `docs/ring-differences.md` in the repository lists what differs from Corosync, and why.
 //!
+//! The feature `serde` covers configuration, status and outputs. Keys are never written.
+//!
+//! # Quorum without a ring
+//!
+//! ```
+//! use totem_core::{NodeId, Quorum};
+//! let quorum = Quorum::new([1, 2, 3].map(NodeId));
+//! assert!(quorum.decide([1, 3].map(NodeId)).is_quorate());
+//! ```
+//!
 //! # The drain rule
 //!
 //! After every `handle_*` (and every request): take [`poll_output`](Member::poll_output) until `None`, in order, then
@@ -54,11 +64,14 @@ pub mod member;
 pub mod packing;
 pub mod quorum;
 pub mod ring;
+#[cfg(feature = "serde")]
+mod serialization;
 pub mod services;
 pub mod sync;
 pub mod wire;
 
 pub use groups::GroupName;
 pub use member::{Config, Identity, LinkIx, Member, Output};
+pub use quorum::{Quorum, TieBreaker};
 pub use ring::{ConfigError, Guarantee};
 pub use wire::NodeId;

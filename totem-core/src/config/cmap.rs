@@ -44,6 +44,7 @@ const READ_ONLY_KEYS: &[&str] = &[
 
 /// A typed value of the key store.
 #[derive(Clone, Debug, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Value {
     /// 8 bits, signed.
     I8(i8),

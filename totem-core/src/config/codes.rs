@@ -3,6 +3,7 @@
 /// Why a request was not carried out. Success has no code here; in the numbers clients see it is 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, thiserror::Error)]
 #[repr(u8)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum CsError {
     /// 2.
     #[error("CS_ERR_LIBRARY")]

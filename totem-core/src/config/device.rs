@@ -363,15 +363,15 @@ mod tests {
     use super::*;
     use crate::config::{Host, Mode};
 
-    fn read(device: &str) -> Result<Option<DeviceSettings>, String> {
+    fn read(device: &str) -> Result<Option<DeviceSettings>, Invalid> {
         let text = format!(
             "totem {{\nversion: 2\ncluster_name: c\n}}\nquorum {{\nprovider: corosync_votequorum\n{device}}}\nnodelist {{\nnode {{\nring0_addr: 10.0.0.1\nnodeid: 1\nname: a\n}}\nnode {{\nring0_addr: 10.0.0.2\nnodeid: 2\nname: b\n}}\n}}\n"
         );
         let config = Config::read(&text, Mode::Strict, &Host::new("a", [])).unwrap();
-        DeviceSettings::read(&config).map_err(|e| format!("{e}: {}", e.place().unwrap_or_default()))
+        DeviceSettings::read(&config)
     }
 
-    fn net(keys: &str) -> Result<Option<DeviceSettings>, String> {
+    fn net(keys: &str) -> Result<Option<DeviceSettings>, Invalid> {
         read(&format!("device {{\nmodel: net\nvotes: 1\nnet {{\nhost: q\n{keys}}}\n}}\n"))
     }
 
@@ -424,13 +424,16 @@ mod tests {
                 "quorum.device.net.tls value is not valid.: quorum.device.net.tls: maybe (allowed: on, off or required)",
             ),
         ] {
-            assert_eq!(net(keys).unwrap_err(), expected);
+            let error = net(keys).unwrap_err();
+            assert_eq!(format!("{error}: {}", error.place().unwrap_or_default()), expected);
         }
-        let text = read("device {\nmodel: net\nvotes: 1\n}\n").unwrap_err();
+        let text = read("device {\nmodel: net\nvotes: 1\n}\n").unwrap_err().to_string();
         assert!(text.starts_with("Qdevice net daemon address is not defined (quorum.device.net.host)"), "{text}");
-        let text = read("device {\nmodel: net\nnet {\nhost: q\n}\n}\n").unwrap_err();
+        let text = read("device {\nmodel: net\nnet {\nhost: q\n}\n}\n").unwrap_err().to_string();
         assert!(text.starts_with("50:50 split algorithm works only if"), "{text}");
-        assert!(read("device {\nmodel: moon\n}\n").unwrap_err().starts_with("Unknown quorum device model moon"));
+        assert!(
+            read("device {\nmodel: moon\n}\n").unwrap_err().to_string().starts_with("Unknown quorum device model moon")
+        );
     }
 
     #[test]

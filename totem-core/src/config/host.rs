@@ -96,6 +96,7 @@ fn same_network(a: IpAddr, b: IpAddr, prefix: u8) -> bool {
 
 /// Which address families names may resolve to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum IpVersion {
     /// `ipv4`.
     V4,

@@ -14,6 +14,7 @@ const SWITCHES: &[&str] = &["yes", "on", "no", "off"];
 
 /// The log settings of a subsystem. The main settings are those of the subsystem without a name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Logging {
     /// `to_stderr`.
     pub to_stderr: bool,

@@ -15,6 +15,7 @@ pub const MAX_LINK: u8 = 7;
 
 /// One node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Node {
     /// Position in the file, from 0.
     pub position: usize,
@@ -32,6 +33,7 @@ pub struct Node {
 
 /// One link of this host.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Link {
     /// Link number, 0 to 7.
     pub number: u8,

@@ -185,6 +185,7 @@ impl Parsed {
 
 /// A complete configuration with effective values.
 #[derive(Clone, Debug, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Config {
     /// `totem {}`.
     pub totem: Totem,
@@ -203,8 +204,10 @@ pub struct Config {
     /// Whether an old `service {}` asks for the resource layer inside this process.
     pub starts_resource_layer: bool,
     /// Every key, with the effective values under `runtime.config.`.
+    #[cfg_attr(feature = "serde", serde(skip))]
     pub map: Cmap,
     /// Warnings for the administrator.
+    #[cfg_attr(feature = "serde", serde(skip))]
     pub warnings: Vec<Warning>,
 }
 

@@ -6,6 +6,7 @@ use super::Cmap;
 
 /// `quorum.device {}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DeviceSection {
     /// `model`: `net` or another name.
     pub model: String,
@@ -19,6 +20,7 @@ pub struct DeviceSection {
 
 /// `quorum {}`. A key that is absent differs from one that is 0 in two places, hence the options.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct QuorumSection {
     /// `provider`.
     pub provider: Option<String>,

@@ -427,10 +427,10 @@ impl<'a> Reader<'a> {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<Cmap, String> {
+    fn read(text: &str) -> Result<Cmap, ParseError> {
         let accounts = Accounts::default();
         let mut reader = Reader::new(Mode::Strict, &accounts);
-        reader.read(text).map_err(|e| e.to_string())?;
+        reader.read(text)?;
         Ok(reader.map)
     }
 
@@ -475,7 +475,7 @@ mod tests {
             ("uidgid {\nfoo: 1\n}\n", "2: uidgid: Only uid and gid are allowed items"),
         ];
         for (text, expected) in cases {
-            assert_eq!(read(text).unwrap_err(), expected);
+            assert_eq!(read(text).unwrap_err().to_string(), expected);
         }
     }
 

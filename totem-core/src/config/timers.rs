@@ -12,6 +12,7 @@ const LEAST_HOLD: u32 = 14;
 
 /// Effective timers and limits of the ring. Times are whole milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Timers {
     /// `token`: how long the token may stay away. It includes the addition for the size of the node list.
     pub token: Duration,

@@ -6,6 +6,7 @@ use super::{Cmap, Mode, Timers, Warning};
 
 /// How datagrams travel.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Transport {
     /// Redundant links with heartbeats and encryption; the default.
     #[default]
@@ -29,6 +30,7 @@ impl Transport {
 
 /// How several links are used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum LinkMode {
     /// One link at a time, the default.
     #[default]
@@ -41,6 +43,7 @@ pub enum LinkMode {
 
 /// `crypto_cipher`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Cipher {
     /// Nothing is encrypted.
     #[default]
@@ -55,6 +58,7 @@ pub enum Cipher {
 
 /// `crypto_hash`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Hash {
     /// Nothing is signed.
     #[default]
@@ -73,6 +77,7 @@ pub enum Hash {
 
 /// How datagrams are encrypted and signed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Crypto {
     /// The cipher.
     pub cipher: Cipher,
@@ -118,6 +123,7 @@ impl Crypto {
 
 /// `crypto_model`: the kind of encryption.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum CryptoModel {
     /// As in Corosync, with any of its libraries. `crypto_cipher` and `crypto_hash` select the algorithms.
     #[default]
@@ -151,6 +157,7 @@ impl CryptoModel {
 
 /// General settings of knet. Those of a link are in [`super::Link`].
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Knet {
     /// Seconds between two discoveries of the path MTU.
     pub pmtud_interval: u32,
@@ -166,6 +173,7 @@ pub struct Knet {
 
 /// The section `totem {}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Totem {
     /// `transport`.
     pub transport: Transport,
@@ -192,6 +200,7 @@ pub struct Totem {
     /// `keyfile`, or the default path.
     pub keyfile: String,
     /// `key`: the key itself, used only without a `keyfile`.
+    #[cfg_attr(feature = "serde", serde(skip))]
     pub key: Option<String>,
     /// `link_mode`.
     pub link_mode: LinkMode,

@@ -17,6 +17,7 @@ const DEFAULT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(5000);
 
 /// A phase of a change of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct CryptoPhase {
     /// 1 activates new keys, 2 drops the old ones.
     pub phase: u32,
@@ -109,6 +110,7 @@ pub enum ShutdownFlag {
 
 /// The outputs of the service.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum ControlOutput {
     /// This node must end at once, without leaving the ring.
     Killed {

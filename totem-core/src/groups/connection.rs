@@ -16,6 +16,7 @@ pub const MAX_PART: usize = 1024 * 1024 - 1024;
 
 /// The number of a client, which is also the token in its messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ConnectionId(pub u64);
 
 /// The state of a connection. It can join a group only once.

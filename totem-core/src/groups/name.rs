@@ -11,6 +11,7 @@ pub const MAX_NAME: usize = 128;
 
 /// The name of a process group. Displays as logs and tools show it: anything unprintable is escaped.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
 pub struct GroupName(Bytes);
 
 impl GroupName {

@@ -5,6 +5,7 @@ use crate::wire::NodeId;
 
 /// One process in a group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Process {
     /// Its node.
     pub node: NodeId,

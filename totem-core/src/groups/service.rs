@@ -21,6 +21,7 @@ const DEFAULT_LIMIT: usize = 64 * 1024 * 1024;
 
 /// A process in a list handed to a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Address {
     /// Its node.
     pub node: NodeId,

@@ -25,6 +25,7 @@ const DOWN_LIST_LEN: usize = 32 + 4 * MAX_NODES;
 
 /// Why a process is in a list of a configuration change [QG-5.1].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Reason {
     /// None: the list is one of members, not of changes.
     None,

@@ -10,10 +10,12 @@ use sorted_runs::SortedSet;
 
 /// The number of a link, counting from 0.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct LinkIx(pub u8);
 
 /// How messages travel. [TM-6]
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Transport {
     /// One datagram per node.
     Udpu,
@@ -26,6 +28,7 @@ pub enum Transport {
 
 /// A node of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Peer {
     /// Its id.
     pub node: NodeId,
@@ -41,6 +44,7 @@ impl Peer {
 
 /// The configuration of a member.
 #[derive(Clone, PartialEq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Config {
     /// Timers and bounds of the ring; its list of nodes is taken from `peers`.
     pub ring: ring::Config,
@@ -156,6 +160,7 @@ impl Config {
 
 /// The identity of a member, and its state from before its start.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Identity {
     /// The own node id.
     pub node: NodeId,

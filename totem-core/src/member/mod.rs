@@ -547,6 +547,7 @@ impl Member {
 
 /// The state of a member.
 #[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Status<'a> {
     /// The ring.
     pub ring: ring::Status<'a>,
@@ -555,13 +556,16 @@ pub struct Status<'a> {
     /// Whether this partition may act.
     pub quorate: bool,
     /// The group service: its members and processes.
+    #[cfg_attr(feature = "serde", serde(skip))]
     pub groups: &'a Groups,
     /// The vote quorum service, if it is the provider.
+    #[cfg_attr(feature = "serde", serde(skip))]
     pub votes: Option<&'a VoteQuorum>,
     /// Messages that wait for room in the ring's queue or for the end of synchronisation.
     pub outgoing: usize,
     /// Datagrams from addresses outside the node list.
     pub unlisted: u64,
     /// The redundant links, if there are any.
+    #[cfg_attr(feature = "serde", serde(skip))]
     pub links: Option<&'a Knet>,
 }

@@ -11,6 +11,7 @@ use std::net::SocketAddr;
 
 /// Something to carry out or to report. The order matters.
 #[derive(Clone, PartialEq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
     /// Make this ring sequence durable before anything after it leaves.
     PersistRingSequence(u64),
@@ -88,6 +89,7 @@ pub enum Output {
 
 /// A decision on quorum.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct QuorumChange {
     /// Whether this partition may act.
     pub quorate: bool,
@@ -99,6 +101,7 @@ pub struct QuorumChange {
 
 /// A change of a group.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct GroupChange {
     /// Which of the member's connections to groups.
     pub to: ConnectionId,

@@ -5,6 +5,7 @@ use crate::wire::NodeId;
 
 /// One member's votes, as it announced them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Voter {
     /// Who.
     pub id: NodeId,
@@ -44,6 +45,7 @@ pub struct Change {
 
 /// A threshold, and the votes that are present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Threshold {
     /// Votes needed.
     pub quorum: u32,
@@ -90,6 +92,7 @@ pub fn threshold(electorate: &Electorate<'_>, change: Change) -> Threshold {
 
 /// Past results that decisions depend on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct History {
     /// Members of the ring before this one.
     pub previous: Vec<NodeId>,
@@ -122,6 +125,7 @@ pub struct Situation<'a> {
 
 /// Why a partition is quorate or not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Decision {
     /// This node waits until all votes have been present once.
     Waiting,

@@ -4,6 +4,7 @@ use std::fmt;
 
 /// The severity of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Level {
     /// Something that ends the service.
     Critical,
@@ -21,11 +22,13 @@ pub enum Level {
 
 /// One line for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct LogLine {
     /// Its severity.
     pub level: Level,
     /// `VOTEQ`, `QUORUM`, `CPG`, `CFG`.
-    pub subsystem: &'static str,
+    #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::static_name"))]
+    pub subsystem: &'static core::primitive::str,
     /// The text.
     pub text: String,
 }

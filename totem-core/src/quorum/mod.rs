@@ -1,5 +1,7 @@
 //! Quorum: the calculation of votes as pure functions, the service that uses it, and quorum devices.
 //!
+//! Start with [`Quorum`], which needs only a list of nodes.
+//!
 //! [`threshold`] and [`decide`] compute from votes, expected votes and options whether a partition has quorum. [`VoteQuorum`] keeps their inputs the same on
 //! all members of a ring, and [`QuorumView`] passes the result to users.
 
@@ -9,6 +11,7 @@ mod calculator;
 mod device;
 mod device_slot;
 mod disk;
+mod fixed;
 mod log;
 mod messages;
 mod options;
@@ -26,6 +29,7 @@ mod wire;
 pub use calculator::{Change, Decision, Electorate, History, Situation, Threshold, Voter, decide, threshold};
 pub use device::{Device, DeviceInput, DeviceOutput};
 pub use disk::SharedDisk;
+pub use fixed::Quorum;
 pub use log::{Level, LogLine};
 pub use options::{DeviceOptions, Options, Refusal, Roster};
 pub use output::{Info, Output};

@@ -30,6 +30,7 @@ impl Roster {
 
 /// The quorum device as configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DeviceOptions {
     /// Its votes.
     pub votes: u32,
@@ -41,6 +42,7 @@ pub struct DeviceOptions {
 
 /// Options in effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Options {
     /// Votes of this node.
     pub votes: u32,

@@ -6,6 +6,7 @@ use crate::wire::{NodeId, RingId};
 
 /// The outputs of the service.
 #[derive(Clone, Debug, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
     /// The decision at the end of a round, or after a change. It is for the quorum service, before clients are told.
     Decided {
@@ -33,7 +34,11 @@ pub enum Output {
     /// The expected votes have changed.
     ExpectedVotes(u32),
     /// A run-time key has a new value.
-    Key(&'static str, Value),
+    Key(
+        #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::static_name"))]
+        &'static core::primitive::str,
+        Value,
+    ),
     /// The highest number of expected votes has to be stored.
     PersistTracking(u32),
     /// The result of a device's registration, which had to wait for its own message.
@@ -44,6 +49,7 @@ pub enum Output {
 
 /// The state clients and tools ask for [QG-2.15].
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Info {
     /// The node that it is about.
     pub node: NodeId,

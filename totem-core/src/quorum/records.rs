@@ -5,6 +5,7 @@ use crate::wire::NodeId;
 
 /// The state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum NodeState {
     /// In the ring.
     Member,
@@ -27,6 +28,7 @@ impl NodeState {
 
 /// The last announcement of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Record {
     /// Who.
     pub node: NodeId,

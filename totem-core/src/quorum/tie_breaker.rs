@@ -4,6 +4,7 @@ use crate::wire::NodeId;
 
 /// `auto_tie_breaker` and `auto_tie_breaker_node`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum TieBreaker {
     /// Nobody wins.
     #[default]

@@ -13,6 +13,7 @@ const LINE: usize = 63;
 
 /// The outputs of the service.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum ViewOutput {
     /// The members of a new ring, and the changes, before there is a decision.
     NodeList {

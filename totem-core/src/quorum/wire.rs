@@ -10,6 +10,7 @@ const NAME_FIELD: usize = 255;
 
 /// The flags of a node or of its device.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Flags(pub u32);
 
 impl Flags {

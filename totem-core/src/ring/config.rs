@@ -11,6 +11,7 @@ const OUTGOING: usize = 4_800_000;
 /// The effective values a ring runs with. All fields are plain: an embedder may set any of them and then
 /// [`validate`](Config::validate); [`Config::derive`] gives the daemons' bounds.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Config {
     /// Timers and the daemons' limits of flow control.
     pub timers: Timers,

@@ -83,6 +83,7 @@ use timers::{Timer, Timers};
 
 /// The identity of a member, which is not part of the configuration.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Identity {
     /// This member's node id, not 0.
     pub node: NodeId,
@@ -94,6 +95,7 @@ pub struct Identity {
 
 /// The state of the protocol. [TM-8.1]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum State {
     /// The interface is not up yet, or the node has left.
     Stopped,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 /// Something to carry out or to report. The order matters: an output comes before those that rely on it.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
     /// Make this ring sequence durable before anything after it leaves the machine. [TM-8.3]
     PersistRingSequence(u64),
@@ -37,6 +38,7 @@ pub enum Output {
 
 /// One ordered message after reassembly.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Message {
     /// The originator.
     pub from: NodeId,
@@ -52,6 +54,7 @@ pub struct Message {
 
 /// The delivery guarantee of a message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Guarantee {
     /// Same order everywhere.
     #[default]
@@ -64,6 +67,7 @@ pub enum Guarantee {
 
 /// Which of the two changes of an installed ring. [TM-14.1]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum ConfigurationKind {
     /// The members of the old ring that are also in the new one. Closes the old configuration.
     Transitional,
@@ -73,6 +77,7 @@ pub enum ConfigurationKind {
 
 /// One configuration change. [TM-14.1]
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ConfigurationChange {
     /// Transitional or regular.
     pub kind: ConfigurationKind,
@@ -90,6 +95,7 @@ pub struct ConfigurationChange {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[allow(missing_docs)] // the texts are in `Display`
 #[repr(u8)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum GatherReason {
     ConsensusTimeout = 0,
     TokenLostOperational = 2,
@@ -133,6 +139,7 @@ impl fmt::Display for GatherReason {
 /// Events for the administrator's log. `Display` writes them in Corosync's words. [TM-10.3] [TM-18]
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Notice {
     /// GATHER was entered.
     Gather(GatherReason),

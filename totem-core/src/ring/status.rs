@@ -8,6 +8,7 @@ use std::time::Duration;
 /// Counters since the start; the names are those of `stats.srp`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[allow(missing_docs)] // the names are the keys
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Counters {
     pub orf_token_tx: u64,
     pub orf_token_rx: u64,
@@ -72,6 +73,7 @@ pub(super) fn reason(error: &WireError) -> &'static str {
 
 /// The state of a ring.
 #[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Status<'a> {
     /// This node.
     pub node: NodeId,

@@ -5,6 +5,7 @@ use thiserror::Error;
 /// What is wrong with received bytes. The texts are the same as in Corosync's logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[non_exhaustive]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum WireError {
     /// Fewer than the thirteen bytes of the common header.
     #[error("Message received is too short...  Ignoring {len}.")]
@@ -36,7 +37,8 @@ pub enum WireError {
     #[error("Received {kind} message is too short...  ignoring.")]
     Truncated {
         /// The daemons' name of the message.
-        kind: &'static str,
+        #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::static_name"))]
+        kind: &'static core::primitive::str,
         /// Bytes needed.
         need: usize,
         /// Bytes received.
@@ -46,7 +48,8 @@ pub enum WireError {
     #[error("Received {kind} message is too long...  ignoring.")]
     Oversized {
         /// The daemons' name of the message.
-        kind: &'static str,
+        #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::static_name"))]
+        kind: &'static core::primitive::str,
         /// Bytes received.
         have: usize,
     },
@@ -54,7 +57,8 @@ pub enum WireError {
     #[error("Received {kind} message list_entries exceeds the maximum allowed value...  ignoring.")]
     TooMany {
         /// The daemons' name of the message.
-        kind: &'static str,
+        #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::static_name"))]
+        kind: &'static core::primitive::str,
         /// The count found.
         found: u32,
     },
@@ -86,6 +90,7 @@ pub enum WireError {
 
 /// Who may have sent a datagram with a foreign magic number. [TM-3.3]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Guess {
     /// Magic 0xFFFF.
     Corosync22,

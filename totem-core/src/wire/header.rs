@@ -12,6 +12,7 @@ pub const HEADER_LEN: usize = 13;
 
 /// The order in which a sender writes the bytes of its integers.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum ByteOrder {
     /// Least significant byte first: what this implementation sends.
     #[default]

@@ -4,6 +4,7 @@ use std::fmt;
 
 /// A node, known on the wire only by this number; 0 is reserved.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeId(pub u32);
 
 impl fmt::Display for NodeId {
@@ -20,6 +21,7 @@ impl From<u32> for NodeId {
 
 /// One configuration: the representative (lowest node id of its members) and the ring sequence.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct RingId {
     /// The member with the lowest node id.
     pub rep: NodeId,

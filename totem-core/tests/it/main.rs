@@ -16,6 +16,8 @@ mod plain_list;
 mod protected_ring;
 mod quorum;
 mod ring;
+#[cfg(feature = "serde")]
+mod serialization;
 mod service_corpus;
 mod services;
 mod unlisted_nodes;

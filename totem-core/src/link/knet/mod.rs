@@ -172,6 +172,7 @@ impl Host {
 
 /// Numbers of rejected packets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Refusals {
     /// Altered, cut off, or encrypted with another key.
     pub unauthenticated: u64,
@@ -197,6 +198,7 @@ pub struct Refusals {
 
 /// The state of a link.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct LinkStatus {
     /// The host.
     pub host: NodeId,

@@ -3,6 +3,7 @@
 mod agreement;
 mod arbitrated;
 mod cluster;
+mod fixed;
 mod growth;
 mod splits;
 mod tables;
