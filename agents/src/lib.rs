@@ -22,7 +22,7 @@
 //! - An [`Operation`] is one action of an agent, once or repeatedly, and a [`Report`] its result.
 //! - `Local` runs them on this machine, with `async` or without. It needs the feature `process`, and for units `systemd`.
 //! - [`Host`] does the same in an event loop of your own, where you start the processes and tell the time.
-//! - [`Agent`] is the trait of agents in Rust.
+//! - [`Agent`] is the trait of resource agents in Rust, [`FenceAgent`] that of fence agents.
 //!
 //! [`fencer`] lets the nodes of a cluster make sure that one of them is down, and [`model`] simulates well-known agents. Without the feature `process` the
 //! crate does no I/O and reads no clock: the same inputs give the same outputs, bit for bit.
@@ -59,6 +59,6 @@ pub use process::{Local, Places, RunError, Watch};
 #[doc(inline)]
 pub use {
     executor::{Operation, Output, Report},
-    native::{Agent, Context, Progress},
+    native::{Agent, Context, FenceAgent, Progress},
     standard::{AgentName, Answer, ExecutionStatus, Exit, ExitStatus},
 };

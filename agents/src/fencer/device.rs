@@ -352,9 +352,10 @@ impl Fencer {
     /// An agent's meta-data came, or not; then it is asked for again after 10, 20, 40, 80, 160, 160... seconds [RA-3.3].
     pub(super) fn metadata_ended(&mut self, now: Duration, agent: &str, exit: Exit) {
         let Some(entry) = self.agents.get_mut(agent) else { return };
-        entry.hangs = !matches!(exit, Exit::Exited { .. } | Exit::NotStarted(_));
+        entry.hangs = !matches!(exit, Exit::Exited { .. } | Exit::NotStarted(_) | Exit::Answered(_));
         let parsed = match exit {
             Exit::Exited { code: 0, stdout, .. } => Metadata::parse(&stdout).ok(),
+            Exit::Answered(answer) if answer.rc == ExitStatus::OK => Metadata::parse(&answer.output).ok(),
             Exit::NotStarted(error) if error.kind == crate::standard::call::OsErrorKind::Missing => {
                 entry.knowledge = Knowledge::Missing;
                 self.knowledge_changed(now, agent);

@@ -1,4 +1,4 @@
-//! Agents written in Rust, behind one trait.
+//! Agents written in Rust: [`Agent`] for resources, [`FenceAgent`] for fence devices.
 //!
 //! A service that embeds the cluster engine manages its own components without scripts: it implements [`Agent`] for each, registers it in a
 //! [`Registry`] under an agent's name, and the driver asks the registry before it starts a process.
@@ -29,8 +29,10 @@
 //! assert_eq!(registry.poll(Duration::ZERO), Some((RunId(1), Exit::Answered(Answer::done(ExitStatus::OK)))));
 //! ```
 
+mod fence;
 mod registry;
 
+pub use fence::FenceAgent;
 pub use registry::Registry;
 
 use crate::standard::{Answer, ExecutionStatus, ExitStatus, Parameters};

@@ -1,7 +1,7 @@
 //! The native agents that there are, and their runs that have not ended.
 
-use super::{Agent, Context, Progress, perform};
-use crate::standard::{AgentName, Call, Exit, RunId};
+use super::{Agent, Context, FenceAgent, Progress, fence, perform};
+use crate::standard::{AgentName, Call, Exit, RunId, Standard};
 use core::time::Duration;
 use std::collections::VecDeque;
 use std::fmt;
@@ -20,7 +20,8 @@ struct Going {
 #[derive(Default)]
 pub struct Registry {
     makers: SortedMap<AgentName, Maker>,
-    agents: SortedMap<String, Box<dyn Agent>>,
+    /// By resource and agent: a resource can be redefined with another agent.
+    agents: SortedMap<(String, AgentName), Box<dyn Agent>>,
     going: SortedMap<RunId, Going>,
     done: VecDeque<(RunId, Exit)>,
 }
@@ -29,7 +30,7 @@ impl fmt::Debug for Registry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Registry")
             .field("agents", &self.makers.keys().collect::<Vec<_>>())
-            .field("resources", &self.agents.keys().collect::<Vec<_>>())
+            .field("resources", &self.agents.keys().map(|(resource, _)| resource).collect::<Vec<_>>())
             .field("going", &self.going.keys().collect::<Vec<_>>())
             .finish_non_exhaustive()
     }
@@ -46,6 +47,16 @@ impl Registry {
         self.makers.insert(AgentName::ocf(provider, type_name), Box::new(make));
     }
 
+    /// Offers the fence agent `stonith:TYPE`; `make` gets the id of the device, or `TYPE` for a query of meta-data.
+    pub fn register_fence_agent(
+        &mut self,
+        type_name: &str,
+        mut make: impl FnMut(&str) -> Box<dyn FenceAgent> + Send + 'static,
+    ) {
+        let name = AgentName::plain(Standard::Stonith, type_name);
+        self.makers.insert(name, Box::new(move |device| Box::new(fence::Adapter(make(device)))));
+    }
+
     /// Whether this agent is a native one.
     pub fn has(&self, agent: &AgentName) -> bool {
         self.makers.contains_key(agent)
@@ -58,7 +69,7 @@ impl Registry {
     /// Begins a run; `false` if its agent is not a native one. [`Self::poll`] returns its end.
     pub fn begin(&mut self, now: Duration, call: &Call) -> bool {
         let Some(make) = self.makers.get_mut(&call.agent) else { return false };
-        let agent = self.agents.entry(call.resource.clone()).or_insert_with(|| make(&call.resource));
+        let agent = self.agents.entry(key(call)).or_insert_with(|| make(&call.resource));
         let progress = perform(agent.as_mut(), &context(now, now, call));
         self.note(now, call.clone(), now, progress);
         true
@@ -67,7 +78,7 @@ impl Registry {
     /// SIGKILL: the run ends now.
     pub fn kill(&mut self, now: Duration, run: RunId) {
         let Some(going) = self.going.remove(&run) else { return };
-        if let Some(agent) = self.agents.get_mut(&going.call.resource) {
+        if let Some(agent) = self.agents.get_mut(&key(&going.call)) {
             agent.killed(&context(now, going.since, &going.call));
         }
         self.done.push_back((run, Exit::killed()));
@@ -78,7 +89,8 @@ impl Registry {
         let runs = self.going.iter().filter(|(_, going)| going.call.resource == resource);
         self.done.extend(runs.map(|(run, _)| (*run, Exit::killed())));
         self.going.retain(|_, going| going.call.resource != resource);
-        self.agents.remove(resource)
+        let keys: Vec<_> = self.agents.keys().filter(|(id, _)| id == resource).cloned().collect();
+        keys.iter().fold(None, |_, key| self.agents.remove(key))
     }
 
     /// Something has happened that unfinished runs of a resource may wait for: the next poll resumes them.
@@ -93,7 +105,7 @@ impl Registry {
         let due: Vec<RunId> = self.going.iter().filter(|(_, g)| g.next <= now).map(|(run, _)| *run).collect();
         for run in due {
             let Some(going) = self.going.remove(&run) else { continue };
-            let Some(agent) = self.agents.get_mut(&going.call.resource) else { continue };
+            let Some(agent) = self.agents.get_mut(&key(&going.call)) else { continue };
             let progress = agent.resume(&context(now, going.since, &going.call));
             self.note(now, going.call, going.since, progress);
         }
@@ -115,6 +127,10 @@ impl Registry {
             }
         }
     }
+}
+
+fn key(call: &Call) -> (String, AgentName) {
+    (call.resource.clone(), call.agent.clone())
 }
 
 fn context(now: Duration, since: Duration, call: &Call) -> Context<'_> {
@@ -175,6 +191,24 @@ mod tests {
         let ok = Exit::Answered(Answer::done(ExitStatus::OK));
         assert_eq!(registry.poll(Duration::from_secs(3)), Some((RunId(1), ok)));
         assert_eq!(registry.poll_timeout(), None);
+    }
+
+    #[test]
+    fn a_redefined_device_is_operated_by_its_new_agent() {
+        struct Switch(ExitStatus);
+        impl FenceAgent for Switch {
+            fn off(&mut self, _: &str, _: &Context<'_>) -> Progress {
+                self.0.into()
+            }
+        }
+        let mut registry = Registry::default();
+        for (name, rc) in [("fence_old", ExitStatus::OK), ("fence_new", ExitStatus::GENERIC)] {
+            registry.register_fence_agent(name, move |_| Box::new(Switch(rc)));
+            let agent = AgentName::plain(Standard::Stonith, name);
+            let parameters = std::sync::Arc::new([("nodename".into(), "n1".into())].into());
+            registry.begin(Duration::ZERO, &Call { agent, parameters, ..call(1, "reboot") });
+            assert_eq!(registry.poll(Duration::ZERO), Some((RunId(1), Exit::Answered(Answer::done(rc)))));
+        }
     }
 
     #[test]
