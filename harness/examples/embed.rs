@@ -1,103 +1,159 @@
-//! A cluster of two inside one program: two threads, an in-memory network, and a service managed by a native agent.
+//! Three whole nodes in one program, with storage, fencing and restarts. See `docs/embedding-a-node.md`.
 //!
-//! `cargo run -p harness --example embed`: both nodes form a ring, elect a coordinator and start the service once.
+//! `cargo run -p harness --example embed`. The network is a queue and time is virtual, so it ends at once.
 
-use agents::native::{Agent, Context, Progress, Registry};
-use agents::standard::ExitStatus;
-use harness::node::{Node, NodeConfig, Output, Stored, empty_cib};
-use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use agents::native::Registry;
+use agents::{Agent, Context, Exit, ExitStatus, FenceAgent, Progress};
+use cib_core::cib::{self, Operation};
+use cib_core::xml::Document;
+use harness::node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig, Reply, Request};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::Mutex;
+use std::time::Duration;
 
-const CONF: &str = "totem {\n version: 2\n transport: udpu\n token: 500\n}\n\
-    quorum {\n provider: corosync_votequorum\n two_node: 1\n wait_for_all: 0\n}\n\
-    nodelist {\n node {\n ring0_addr: 10.0.0.1\n name: left\n nodeid: 1\n }\n node {\n ring0_addr: 10.0.0.2\n name: right\n nodeid: 2\n }\n}\n";
-const CRM: &str =
-    "primitive counter ocf:demo:Counter op monitor interval=1s\nproperty fencing-enabled=false dc-deadtime=1s\n";
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
+type Name = &'static str;
 
-/// The service: while it runs, it counts once in the whole cluster.
-struct Counter(Arc<AtomicUsize>, bool);
+const NAMES: [Name; 3] = ["n1", "n2", "n3"];
+const CRM: &str = "primitive job ocf:demo:Job op monitor interval=2s meta resource-stickiness=100\n\
+    primitive switch stonith:fence_demo";
 
-impl Agent for Counter {
-    fn start(&mut self, _: &Context<'_>) -> Progress {
-        if !std::mem::replace(&mut self.1, true) {
-            self.0.fetch_add(1, Ordering::SeqCst);
-        }
+/// The machines that have power.
+static POWERED: Mutex<BTreeSet<Name>> = Mutex::new(BTreeSet::new());
+/// The machine that runs the job.
+static HOLDER: Mutex<Option<Name>> = Mutex::new(None);
+
+fn holder() -> Option<Name> {
+    *HOLDER.lock().unwrap()
+}
+
+fn power_off(name: &str) {
+    POWERED.lock().unwrap().remove(name);
+    HOLDER.lock().unwrap().take_if(|holder| *holder == name);
+}
+
+/// The service, on the machine of this name.
+struct Job(Name);
+
+impl Agent for Job {
+    fn start(&mut self, context: &Context<'_>) -> Progress {
+        println!("{:6.2}s {} starts the job", context.now.as_secs_f64(), self.0);
+        assert_eq!(*HOLDER.lock().unwrap().get_or_insert(self.0), self.0, "the job runs twice");
         ExitStatus::OK.into()
     }
 
     fn stop(&mut self, _: &Context<'_>) -> Progress {
-        if std::mem::replace(&mut self.1, false) {
-            self.0.fetch_sub(1, Ordering::SeqCst);
-        }
+        HOLDER.lock().unwrap().take_if(|holder| *holder == self.0);
         ExitStatus::OK.into()
     }
 
     fn monitor(&mut self, _: &Context<'_>) -> Progress {
-        if self.1 { ExitStatus::OK } else { ExitStatus::NOT_RUNNING }.into()
+        if holder() == Some(self.0) { ExitStatus::OK } else { ExitStatus::NOT_RUNNING }.into()
     }
 }
 
-type Datagram = (SocketAddr, bytes::Bytes);
+struct PowerSwitch;
 
-/// Drives one node until its deadline: every input is followed by carrying out all outputs, in order.
-fn drive(
-    name: &str,
-    address: IpAddr,
-    inbox: &Receiver<Datagram>,
-    peer: &Sender<Datagram>,
-    running: Arc<AtomicUsize>,
-) -> String {
-    let epoch = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
-    let begin = Instant::now();
-    let mut config = NodeConfig::new(name, &[address], CONF, epoch).expect("a valid configuration");
-    let mut cib = empty_cib();
-    cib_core::crmsh::configure(&mut cib, CRM).expect("valid text");
-    config.initial_cib = Some(cib.write());
-    let mut agents = Registry::default();
-    agents.register("demo", "Counter", move |_| Box::new(Counter(running.clone(), false)));
-    let mut node = Node::new(config, Stored::default(), begin.elapsed()).expect("a node");
-    while begin.elapsed() < Duration::from_secs(6) {
+impl FenceAgent for PowerSwitch {
+    fn off(&mut self, target: &str, context: &Context<'_>) -> Progress {
+        println!("{:6.2}s {target} is fenced", context.now.as_secs_f64());
+        power_off(target);
+        ExitStatus::OK.into()
+    }
+}
+
+fn members() -> impl Iterator<Item = (u16, Name, SocketAddr)> {
+    (1..).zip(NAMES).map(|(id, name)| (id, name, ([127, 0, 0, 1], 7000 + id).into()))
+}
+
+#[derive(Default)]
+struct Cluster {
+    now: Duration,
+    nodes: BTreeMap<Name, EmbeddedNode>,
+    storage: BTreeMap<Name, MemoryStorage>,
+    /// Datagrams with their senders, by destination.
+    network: BTreeMap<SocketAddr, Vec<(SocketAddr, bytes::Bytes)>>,
+    acknowledged: bool,
+}
+
+impl Cluster {
+    /// The first start and a restart differ only in what the storage holds.
+    fn boot(&mut self, name: Name) -> Result {
+        let epoch = Duration::from_secs(1_800_000_000);
+        let config = NodeConfig::builder(name, epoch).members(members()).initial_configuration(CRM).build()?;
+        let mut agents = Registry::default();
+        agents.register("demo", "Job", move |_| Box::new(Job(name)));
+        agents.register_fence_agent("fence_demo", |_| Box::new(PowerSwitch));
+        let stored = self.storage.entry(name).or_default().load();
+        self.nodes.insert(name, EmbeddedNode::new(config, agents, stored, self.now)?);
+        POWERED.lock()?.insert(name);
+        Ok(())
+    }
+
+    /// Gives a node its inputs, and carries out its outputs.
+    fn drive(&mut self, name: Name, address: SocketAddr) {
+        let inbox = self.network.remove(&address).unwrap_or_default();
+        self.nodes.retain(|name, _| POWERED.lock().unwrap().contains(name));
+        let Some(node) = self.nodes.get_mut(name) else { return };
+        for (from, datagram) in inbox {
+            node.handle_datagram(self.now, 0, from, datagram);
+        }
+        if node.poll_timeout().is_some_and(|due| due <= self.now) {
+            node.handle_timeout(self.now);
+        }
         while let Some(output) = node.poll_output() {
             match output {
-                Output::Transmit { datagram, .. } => {
-                    let _ = peer.send((SocketAddr::new(address, 5405), datagram)); // the peer may have ended
+                EmbeddedOutput::Transmit { to, datagram, .. } => {
+                    self.network.entry(to).or_default().push((address, datagram));
                 }
-                Output::Run(call) => {
-                    agents.begin(begin.elapsed(), &call);
+                EmbeddedOutput::Store { key, value } => {
+                    self.storage[name].store(key, value);
+                    node.handle_stored(self.now);
                 }
-                Output::Kill { run, .. } => agents.kill(begin.elapsed(), run),
-                Output::Remote { .. } => {}                    // no remote hosts
-                Output::Persist(_) => {}                       // a node that must remember writes and syncs a file here
-                Output::Member(_) | Output::Reply { .. } => {} // for tools, of which there are none here
-                Output::Event(event) => println!("{:7.3}s {name}: {event}", begin.elapsed().as_secs_f64()),
-                Output::Exit { .. } | Output::Reset => return node.status_text(begin.elapsed()),
+                EmbeddedOutput::Reply { reply: Reply::Cib { result, .. }, .. } => self.acknowledged = result.is_ok(),
+                EmbeddedOutput::Run(call) => node.handle_exit(self.now, call.run, Exit::missing(call.agent.type_name)),
+                EmbeddedOutput::Exit { .. } | EmbeddedOutput::Reset => power_off(name),
+                _ => {}
             }
         }
-        while let Some((run, exit)) = agents.poll(begin.elapsed()) {
-            node.handle_exit(begin.elapsed(), run, exit);
-        }
-        let wait = node.poll_timeout().map_or(Duration::from_millis(50), |at| at.saturating_sub(begin.elapsed()));
-        match inbox.recv_timeout(wait.min(Duration::from_millis(50))) {
-            Ok((from, datagram)) => node.handle_datagram(begin.elapsed(), 0, from, datagram),
-            Err(_) => node.handle_timeout(begin.elapsed()),
+    }
+
+    fn run_until(&mut self, done: impl Fn(&Cluster) -> bool) {
+        let deadline = self.now + Duration::from_secs(60);
+        while !done(self) {
+            assert!(self.now < deadline, "no progress for a minute");
+            self.now += Duration::from_millis(5);
+            members().for_each(|(_, name, address)| self.drive(name, address));
         }
     }
-    node.status_text(begin.elapsed())
 }
 
-fn main() {
-    let (to_left, left) = channel();
-    let (to_right, right) = channel();
-    let running = Arc::new(AtomicUsize::new(0));
-    let (a, b) = (running.clone(), running.clone());
-    let one = thread::spawn(move || drive("left", [10, 0, 0, 1].into(), &left, &to_right, a));
-    let two = thread::spawn(move || drive("right", [10, 0, 0, 2].into(), &right, &to_left, b));
-    let status = one.join().expect("the left node's thread");
-    two.join().expect("the right node's thread");
-    println!("\n{status}");
-    assert_eq!(running.load(Ordering::SeqCst), 1, "the service runs exactly once");
+fn main() -> Result {
+    let mut cluster = Cluster::default();
+    NAMES.into_iter().try_for_each(|name| cluster.boot(name))?;
+    cluster.run_until(|_| holder().is_some());
+
+    let first = holder().ok_or("the job runs nowhere")?;
+    println!("The node on {first} crashes, but its job keeps running.");
+    cluster.nodes.remove(first);
+    cluster.run_until(|_| holder().is_some_and(|holder| holder != first));
+
+    println!("{first} restarts, and bans the job from all nodes but n3.");
+    cluster.boot(first)?;
+    cluster.run_until(|cluster| cluster.nodes[first].status().quorate && cluster.nodes[first].cib_is_synchronized());
+    let ban = Document::parse(
+        "<rsc_location id='only-n3' rsc='job'><rule id='ban' score='-INFINITY'>\
+         <expression id='others' attribute='#uname' operation='ne' value='n3'/></rule></rsc_location>",
+    )?;
+    let request = Box::new(cib::Request::new(Operation::Create).section("constraints").input(ban));
+    cluster.nodes.get_mut(first).ok_or("it is down")?.request(cluster.now, Request::Cib { number: 1, request })?;
+    cluster.run_until(|cluster| cluster.acknowledged);
+
+    println!("The change is acknowledged. All machines lose power, and restart.");
+    NAMES.into_iter().for_each(power_off);
+    NAMES.into_iter().try_for_each(|name| cluster.boot(name))?;
+    cluster.run_until(|_| holder().is_some());
+    assert_eq!(holder(), Some("n3"), "the acknowledged change is kept");
+    Ok(())
 }

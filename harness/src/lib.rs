@@ -26,6 +26,9 @@
 //! `Fleet` and `Simulation` are the two types to begin with. To plan, to compare documents or to run agents without a cluster, use the crates
 //! `policy-core`, `cib-core` and `agents`.
 //!
+//! To embed a whole node with your own network, storage and clock, begin with [`node::NodeConfig::builder`] and
+//! [`node::EmbeddedNode`]. They need no feature. [`node`] has an example, and `docs/embedding-a-node.md` is the guide.
+//!
 //! | Module | Feature | What it is |
 //! | --- | --- | --- |
 //! | `fleet` | `drive` | for a group of processes: running something exactly once, replicated state, locks, queues and events; services that the policy engine places |
@@ -76,6 +79,8 @@ mod pages {
     mod readme {}
     #[doc = include_str!("../../docs/embedding.md")]
     mod embedding {}
+    #[doc = include_str!("../../docs/embedding-a-node.md")]
+    mod embedding_a_node {}
     #[doc = include_str!("../../docs/fleet-operations.md")]
     mod fleet_operations {}
 }

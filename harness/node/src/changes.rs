@@ -37,12 +37,13 @@ pub struct ConfigurationChange {
 }
 
 impl Services {
-    /// Turns on [`Services::poll_news`].
+    /// Turns on [`ServicesOutput::News`](crate::ServicesOutput::News).
     pub fn tell_news(&mut self) {
         self.changes.get_or_insert_default();
     }
 
     /// The next news that a change of the CIB brought.
+    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::News`")]
     pub fn poll_news(&mut self) -> Option<CibNews> {
         self.changes.as_mut()?.pop_front()
     }

@@ -27,9 +27,9 @@ pub struct NodeConfig {
     pub totem: totem_core::config::Config,
     /// Time since 1970 at the driver's origin of time.
     pub epoch: Duration,
-    /// Seed of its random numbers: delays, the id of its process.
+    /// Seed of its random numbers: delays and ids. It may stay the same: each start mixes its incarnation in.
     pub seed: u64,
-    /// Number of this start of the node; must grow with each start.
+    /// Incarnation number. Left at 1, it is derived from the stored data; otherwise it must grow with each start.
     pub life: u32,
     /// The CIB to begin with if there is none on disk.
     pub initial_cib: Option<String>,
@@ -91,10 +91,17 @@ pub enum NodeError {
         /// The name in `corosync.conf`.
         configured: String,
     },
+    /// The stored data has a key that this release does not write.
+    #[error("the stored data has the unknown key '{0}': pass only the keys that the node has stored, unchanged")]
+    UnknownKey(String),
+    /// The value of this key is damaged, or in the format of a later release.
+    #[error("the stored value of '{0}' is damaged, or was written by a later release")]
+    UnreadableValue(String),
 }
 
 impl NodeConfig {
     /// Finds this host, which has this name and these addresses, in the text of a `corosync.conf`.
+    /// Without such a file, use [`NodeConfig::builder`].
     ///
     /// # Errors
     /// The text is no valid `corosync.conf`, or this host is not in it.

@@ -199,6 +199,8 @@ impl Services {
 
     /// The next write, once the one before is stored. Carry out its steps in order, then call [`Services::handle_stored`], or
     /// [`Services::handle_unstored`] if one has failed.
+    ///
+    /// [`Services::poll`] gives writes too. This is for finishing them after the node has ended.
     pub fn poll_write(&mut self) -> Option<Vec<Persist>> {
         let steps = self.durable.next();
         if steps.is_some() {
@@ -243,7 +245,7 @@ impl Services {
     }
 
     /// A step of the last write has failed, because the disk is full or fails: `why` says it to an administrator, with the directory and what to do. The
-    /// write comes again from [`Services::poll_write`] after a second. Until then the other members do not wait for this disk, and all tools show `why`.
+    /// write comes again from [`Services::poll`] after a second. Until then the other members do not wait for this disk, and all tools show `why`.
     pub fn handle_unstored(&mut self, now: Duration, why: &str) {
         self.take_unstored(now, why);
         self.pump(now);

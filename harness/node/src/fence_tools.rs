@@ -111,7 +111,7 @@ pub enum FencingReply {
 const TOKEN: &str = "order:";
 
 impl Services {
-    /// Answers an administrator at once, or later by [`Services::poll_fencing`] with this number: then this gives `None`.
+    /// Answers an administrator at once, or later by [`Services::poll`] with this number: then this gives `None`.
     ///
     /// # Errors
     /// It was refused, and nothing is changed.
@@ -141,7 +141,12 @@ impl Services {
     }
 
     /// The next answer to a question that took time, with its number.
+    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Fencing`")]
     pub fn poll_fencing(&mut self) -> Option<(u64, FencingReply)> {
+        self.next_fencing()
+    }
+
+    pub(super) fn next_fencing(&mut self) -> Option<(u64, FencingReply)> {
         let found = |(number, found)| match found {
             Found::Devices(devices) => Some((number, FencingReply::Devices(devices))),
             Found::Result(result) => Some((number, FencingReply::Ended(result))),

@@ -117,14 +117,15 @@ impl Inputs {
 }
 
 impl Services {
-    /// Turns on [`Services::poll_input`], which gives the scheduler's inputs. `next` has the number with which each series continues. The log names
-    /// files as `directory`, the name, and `ending`.
+    /// Makes [`Services::poll`] give the scheduler's inputs. `next` has the number with which each series continues.
+    /// The log names files as `directory`, the name, and `ending`.
     pub fn keep_inputs(&mut self, directory: &str, ending: &str, next: impl IntoIterator<Item = (Series, u32)>) {
         self.inputs =
             Some(Inputs { around: (directory.to_owned(), ending.to_owned()), next: next.into_iter().collect() });
     }
 
     /// The next input to be kept.
+    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::SaveInput`")]
     pub fn poll_input(&mut self) -> Option<SavedInput> {
         self.saved.pop_front()
     }

@@ -1,25 +1,39 @@
-//! One cluster node without I/O: ring, quorum, groups, CIB, controller, attribute manager, executor and fencer behind the same few methods as
-//! each of them.
+//! A whole cluster node without I/O: membership, quorum, the replicated configuration (CIB), scheduling and fencing.
 //!
-//! The driver passes in datagrams, results of agents, time and requests. After each of them it carries out all outputs **in order**, until
-//! [`Node::poll_output`] gives `None`: a write that must be durable before a datagram leaves comes before that datagram.
+//! To put one into your program, build a [`NodeConfig`] and drive an [`EmbeddedNode`]. You bring the network, storage,
+//! a clock, and [agents](agents::native) for your services and fence devices. After every input, poll outputs until
+//! there are none; then wait for the next input or the timeout. The same inputs give the same outputs.
 //!
 //! ```
-//! use harness_node::{Node, NodeConfig, Output, Stored};
-//! use std::time::Duration;
+//! use agents::native::Registry;
+//! use harness_node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig};
+//! use std::time::{Duration, UNIX_EPOCH};
 //!
-//! # let corosync_conf = "totem {\nversion: 2\ntransport: udpu\n}\nquorum {\nprovider: corosync_votequorum\n}\nnodelist {\nnode {\nring0_addr: 10.0.0.1\nname: n1\nnodeid: 1\n}\n}\n";
-//! let config = NodeConfig::new("n1", &["10.0.0.1".parse()?], corosync_conf, Duration::from_secs(1_800_000_000))?;
-//! let mut node = Node::new(config, Stored::default(), Duration::ZERO)?;
-//! while let Some(output) = node.poll_output() {
-//!     if let Output::Event(event) = output { println!("{event}") } // the others are datagrams, writes and agents to run
+//! let config = NodeConfig::builder("n1", UNIX_EPOCH.elapsed()?).members([(1, "n1", ([10, 0, 0, 1], 5405))]).build()?;
+//! let (storage, mut now) = (MemoryStorage::default(), Duration::ZERO);
+//! let mut node = EmbeddedNode::new(config, Registry::default(), storage.load(), now)?;
+//! while !node.is_dc() {
+//!     while let Some(output) = node.poll_output() {
+//!         match output {
+//!             EmbeddedOutput::Store { key, value } => {
+//!                 storage.store(key, value);
+//!                 node.handle_stored(now);
+//!             }
+//!             EmbeddedOutput::Event(event) => println!("{event}"),
+//!             _ => {} // with more members, there are datagrams to send
+//!         }
+//!     }
+//!     now = node.poll_timeout().ok_or("the node has ended")?;
+//!     node.handle_timeout(now);
+//! #   assert!(now < Duration::from_secs(60));
 //! }
-//! node.handle_timeout(node.poll_timeout().expect("a ring always has a timer"));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! A [`Node`] is made of a [`NodeConfig`] and what it has [`Stored`]. It takes [`Request`]s, and gives [`Output`]s. The example `embed` of `harness` is a whole
-//! driver; `harness::drive` is the one for real machines.
+//! The guide is `docs/embedding-a-node.md` in the repository. Its example `embed` has fencing and restarts.
+//!
+//! [`Node`] is the layer below, for drivers that keep Pacemaker's files in a directory, as `harness::drive` does. It
+//! splits into a [`RingMember`] and [`Services`], so that the ring can have a thread of its own.
 
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
@@ -31,12 +45,14 @@ pub mod behaviour;
 mod acting;
 #[doc(hidden)]
 pub mod agent_writes;
+mod builder;
 mod changes;
 mod cleanup;
 mod config;
 mod connections;
 mod differing;
 mod durable;
+mod embedded;
 mod event;
 #[doc(hidden)]
 pub mod feeder;
@@ -46,11 +62,13 @@ mod foreign;
 #[doc(hidden)]
 pub mod guardian;
 mod histories;
+mod incarnation;
 mod inputs;
 pub mod journal;
 mod mutation;
 mod names;
 mod orders;
+mod outputs;
 mod own_runs;
 #[doc(hidden)]
 pub mod peers;
@@ -77,15 +95,18 @@ mod watchdog;
 pub mod wire;
 mod work;
 
+pub use builder::{ConfigError, NodeConfigBuilder};
 pub use changes::{CibNews, ConfigurationChange};
 #[doc(hidden)]
 pub use cleanup::Cleanup;
 pub use config::{NodeConfig, NodeError};
+pub use embedded::{EmbeddedNode, EmbeddedOutput, MemoryStorage};
 pub use event::{Event, Order};
 pub use fence_tools::{FencingOrder, FencingQuestion, FencingReply};
 pub use inputs::{InputPlace, SavedInput, Series};
 #[doc(hidden)]
 pub use mutation::Mutation;
+pub use outputs::ServicesOutput;
 #[doc(hidden)]
 pub use readings::Readings;
 pub use records::{LARGEST_PART, RECORDS, RecordPart, RecordQuestion, Wanted};
@@ -183,6 +204,10 @@ pub struct Status {
 pub const NEWEST_FORMAT: u32 = wire::NEWEST;
 
 /// One node of a cluster: its ring member and its services, driven as one.
+///
+/// After each input, carry out all outputs **in order**, until [`Node::poll_output`] gives `None`: a write that must be
+/// durable before a datagram leaves comes before that datagram. [`EmbeddedNode`] is simpler to drive.
+#[derive(Debug)]
 pub struct Node {
     ring: RingMember,
     services: Services,
@@ -206,22 +231,29 @@ impl Node {
     }
 
     fn start(config: NodeConfig, stored: Stored, now: Duration, held: bool) -> Result<Node, NodeError> {
-        config.check_names()?;
-        let releases = config.releases(&stored)?;
-        let files = stored.cib_files(config.initial_cib.as_deref())?;
-        let ring = RingMember::new(config.member(&stored, now)?, stored.usable_sequence(), config.observed);
-        let mut node = Node { ring, services: Services::new(config, &files, releases, now) };
+        let mut node = Node::assemble(config, &stored, now)?;
         node.services.held = held;
-        node.services.check_cluster_name()?;
-        if node.services.config.lacks_member_of(node.services.cib()) {
-            node.ring.member().with_votes(totem_core::quorum::VoteQuorum::doubt_node_list);
-        }
         node.pump(now);
         Ok(node)
     }
 
+    /// A node whose parts have not exchanged their first outputs yet.
+    fn assemble(mut config: NodeConfig, stored: &Stored, now: Duration) -> Result<Node, NodeError> {
+        config.begin_incarnation(stored, now);
+        config.check_names()?;
+        let releases = config.releases(stored)?;
+        let files = stored.cib_files(config.initial_cib.as_deref())?;
+        let ring = RingMember::new(config.member(stored, now)?, stored.usable_sequence(), config.observed);
+        let mut node = Node { ring, services: Services::new(config, &files, releases, now) };
+        node.services.check_cluster_name()?;
+        if node.services.config.lacks_member_of(node.services.cib()) {
+            node.ring.member().with_votes(totem_core::quorum::VoteQuorum::doubt_node_list);
+        }
+        Ok(node)
+    }
+
     /// Splits the node in two, for a driver whose ring thread must never wait. From here on the driver reports when a write is stored
-    /// ([`Node::confirm_writes`]), and does long computations for the services ([`Services::poll_work`]).
+    /// ([`Node::confirm_writes`]), and does long computations for the services ([`ServicesOutput::Work`]).
     ///
     /// Poll all outputs first: those that are left are lost.
     pub fn into_parts(mut self) -> (RingMember, Services) {
@@ -334,7 +366,7 @@ impl Node {
 
     /// The next reply to a question that took time, with its number.
     pub fn poll_fencing(&mut self) -> Option<(u64, FencingReply)> {
-        self.services.poll_fencing()
+        self.services.next_fencing()
     }
 
     /// Whether to feed the watchdog: [`Services::may_go_on`].
@@ -395,7 +427,7 @@ impl Node {
 
     /// The next output.
     pub fn poll_output(&mut self) -> Option<Output> {
-        self.services.poll_output()
+        self.services.outputs.pop_front()
     }
 
     /// When to call [`Node::handle_timeout`] at the latest.
@@ -455,7 +487,7 @@ impl Node {
     /// Passes what the services want to the ring. Returns whether there was anything.
     fn carry_wishes(&mut self, now: Duration) -> bool {
         let mut busy = false;
-        while let Some(wish) = self.services.poll_wish() {
+        while let Some(wish) = self.services.next_wish() {
             busy = true;
             self.ring.take_wish(now, wish, &mut self.services.outputs);
         }

@@ -1,6 +1,6 @@
 //! Lets every node read what another one keeps: its journal, the inputs of its decisions, its configuration.
 //!
-//! A node reads no files itself: it asks its driver ([`Services::poll_wanted`]), which answers by [`Services::give_record`]. Questions and answers go
+//! A node reads no files itself: it asks its driver ([`Services::poll`]), which answers by [`Services::give_record`]. Questions and answers go
 //! through the ring in small parts, one at a time for each asker, so a report costs the cluster no more than a few changes do.
 
 use super::wire::Message;
@@ -128,12 +128,12 @@ pub struct Wanted {
 /// Questions and answers under way.
 #[derive(Debug, Default)]
 pub(super) struct Records {
-    wanted: VecDeque<Wanted>,
-    found: VecDeque<(u64, Result<RecordPart, String>)>,
+    pub(super) wanted: VecDeque<Wanted>,
+    pub(super) found: VecDeque<(u64, Result<RecordPart, String>)>,
 }
 
 impl Services {
-    /// Asks another node. [`Services::poll_record`] gives the answer with this number; if the node goes away, there is none.
+    /// Asks another node. [`Services::poll`] gives the answer with this number; if the node goes away, there is none.
     ///
     /// # Errors
     /// The node cannot answer; the text says why.
@@ -169,11 +169,13 @@ impl Services {
     }
 
     /// The next answer of another node, with the number of the question.
+    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Record`")]
     pub fn poll_record(&mut self) -> Option<(u64, Result<RecordPart, String>)> {
         self.records.found.pop_front()
     }
 
     /// The next question of another node.
+    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::ReadRecord`")]
     pub fn poll_wanted(&mut self) -> Option<Wanted> {
         self.records.wanted.pop_front()
     }
@@ -231,15 +233,15 @@ mod tests {
         assert_eq!(ask(&mut node, "n3"), Err("there is no node 'n3'".to_owned()));
         let inquiry = |to| Inquiry { to, number: (9, 7), question: RecordQuestion::new("events") };
         node.hear_inquiry(2, inquiry(2));
-        assert!(node.poll_wanted().is_none(), "another node was asked");
+        assert!(node.records.wanted.pop_front().is_none(), "another node was asked");
         (0..=WAITING).for_each(|_| node.hear_inquiry(2, inquiry(1)));
-        let wanted: Vec<Wanted> = std::iter::from_fn(|| node.poll_wanted()).collect();
+        let wanted: Vec<Wanted> = std::iter::from_fn(|| node.records.wanted.pop_front()).collect();
         assert_eq!((wanted.len(), wanted[0].from, wanted[0].number), (WAITING, 2, (9, 7)));
         let life = node.config.life;
         for (to, life) in [(2, life), (1, life + 1), (1, life)] {
             node.hear_finding(Finding { to, number: (life, 5), found: Err("no".to_owned()) });
         }
-        assert_eq!(node.poll_record(), Some((5, Err("no".to_owned()))));
-        assert_eq!(node.poll_record(), None, "one was another's, one of an earlier life");
+        assert_eq!(node.records.found.pop_front(), Some((5, Err("no".to_owned()))));
+        assert_eq!(node.records.found.pop_front(), None, "one was another's, one of an earlier life");
     }
 }

@@ -7,6 +7,7 @@ use super::wire::Stamp;
 use super::{Event, Output};
 use bytes::Bytes;
 use std::collections::VecDeque;
+use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 use totem_core::groups::{Address, ConnectionId, GroupName};
@@ -119,6 +120,16 @@ struct Watch {
 impl Watch {
     fn new() -> Watch {
         Watch { group: Group::Controllers.name(), members: Vec::new(), changes: 0 }
+    }
+}
+
+impl fmt::Debug for RingMember {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RingMember")
+            .field("node", &self.member.node())
+            .field("settled", &self.is_settled())
+            .field("unsent", &self.unsent())
+            .finish_non_exhaustive()
     }
 }
 

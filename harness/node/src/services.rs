@@ -24,6 +24,7 @@ use policy_core::coordinator::attributes::{Attribute, Attributes};
 use policy_core::coordinator::controller::{self, AgentKey, Controller, State};
 use sorted_runs::{Outlined, SortedMap, SortedSet};
 use std::collections::{BTreeMap, VecDeque};
+use std::fmt;
 use std::time::Duration;
 use totem_core::wire::RingId;
 
@@ -51,7 +52,7 @@ pub(super) enum Writer {
 /// Everything of a node above its ring: its copy of the CIB, controller, attribute manager, executor and fencer.
 ///
 /// A [`Node`](super::Node) drives these and a [`RingMember`](super::RingMember) as one. A driver that runs them apart passes the member's
-/// outputs to [`handle_ring`](Services::handle_ring), and the services' [wishes](Services::poll_wish) to the member.
+/// outputs to [`handle_ring`](Services::handle_ring), and the services' [wishes](crate::ServicesOutput::Ring) to the member.
 pub struct Services {
     pub(super) config: NodeConfig,
     pub(super) replica: Outlined<Replica>,
@@ -136,6 +137,20 @@ pub struct Services {
     pub(super) work: VecDeque<Work>,
 }
 
+/// A summary: the configuration can hold keys and passwords.
+impl fmt::Debug for Services {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Services")
+            .field("name", &self.name())
+            .field("incarnation", &self.config.life)
+            .field("state", &self.state())
+            .field("members", &self.members)
+            .field("quorate", &self.quorate)
+            .field("cib_version", &self.cib_version())
+            .finish_non_exhaustive()
+    }
+}
+
 impl Services {
     /// Starts the services from the files on disk.
     pub(super) fn new(config: NodeConfig, files: &[CibFile], releases: upgrade::Members, now: Duration) -> Services {
@@ -146,8 +161,7 @@ impl Services {
             .with_quorum_for_configuration();
         let (mut replica, findings) = Replica::recover(replica_config, files, now);
         replica.protect_status();
-        // The time is mixed in for drivers that leave the seed at its default.
-        replica.identify(&config.cluster_name, config.seed ^ config.epoch.as_nanos() as u64);
+        replica.identify(&config.cluster_name, config.seed);
         replica.set_nodes(config.whole_cluster().len());
         if config.plays_pacemaker() {
             replica.handle_copy(MemberId(config.id), None);
@@ -307,12 +321,18 @@ impl Services {
     }
 
     /// The next output. None of them are datagrams.
+    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Node`")]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
     /// The next request to the ring member, in order.
+    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Ring`")]
     pub fn poll_wish(&mut self) -> Option<Wish> {
+        self.next_wish()
+    }
+
+    pub(super) fn next_wish(&mut self) -> Option<Wish> {
         if self.held { None } else { self.wishes.pop_front() }
     }
 

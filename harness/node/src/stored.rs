@@ -37,7 +37,7 @@ impl Stored {
                 stored.tracked_votes = u32::try_from(number()).unwrap_or(0);
             } else if name == FORMAT_FILE {
                 stored.format = Some(u32::try_from(number()).unwrap_or(u32::MAX));
-            } else if ![RING_FILE, TRACKING_FILE, FORMAT_FILE].iter().any(|own| name.starts_with(own)) {
+            } else if !holds_number(name) {
                 stored.files.push(CibFile { name: name.to_owned(), content, changed });
             }
         }
@@ -127,7 +127,12 @@ pub(super) fn is_of_document(step: &Persist) -> bool {
     else {
         return true;
     };
-    ![RING_FILE, TRACKING_FILE, FORMAT_FILE].iter().any(|own| name.starts_with(own))
+    !holds_number(name)
+}
+
+/// Whether a file is that of a number, or its temporary file.
+pub(super) fn holds_number(name: &str) -> bool {
+    [RING_FILE, TRACKING_FILE, FORMAT_FILE].iter().any(|own| name.starts_with(own))
 }
 
 fn number_steps(name: &str, number: u64) -> [Persist; 4] {

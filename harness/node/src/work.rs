@@ -93,13 +93,14 @@ pub struct Snapshot {
 }
 
 impl Services {
-    /// From here on the driver does long computations, which it gets from [`Services::poll_work`].
+    /// From here on the driver does long computations, which it gets from [`Services::poll`].
     #[doc(hidden)]
     pub fn lend_work(&mut self) {
         self.lends = true;
     }
 
     /// The next computation. They may be done in any order; each result goes to [`Services::handle_done`].
+    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Work`")]
     pub fn poll_work(&mut self) -> Option<Work> {
         self.work.pop_front()
     }

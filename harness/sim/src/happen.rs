@@ -91,9 +91,8 @@ impl Simulation {
     }
 
     pub(super) fn carry_out(&mut self, at: NodeIx, output: Output) {
-        self.tools.handle_output(at, &output);
         match output {
-            // The ring member sends datagrams, and writes come from `poll_write`.
+            // The ring member sends datagrams, and writes come as `ServicesOutput::Write`.
             Output::Transmit { .. } | Output::Persist(_) => {}
             Output::Remote { remote, output } => self.remote_output(at, &remote, output),
             Output::Run(call) => {

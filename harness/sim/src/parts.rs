@@ -7,7 +7,8 @@ use super::arbiter::QuorumDevice;
 use super::{Bug, Kind, NodeIx, Simulation};
 use agents::standard::{Exit, RunId};
 use harness_node::{
-    Asker, Output, Persist, RemoteEvent, Request, RequestError, RingMember, RingOutput, Services, Wish, Work,
+    Asker, Output, Persist, RemoteEvent, Request, RequestError, RingMember, RingOutput, Services, ServicesOutput, Wish,
+    Work,
 };
 use rand::{Rng, RngExt};
 use std::collections::VecDeque;
@@ -214,26 +215,27 @@ impl Simulation {
     }
 
     fn drain_services(&mut self, at: NodeIx) {
-        while let Some(node) = self.hosts[at].node.as_mut() {
-            let services = node.parts().1;
-            if let Some(message) = services.poll_guardian() {
-                self.tell_guardian(at, message);
-            } else if let Some(wish) = services.poll_wish() {
-                let arrives = self.now + moment(&mut self.rng);
-                self.hosts[at].waiting.orders.add(arrives, Order::Wish(wish));
-            } else if let Some(output) = services.poll_output() {
-                self.carry_out(at, output);
-            } else if let Some(mut work) = services.poll_work() {
-                if let Some(tampering) = &self.hosts[at].tampering {
-                    tampering.plan(&mut work);
+        while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.parts().1.poll()) {
+            self.tools.handle_output(at, &output);
+            match output {
+                ServicesOutput::Guardian(message) => self.tell_guardian(at, message),
+                ServicesOutput::Ring(wish) => {
+                    let arrives = self.now + moment(&mut self.rng);
+                    self.hosts[at].waiting.orders.add(arrives, Order::Wish(wish));
                 }
-                let ends = self.now + moment(&mut self.rng);
-                self.hosts[at].waiting.works.push((ends, work));
-            } else if let Some(steps) = services.poll_write() {
-                let begins = self.now + moment(&mut self.rng);
-                self.write(at, begins, steps);
-            } else {
-                break;
+                ServicesOutput::Node(output) => self.carry_out(at, output),
+                ServicesOutput::Work(mut work) => {
+                    if let Some(tampering) = &self.hosts[at].tampering {
+                        tampering.plan(&mut work);
+                    }
+                    let ends = self.now + moment(&mut self.rng);
+                    self.hosts[at].waiting.works.push((ends, work));
+                }
+                ServicesOutput::Write(steps) => {
+                    let begins = self.now + moment(&mut self.rng);
+                    self.write(at, begins, steps);
+                }
+                _ => {}
             }
         }
     }

@@ -3,7 +3,7 @@
 //! The simulator does no I/O, so the commands themselves come from a [`Launcher`]. `metronome simulate` has one.
 
 use super::{Happening, Kind, NodeIx, Simulation};
-use harness_node::{Output, Services};
+use harness_node::{Services, ServicesOutput};
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub trait Tool: Send {
     fn resume(&mut self, node: Option<&mut Services>, now: Duration, calendar: Duration) -> Progress;
 
     /// Takes each output of its node.
-    fn handle_output(&mut self, output: &Output);
+    fn handle_output(&mut self, output: &ServicesOutput);
 }
 
 /// What a [`Tool`] does next.
@@ -89,7 +89,7 @@ impl Tools {
         Tools { launcher, queue: VecDeque::new() }
     }
 
-    pub(super) fn handle_output(&mut self, at: NodeIx, output: &Output) {
+    pub(super) fn handle_output(&mut self, at: NodeIx, output: &ServicesOutput) {
         if let Some(running) = self.queue.front_mut().filter(|running| running.node == at) {
             running.tool().handle_output(output);
         }

@@ -163,23 +163,11 @@ impl Answers {
         }
     }
 
-    /// Passes on the answers of other nodes.
-    pub(super) fn end_records(&mut self, node: &mut Services) {
-        while let Some((number, found)) = node.poll_record() {
-            if let Some(tool) = self.waiting.remove(&number) {
-                // The tool may have gone.
-                let _ = tool.send(record(found));
-            }
-        }
-    }
-
-    /// Passes on results of fencing.
-    pub(super) fn end_fencing(&mut self, node: &mut Services) {
-        while let Some((number, said)) = node.poll_fencing() {
-            if let Some(tool) = self.waiting.remove(&number) {
-                // The tool may have gone.
-                let _ = tool.send(control::Reply::Fencing(said));
-            }
+    /// Answers the tool that waits with this number.
+    pub(super) fn send(&mut self, number: u64, reply: control::Reply) {
+        if let Some(tool) = self.waiting.remove(&number) {
+            // The tool may have gone.
+            let _ = tool.send(reply);
         }
     }
 
@@ -219,7 +207,7 @@ fn clean_up(
     }
 }
 
-fn record(found: Result<RecordPart, String>) -> control::Reply {
+pub(super) fn record(found: Result<RecordPart, String>) -> control::Reply {
     match found {
         Ok(part) => control::Reply::Record(part),
         Err(reason) => control::Reply::Refused { reason },

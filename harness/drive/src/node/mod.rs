@@ -66,7 +66,7 @@ use bytes::Bytes;
 use embedded::Look;
 use harness_node::sbd::Handshake;
 use harness_node::timeline::{Kind, Line, headline};
-use harness_node::{Event, Node, Output, SavedInput, Series, Services};
+use harness_node::{Event, Node, Output, SavedInput, Series, Services, ServicesOutput};
 use policy_core::coordinator::controller::Load;
 use records::Reading;
 use ring_loop::{Ring, Said};
@@ -518,30 +518,26 @@ impl<'g> Driver<'g> {
     }
 
     fn drain(&mut self) {
-        while self.end.is_none() {
-            if let Some(message) = self.node.poll_guardian() {
-                self.tell_guardian(message);
-            } else if let Some(wish) = self.node.poll_wish() {
-                self.ring.wish(wish);
-            } else if let Some(input) = self.node.poll_input() {
-                // Keeps the input before its plan is carried out.
-                self.keep(input);
-            } else if let Some(output) = self.node.poll_output() {
-                self.carry_out(output);
-            } else if let Some(work) = self.node.poll_work() {
-                self.workers.work(work);
-            } else if let Some(news) = self.node.poll_news() {
-                self.record(|recorder, moment| recorder.news(moment, &news));
-            } else if let Some(wanted) = self.node.poll_wanted() {
-                self.reading.read(&self.beside.shelf, &mut self.workers, wanted);
-            } else if let Some(steps) = self.node.poll_write() {
-                self.disk.write(steps);
-            } else {
-                break;
+        while self.end.is_none()
+            && let Some(output) = self.node.poll()
+        {
+            match output {
+                ServicesOutput::Guardian(message) => self.tell_guardian(message),
+                ServicesOutput::Ring(wish) => self.ring.wish(wish),
+                ServicesOutput::SaveInput(input) => self.keep(input),
+                ServicesOutput::Fencing(number, reply) => {
+                    self.answers.send(number, crate::control::Reply::Fencing(reply))
+                }
+                ServicesOutput::Record(number, part) => self.answers.send(number, answers::record(Ok(part))),
+                ServicesOutput::RecordRefused(number, why) => self.answers.send(number, answers::record(Err(why))),
+                ServicesOutput::Node(output) => self.carry_out(output),
+                ServicesOutput::Work(work) => self.workers.work(work),
+                ServicesOutput::News(news) => self.record(|recorder, moment| recorder.news(moment, &news)),
+                ServicesOutput::ReadRecord(wanted) => self.reading.read(&self.beside.shelf, &mut self.workers, wanted),
+                ServicesOutput::Write(steps) => self.disk.write(steps),
+                _ => debug_assert!(false, "an output of the services is not carried out"),
             }
         }
-        self.answers.end_fencing(&mut self.node);
-        self.answers.end_records(&mut self.node);
     }
 
     fn carry_out(&mut self, output: Output) {
@@ -563,7 +559,7 @@ impl<'g> Driver<'g> {
                 self.end = Some(if code == 0 { Ok(()) } else { Err(DriveError::Ended { code }) });
             }
             Output::Reset => self.reset(),
-            // The ring's loop sends datagrams, and writes come from `poll_write`.
+            // The ring's loop sends datagrams, and writes come as `ServicesOutput::Write`.
             Output::Transmit { .. } | Output::Persist(_) => {}
         }
     }

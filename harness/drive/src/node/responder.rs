@@ -3,7 +3,7 @@
 use super::Ask;
 use super::answers::Answers;
 use crate::control::{Reply, line};
-use harness_node::{Asker, Output, Services};
+use harness_node::{Asker, Output, Services, ServicesOutput};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -31,17 +31,17 @@ impl Responder {
     }
 
     /// Takes each output of the node.
-    pub fn handle_output(&mut self, output: &Output) {
+    pub fn handle_output(&mut self, output: &ServicesOutput) {
         match output {
-            Output::Reply { number, reply } => self.answers.end(*number, reply.clone()),
-            Output::Event(event) => self.answers.end_attributes(event),
+            ServicesOutput::Node(Output::Reply { number, reply }) => self.answers.end(*number, reply.clone()),
+            ServicesOutput::Node(Output::Event(event)) => self.answers.end_attributes(event),
+            ServicesOutput::Fencing(number, reply) => self.answers.send(*number, Reply::Fencing(reply.clone())),
             _ => {}
         }
     }
 
     /// The line for the tool, once there is one.
-    pub fn poll_line(&mut self, node: &mut Services) -> Option<Vec<u8>> {
-        self.answers.end_fencing(node);
+    pub fn poll_line(&mut self) -> Option<Vec<u8>> {
         self.reply.as_mut()?.try_recv().ok().map(line::of_reply)
     }
 }

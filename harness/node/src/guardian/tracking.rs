@@ -109,7 +109,7 @@ impl Tracking {
 
 #[doc(hidden)]
 impl Services {
-    /// From here on there are [messages](Self::poll_guardian) for a guardian. Call this before any other input.
+    /// From here on there are [messages](crate::ServicesOutput::Guardian) for a guardian. Call this before any other input.
     ///
     /// `inherited` is what an earlier process of this node has left since the machine booted. Unless
     /// that is `complete`, anything may be active.
@@ -125,7 +125,7 @@ impl Services {
     }
 
     /// The next message for the guardian. Pass all on before carrying out other outputs.
-    pub fn poll_guardian(&mut self) -> Option<Message> {
+    pub(crate) fn poll_guardian(&mut self) -> Option<Message> {
         self.tracking.messages.as_ref()?;
         if !self.tracking.resources.is_empty() && !std::mem::replace(&mut self.tracking.told_configuration, true) {
             return Some(Message::Configured(self.configuration_for_guardian()));

@@ -106,14 +106,14 @@ impl Ash {
             steps.into_iter().for_each(|step| self.store(step));
             self.services.handle_stored(NOW);
         }
-        while let Some(output) = self.services.poll_output() {
+        while let Some(output) = self.services.outputs.pop_front() {
             match output {
                 Output::Event(Event::Warning(text)) => self.warnings.push(text),
                 Output::Exit { code } => self.exit = Some(code),
                 _ => {}
             }
         }
-        while let Some(wish) = self.services.poll_wish() {
+        while let Some(wish) = self.services.next_wish() {
             let Wish::Send(parcel) = wish else { continue };
             let (group, payload) = Parcel::opened(parcel);
             if Group::named(&group).is_some() {

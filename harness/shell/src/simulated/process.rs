@@ -63,7 +63,7 @@ impl Tool for Process {
         progress
     }
 
-    fn handle_output(&mut self, output: &harness_node::Output) {
+    fn handle_output(&mut self, output: &harness_node::ServicesOutput) {
         self.running.iter_mut().for_each(|running| running.responder.handle_output(output));
     }
 }
@@ -91,9 +91,9 @@ impl Running {
     }
 
     /// Answers the last request, and takes the next. Returns how long to wait, or `None` if the process has ended.
-    fn serve(&mut self, mut node: Option<&mut Services>, now: Duration) -> io::Result<Option<Duration>> {
+    fn serve(&mut self, node: Option<&mut Services>, now: Duration) -> io::Result<Option<Duration>> {
         if let Some(asked) = self.asked {
-            match node.as_deref_mut().map(|node| self.responder.poll_line(node)) {
+            match node.is_some().then(|| self.responder.poll_line()) {
                 Some(Some(reply)) => self.write(&reply),
                 Some(None) if now < asked + UNANSWERED => return Ok(Some(REQUEST)),
                 _ => self.connection = None,

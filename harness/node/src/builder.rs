@@ -1,0 +1,231 @@
+//! Builds the configuration of a node from typed values.
+
+use crate::{NodeConfig, empty_cib};
+use cib_core::crmsh::{self, ConfigureError};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+use totem_core::config::{Config, Host, Invalid, Mode, Parsed, Value};
+use totem_core::link::Settings;
+use totem_core::wire::NodeId;
+
+/// The upper limit for path MTU discovery: that of Ethernet.
+const MTU: u32 = 1500;
+/// The longest name of a node or cluster, in bytes.
+const LONGEST_NAME: usize = 255;
+
+/// Builds a [`NodeConfig`] with one unencrypted link and majority quorum. Made by [`NodeConfig::builder`].
+///
+/// All nodes of a cluster need the same settings.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct NodeConfigBuilder {
+    name: String,
+    epoch: Duration,
+    members: Vec<(u16, String, SocketAddr)>,
+    cluster_name: String,
+    token_timeout: Duration,
+    two_node: bool,
+    configuration: String,
+}
+
+/// Why a [`NodeConfigBuilder`] refuses its settings.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ConfigError {
+    /// The node's own name is not among the members.
+    #[error("this node, '{0}', is not among the members")]
+    NotAMember(String),
+    /// The name of a member or of the cluster cannot be used.
+    #[error("{0:?} is not a valid name: use 1 to {LONGEST_NAME} ASCII letters, digits, '-', '_' or '.'")]
+    InvalidName(String),
+    /// The member of this name has id 0.
+    #[error("member '{0}' has id 0: ids begin at 1")]
+    ZeroId(String),
+    /// Others cannot send to a member's address.
+    #[error("{0} cannot be the address of a member: it needs a unicast IP address and a port")]
+    InvalidAddress(SocketAddr),
+    /// Two members have this id.
+    #[error("two members have the id {0}")]
+    DuplicateId(u16),
+    /// Two members have this name, ignoring case.
+    #[error("two members have the name '{0}'")]
+    DuplicateName(String),
+    /// Two members have this address.
+    #[error("two members have the address {0}")]
+    DuplicateAddress(SocketAddr),
+    /// [`NodeConfigBuilder::two_node`] is set for this number of members.
+    #[error("two_node needs exactly two members, but there are {0}")]
+    NotTwoNodes(usize),
+    /// The token timeout is less than a millisecond, or more than an hour.
+    #[error("the token timeout {0:?} is out of range")]
+    TokenTimeout(Duration),
+    /// The ring cannot work with these timers or addresses.
+    #[error(transparent)]
+    Ring(Box<Invalid>),
+    /// The initial configuration has an error.
+    #[error("initial configuration: {0}")]
+    Configuration(#[from] ConfigureError),
+}
+
+impl NodeConfig {
+    /// Begins the configuration of the node `name`. `epoch` is the time since 1970 when the driver's `now` is zero.
+    pub fn builder(name: impl Into<String>, epoch: Duration) -> NodeConfigBuilder {
+        NodeConfigBuilder {
+            name: name.into(),
+            epoch,
+            members: Vec::new(),
+            cluster_name: "cluster".to_owned(),
+            token_timeout: Duration::from_secs(3),
+            two_node: false,
+            configuration: String::new(),
+        }
+    }
+}
+
+impl NodeConfigBuilder {
+    /// Adds members by id, name and address. This node is one of them. A member must keep its id and name.
+    pub fn members(
+        mut self,
+        members: impl IntoIterator<Item = (u16, impl Into<String>, impl Into<SocketAddr>)>,
+    ) -> Self {
+        self.members.extend(members.into_iter().map(|(id, name, address)| (id, name.into(), address.into())));
+        self
+    }
+
+    /// Names the cluster; `cluster` by default. A node refuses data that was stored under another name.
+    pub fn cluster_name(self, name: impl Into<String>) -> Self {
+        Self { cluster_name: name.into(), ..self }
+    }
+
+    /// How long a member may be silent before the others begin to form a ring without it; 3 seconds by default.
+    pub fn token_timeout(self, token_timeout: Duration) -> Self {
+        Self { token_timeout, ..self }
+    }
+
+    /// Lets one of two members keep quorum alone, once both have met. In a partition, only fencing then decides which
+    /// one goes on: give the fence device a `pcmk_delay_max`.
+    pub fn two_node(self, two_node: bool) -> Self {
+        Self { two_node, ..self }
+    }
+
+    /// Resources, fence devices and constraints of a new cluster, in the crm language. A stored configuration wins.
+    pub fn initial_configuration(self, text: impl Into<String>) -> Self {
+        Self { configuration: text.into(), ..self }
+    }
+
+    /// Checks the settings.
+    ///
+    /// # Errors
+    /// The first setting that cannot be used.
+    pub fn build(self) -> Result<NodeConfig, ConfigError> {
+        self.check()?;
+        let own = self.members.iter().find(|(_, name, _)| *name == self.name);
+        let port = own.ok_or_else(|| ConfigError::NotAMember(self.name.clone()))?.2.port();
+        let totem = Config::resolve(self.keys(port), Mode::Strict, &Host::new(self.name.as_str(), []))
+            .map_err(|invalid| ConfigError::Ring(Box::new(invalid)))?;
+        let mut cib = empty_cib();
+        crmsh::configure(&mut cib, &self.configuration)?;
+        let other_ports = self.members.iter().filter(|(.., address)| address.port() != port);
+        let interface_mtu = BTreeMap::from([(0, MTU)]);
+        Ok(NodeConfig {
+            initial_cib: Some(cib.write()),
+            links: Some(Settings { config: totem.clone(), protection: None, interface_mtu, seed: [0; 32] }),
+            ports: other_ports.map(|&(id, _, address)| ((NodeId(id.into()), 0), address.port())).collect(),
+            ..NodeConfig::of(totem, &self.name, self.epoch)
+        })
+    }
+
+    fn check(&self) -> Result<(), ConfigError> {
+        check_name(&self.cluster_name)?;
+        for (index, (id, name, address)) in self.members.iter().enumerate() {
+            check_name(name)?;
+            let earlier = &self.members[..index];
+            if *id == 0 {
+                return Err(ConfigError::ZeroId(name.clone()));
+            } else if address.port() == 0 || address.ip().is_unspecified() || address.ip().is_multicast() {
+                return Err(ConfigError::InvalidAddress(*address));
+            } else if earlier.iter().any(|(other, ..)| other == id) {
+                return Err(ConfigError::DuplicateId(*id));
+            } else if earlier.iter().any(|(_, other, _)| other.eq_ignore_ascii_case(name)) {
+                return Err(ConfigError::DuplicateName(name.clone()));
+            } else if earlier.iter().any(|(.., other)| other == address) {
+                return Err(ConfigError::DuplicateAddress(*address));
+            }
+        }
+        if self.two_node && self.members.len() != 2 {
+            return Err(ConfigError::NotTwoNodes(self.members.len()));
+        }
+        if !(Duration::from_millis(1)..=Duration::from_secs(3600)).contains(&self.token_timeout) {
+            return Err(ConfigError::TokenTimeout(self.token_timeout));
+        }
+        Ok(())
+    }
+
+    /// The keys that a `corosync.conf` with these settings would have.
+    fn keys(&self, port: u16) -> Parsed {
+        let mut parsed = Parsed::default();
+        let mut set = |key: &str, value| parsed.map.set(key, value).expect("the names of these keys are valid");
+        set("totem.version", Value::U32(2));
+        set("totem.transport", Value::Str("knet".to_owned()));
+        set("totem.cluster_name", Value::Str(self.cluster_name.clone()));
+        set("totem.token", Value::U32(self.token_timeout.as_millis().try_into().unwrap_or(u32::MAX)));
+        set("totem.token_coefficient", Value::U32(0));
+        set("totem.interface.0.mcastport", Value::U16(port));
+        set("quorum.provider", Value::Str("corosync_votequorum".to_owned()));
+        set("quorum.two_node", Value::U8(self.two_node.into()));
+        for (index, (id, name, address)) in self.members.iter().enumerate() {
+            set(&format!("nodelist.node.{index}.nodeid"), Value::U32((*id).into()));
+            set(&format!("nodelist.node.{index}.name"), Value::Str(name.clone()));
+            set(&format!("nodelist.node.{index}.ring0_addr"), Value::Str(address.ip().to_string()));
+        }
+        parsed
+    }
+}
+
+fn check_name(name: &str) -> Result<(), ConfigError> {
+    let allowed = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    let valid = (1..=LONGEST_NAME).contains(&name.len()) && name.chars().all(allowed);
+    if valid { Ok(()) } else { Err(ConfigError::InvalidName(name.to_owned())) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn address(text: &str) -> SocketAddr {
+        text.parse().unwrap()
+    }
+
+    fn alone() -> NodeConfigBuilder {
+        NodeConfig::builder("a", Duration::ZERO).members([(7, "a", address("[::1]:7001"))])
+    }
+
+    #[test]
+    fn settings_reach_the_configuration() {
+        let builder = alone().members([(2, "b", address("[::1]:7002"))]).cluster_name("shop").two_node(true);
+        let config = builder.token_timeout(Duration::from_millis(700)).build().unwrap();
+        assert_eq!((config.id, &*config.cluster_name, config.totem.quorum.two_node), (7, "shop", true));
+        assert_eq!(config.totem.totem.timers.token, Duration::from_millis(700));
+        assert_eq!((config.totem.links[0].port, config.ports[&(NodeId(2), 0)]), (7001, 7002));
+    }
+
+    #[test]
+    fn each_mistake_has_its_error() {
+        use ConfigError::*;
+        let error = |builder: NodeConfigBuilder| builder.build().unwrap_err();
+        let with = |id, name: &str, at| error(alone().members([(id, name, address(at))]));
+        assert_eq!(error(NodeConfig::builder("a", Duration::ZERO)), NotAMember("a".into()));
+        assert_eq!(with(2, "b\n", "[::1]:2"), InvalidName("b\n".into()));
+        assert_eq!(with(0, "b", "[::1]:2"), ZeroId("b".into()));
+        assert_eq!(with(2, "b", "[::]:2"), InvalidAddress(address("[::]:2")));
+        assert_eq!(with(7, "b", "[::1]:2"), DuplicateId(7));
+        assert_eq!(with(2, "A", "[::1]:2"), DuplicateName("A".into()));
+        assert_eq!(with(2, "b", "[::1]:7001"), DuplicateAddress(address("[::1]:7001")));
+        assert!(matches!(with(2, "b", "127.0.0.1:2"), Ring(_)));
+        assert_eq!(error(alone().two_node(true)), NotTwoNodes(1));
+        assert_eq!(error(alone().token_timeout(Duration::MAX)), TokenTimeout(Duration::MAX));
+        assert!(matches!(error(alone().token_timeout(Duration::from_millis(1))), Ring(_)));
+        assert!(matches!(error(alone().initial_configuration("primitive")), Configuration(_)));
+    }
+}

@@ -1,0 +1,241 @@
+//! A node with key-value storage and agents written in Rust, as one state machine.
+
+mod storage;
+
+pub use storage::MemoryStorage;
+
+use crate::{Event, Node, NodeConfig, NodeError, Output, RemoteEvent, RemoteOutput, Reply, Request, RequestError};
+use agents::executor::KillScope;
+use agents::native::Registry;
+use agents::standard::{Call, Exit, RunId};
+use bytes::Bytes;
+use std::collections::{BTreeSet, VecDeque};
+use std::fmt;
+use std::net::SocketAddr;
+use std::ops::Deref;
+use std::time::Duration;
+use storage::Values;
+
+/// What the driver of an [`EmbeddedNode`] has to do or to know.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum EmbeddedOutput {
+    /// Send a datagram. It may get lost.
+    Transmit {
+        /// Over this link; 0 unless there are redundant links.
+        link: usize,
+        /// To this address.
+        to: SocketAddr,
+        /// Its content.
+        datagram: Bytes,
+    },
+    /// Replace the value of a key atomically, and call [`EmbeddedNode::handle_stored`] when it is durable. If that
+    /// fails, try again. The node goes on meanwhile, and gives no other `Store`.
+    Store {
+        /// One of a few short names of lowercase letters.
+        key: &'static str,
+        /// After a crash the key must have either this value or its previous one.
+        value: Bytes,
+    },
+    /// Something worth a line in the log.
+    Event(Event),
+    /// A request that had a number has ended.
+    Reply {
+        /// The number of the request.
+        number: u64,
+        /// Its result.
+        reply: Reply,
+    },
+    /// Run an agent that is not in the registry, and pass its result to [`EmbeddedNode::handle_exit`]. A driver that
+    /// starts no processes answers [`Exit::missing`].
+    Run(Call),
+    /// Kill such an agent. Its result is still expected.
+    Kill {
+        /// Which run.
+        run: RunId,
+        /// The whole process group, or the process alone.
+        scope: KillScope,
+    },
+    /// Open, use or close a connection. Only if the configuration has remote nodes.
+    Remote {
+        /// Name of the remote node.
+        remote: String,
+        /// What to do.
+        output: RemoteOutput,
+    },
+    /// The node has ended: drop it. Unless the code is 0, its resources may still run, and you must stop them.
+    Exit {
+        /// 0 after a clean shutdown, 1 after an error, 100 if it must not be restarted automatically.
+        code: u8,
+    },
+    /// The node fences itself: end all its resources at once, by resetting the machine or aborting the process.
+    Reset,
+}
+
+/// A whole cluster node for a program that brings its own network, storage and clock.
+///
+/// After [`new`](Self::new) and after every input, call [`poll_output`](Self::poll_output) until it returns `None`.
+/// Then wait for the next input, at most until [`poll_timeout`](Self::poll_timeout). `now` is monotonic time since any
+/// origin. Agents in the registry are called from within the methods that take `now`.
+///
+/// It dereferences to [`Node`] for its status. The [front page](crate) has an example.
+pub struct EmbeddedNode {
+    node: Node,
+    agents: Registry,
+    native_runs: BTreeSet<RunId>,
+    values: Values,
+    outputs: VecDeque<EmbeddedOutput>,
+    /// The time of the last input.
+    now: Duration,
+    /// Set at `Exit` or `Reset`: no agent is called after them.
+    ended: bool,
+}
+
+impl EmbeddedNode {
+    /// Starts or restarts a node. `stored` has the latest value of each key of [`EmbeddedOutput::Store`]; it is empty
+    /// at the first start.
+    ///
+    /// # Errors
+    /// The configuration cannot be used, or the stored data is damaged or belongs to another cluster.
+    pub fn new(
+        config: NodeConfig,
+        agents: Registry,
+        stored: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<[u8]>)>,
+        now: Duration,
+    ) -> Result<Self, NodeError> {
+        let mut values = Values::default();
+        stored.into_iter().try_for_each(|(key, value)| values.load(key.as_ref(), value.as_ref()))?;
+        let mut node = Node::assemble(config, &values.stored(), now)?;
+        node.confirm_writes();
+        node.services.name_directory("storage");
+        let (native_runs, outputs) = Default::default();
+        let mut embedded = EmbeddedNode { node, agents, native_runs, values, outputs, now, ended: false };
+        embedded.input(now, |node| node.pump(now));
+        Ok(embedded)
+    }
+
+    /// A datagram has arrived. `link` is 0 unless there are redundant links.
+    pub fn handle_datagram(&mut self, now: Duration, link: usize, from: SocketAddr, datagram: Bytes) {
+        self.input(now, |node| node.handle_datagram(now, link, from, datagram));
+    }
+
+    /// Time has passed.
+    pub fn handle_timeout(&mut self, now: Duration) {
+        self.input(now, |node| node.handle_timeout(now));
+    }
+
+    /// The value of the last [`EmbeddedOutput::Store`] is durable.
+    pub fn handle_stored(&mut self, now: Duration) {
+        self.input(now, |node| node.handle_stored(now));
+    }
+
+    /// The agent of an [`EmbeddedOutput::Run`] has ended.
+    pub fn handle_exit(&mut self, now: Duration, run: RunId, exit: Exit) {
+        self.input(now, |node| node.handle_exit(now, run, exit));
+    }
+
+    /// Something has happened on the connection of an [`EmbeddedOutput::Remote`].
+    pub fn handle_remote(&mut self, now: Duration, remote: &str, event: RemoteEvent) {
+        self.input(now, |node| node.handle_remote(now, remote, event));
+    }
+
+    /// The wall clock or the time zone has changed: see [`Node::handle_calendar`].
+    pub fn handle_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
+        self.input(now, |node| node.handle_calendar(now, calendar, utc_offset));
+    }
+
+    /// Resumes the agent of a resource or fence device before the time of its [`agents::Progress::Later`].
+    pub fn wake(&mut self, now: Duration, resource: &str) {
+        self.agents.wake(now, resource);
+        self.finish_runs(now);
+    }
+
+    /// Submits a request. `Ok` does not mean that a change is durable: the reply to a [`Request::Cib`] does.
+    ///
+    /// # Errors
+    /// It was refused at once, and nothing is changed.
+    pub fn request(&mut self, now: Duration, request: Request) -> Result<(), RequestError> {
+        self.input(now, |node| node.request(now, request))
+    }
+
+    /// Leaves the cluster cleanly: the resources move away, then comes [`EmbeddedOutput::Exit`].
+    pub fn shutdown(&mut self, now: Duration) {
+        self.input(now, |node| node.shutdown(now));
+    }
+
+    /// The next output.
+    pub fn poll_output(&mut self) -> Option<EmbeddedOutput> {
+        let write = self.node.poll_write().map(|steps| self.values.apply(steps));
+        write.map(|(key, value)| EmbeddedOutput::Store { key, value }).or_else(|| self.outputs.pop_front())
+    }
+
+    /// When to call [`handle_timeout`](Self::handle_timeout), also if datagrams keep arriving. `None` after its end.
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        let first = self.node.poll_timeout().into_iter().chain(self.agents.poll_timeout()).min()?;
+        (!self.ended).then_some(first.max(self.now))
+    }
+
+    fn input<T>(&mut self, now: Duration, give: impl FnOnce(&mut Node) -> T) -> T {
+        // An agent that is done by now has not timed out, however late this call is.
+        self.finish_runs(now);
+        let result = give(&mut self.node);
+        self.route_outputs(now);
+        result
+    }
+
+    /// Passes on the results of agents. Runs that follow from them end at the next input, which bounds each call.
+    fn finish_runs(&mut self, now: Duration) {
+        self.now = now;
+        while !self.ended
+            && let Some((run, exit)) = self.agents.poll(now)
+        {
+            self.native_runs.remove(&run);
+            self.node.handle_exit(now, run, exit);
+        }
+        self.route_outputs(now);
+    }
+
+    fn route_outputs(&mut self, now: Duration) {
+        while let Some(output) = self.node.poll_output() {
+            match output {
+                _ if self.ended => {}
+                Output::Run(call) if self.agents.begin(now, &call) => _ = self.native_runs.insert(call.run),
+                Output::Kill { run, .. } if self.native_runs.contains(&run) => self.agents.kill(now, run),
+                output => {
+                    self.ended = matches!(output, Output::Exit { .. } | Output::Reset);
+                    self.outputs.extend(for_driver(output));
+                }
+            }
+        }
+    }
+}
+
+fn for_driver(output: Output) -> Option<EmbeddedOutput> {
+    Some(match output {
+        Output::Transmit { link, to, datagram } => EmbeddedOutput::Transmit { link, to, datagram },
+        Output::Event(event) => EmbeddedOutput::Event(event),
+        Output::Reply { number, reply } => EmbeddedOutput::Reply { number, reply },
+        Output::Run(call) => EmbeddedOutput::Run(call),
+        Output::Kill { run, scope } => EmbeddedOutput::Kill { run, scope },
+        Output::Remote { remote, output } => EmbeddedOutput::Remote { remote, output },
+        Output::Exit { code } => EmbeddedOutput::Exit { code },
+        Output::Reset => EmbeddedOutput::Reset,
+        // For Corosync's tools, which cannot connect to this node.
+        Output::Member(_) => return None,
+        Output::Persist(_) => unreachable!("writes are confirmed from the start, so they come from `poll_write`"),
+    })
+}
+
+impl Deref for EmbeddedNode {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
+    }
+}
+
+impl fmt::Debug for EmbeddedNode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EmbeddedNode").field("node", &self.node).field("agents", &self.agents).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,55 @@
+//! All outputs of the services as one stream.
+
+use crate::{CibNews, FencingReply, Output, Persist, RecordPart, SavedInput, Services, Wanted, Wish, Work, guardian};
+
+/// What the driver has to do for [`Services`] that are driven apart from their ring member, in order.
+#[derive(Debug)]
+#[non_exhaustive]
+#[allow(clippy::large_enum_variant, reason = "taken apart at once, never queued")]
+pub enum ServicesOutput {
+    /// Pass this to the node's supervisor. Only a node that has one gives it.
+    Guardian(guardian::Message),
+    /// Pass this to [`RingMember::handle_wish`](crate::RingMember::handle_wish).
+    Ring(Wish),
+    /// Keep this input of the scheduler. Only after [`Services::keep_inputs`].
+    SaveInput(SavedInput),
+    /// The reply to the fencing question with this number.
+    Fencing(u64, FencingReply),
+    /// The answer to [`Services::ask_record`] with this number.
+    Record(u64, RecordPart),
+    /// The other node has refused [`Services::ask_record`] with this number, for this reason.
+    RecordRefused(u64, String),
+    /// An output as a whole node gives it, but never a datagram or a write.
+    Node(Output),
+    /// Perform this in any thread, and pass the result to [`Services::handle_done`].
+    Work(Work),
+    /// The CIB has changed. Only after [`Services::tell_news`].
+    News(CibNews),
+    /// Another node asks for a record: answer with [`Services::give_record`].
+    ReadRecord(Wanted),
+    /// Carry out these steps in order, then call [`Services::handle_stored`] or [`Services::handle_unstored`].
+    Write(Vec<Persist>),
+}
+
+impl Services {
+    /// The next output. Poll after every input until there is none.
+    pub fn poll(&mut self) -> Option<ServicesOutput> {
+        let record = |(number, found)| match found {
+            Ok(part) => ServicesOutput::Record(number, part),
+            Err(reason) => ServicesOutput::RecordRefused(number, reason),
+        };
+        // The guardian learns of a resource before its agent runs, and an input is kept before its plan is carried out.
+        // Ring commands and answers come before `Output::Exit`, at which drivers stop polling.
+        self.poll_guardian()
+            .map(ServicesOutput::Guardian)
+            .or_else(|| self.next_wish().map(ServicesOutput::Ring))
+            .or_else(|| self.saved.pop_front().map(ServicesOutput::SaveInput))
+            .or_else(|| self.next_fencing().map(|(number, reply)| ServicesOutput::Fencing(number, reply)))
+            .or_else(|| self.records.found.pop_front().map(record))
+            .or_else(|| self.outputs.pop_front().map(ServicesOutput::Node))
+            .or_else(|| self.work.pop_front().map(ServicesOutput::Work))
+            .or_else(|| self.changes.as_mut()?.pop_front().map(ServicesOutput::News))
+            .or_else(|| self.records.wanted.pop_front().map(ServicesOutput::ReadRecord))
+            .or_else(|| self.poll_write().map(ServicesOutput::Write))
+    }
+}
