@@ -105,6 +105,7 @@ impl Client<'_> {
         self.call(&holds, async { lock.is_mine().then(|| "ok".to_owned()) }).await;
     }
 
+    #[allow(deprecated, reason = "tests the released queue")]
     async fn queue(&self, choice: u8) {
         let (queue, new) = (self.fleet.queue(&self.object), self.word());
         match choice {
@@ -135,6 +136,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
+#[allow(deprecated, reason = "tests the released queue")]
 async fn work(fleet: Fleet, history: Arc<History>, stale: bool) {
     let mut rng = ChaCha8Rng::seed_from_u64(fleet.name().bytes().map(u64::from).sum::<u64>() + history.len());
     loop {

@@ -2,7 +2,7 @@
 //!
 //! `cargo run -p harness --example replicated_map`: here all three are in one process; normally each has its own.
 
-use harness::fleet::{Config, Fleet, Outcome};
+use harness::fleet::{Config, Fleet};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -12,23 +12,23 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     for (name, _) in &members {
         fleets.push(Fleet::join(Config::new(name).members(members.clone())).await?);
     }
-    let (one, two) = (fleets[0].map("prices"), fleets[1].map("prices"));
-    let mut changes = fleets[2].map("prices").watch("").await;
+    let (one, two) = (fleets[0].map("prices").typed::<u32>(), fleets[1].map("prices").typed::<u32>());
+    let mut changes = fleets[2].map("prices").typed::<u32>().watch("").await;
 
-    let Outcome::Done { at, .. } = one.put("tea", "3.20").await else { return Err("not written".into()) };
+    let at = one.put("tea", &320).await.map_err(|error| format!("not written: {error}"))?;
     println!("n1 wrote the price of tea at {at}");
-    let tea = two.current().await?.get("tea").await.ok_or("n2 does not know tea")?;
-    println!("n2 reads {}", String::from_utf8_lossy(&tea.value));
+    let tea = two.current().await?.get("tea").await?.ok_or("n2 does not know tea")?;
+    println!("n2 reads {}", tea.value);
 
     // Both changes rely on the price that n2 has read, so only the first one succeeds.
-    println!("n2 raises it: {:?}", two.replace("tea", tea.version, "3.40").await);
-    println!("n1 lowers it: {:?}", one.replace("tea", tea.version, "2.90").await);
+    println!("n2 raises it: {:?}", two.replace("tea", tea.version, &340).await);
+    println!("n1 lowers it: {:?}", one.replace("tea", tea.version, &290).await);
 
     // A member that came late may hear of the last price alone.
     while let Some(change) = changes.next().await {
-        let price = change.entry.map(|entry| entry.value);
+        let price = change.value?;
         println!("n3 hears of {price:?}");
-        if price.is_some_and(|price| price == "3.40") {
+        if price == Some(340) {
             break;
         }
     }

@@ -13,7 +13,7 @@ use super::view::Seen;
 use super::watcher::Asker;
 use super::{Change, Config, Refusal, Trouble, feed, store};
 use sorted_runs::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
 use std::thread::{self, ThreadId};
@@ -241,6 +241,8 @@ pub(super) struct Core {
     pub(super) answers: VecDeque<(RequestId, Asked)>,
     claims: SortedMap<RequestId, watch::Sender<Claim>>,
     takers: SortedMap<RequestId, oneshot::Sender<Taken>>,
+    /// By job queue. They wake when the sender is dropped.
+    pub(super) idle_workers: BTreeMap<String, watch::Sender<()>>,
     watches: Vec<(bytes::Bytes, feed::Sender<feed::Changes>)>,
     subscriptions: Vec<(String, feed::Sender<feed::Events>)>,
     view: watch::Sender<Option<View>>,
@@ -294,6 +296,7 @@ impl Core {
             answers: VecDeque::new(),
             claims: SortedMap::new(),
             takers: SortedMap::new(),
+            idle_workers: BTreeMap::new(),
             watches: Vec::new(),
             subscriptions: Vec::new(),
             view,
@@ -533,6 +536,7 @@ impl Core {
             }
             // Who has just come has the state now, and may ask for its vote.
             Event::Replaced { .. } => self.vote(),
+            Event::JobDue { queue, .. } => drop(self.idle_workers.remove(&queue)),
             Event::Taken(taken) => {
                 let message = (taken.queue.clone(), taken.message);
                 let unheard = match self.takers.remove(&taken.request) {

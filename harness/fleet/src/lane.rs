@@ -1,9 +1,10 @@
 //! States that take their time: each has a task or a thread of its own, which works off what the services have put in order. [SV-17.5]
 
 use super::engine::{Core, Post};
-use super::{Bytes, Context, Outcome, Position, Refusal, Snapshot, State};
+use super::{Bytes, CodecError, Context, Outcome, Position, Refusal, Snapshot, State};
 use std::any::Any;
 use std::collections::VecDeque;
+use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
 use totem_core::services::{Fingerprint, Step};
 use totem_core::wire::NodeId;
@@ -56,6 +57,57 @@ impl<S: State> AsyncState for Blocking<S> {
     }
 }
 
+/// What a state answers, or its refusal.
+pub(super) type Reply = Result<Bytes, Bytes>;
+
+/// Why a state cannot go on at this member.
+#[derive(Debug, Error)]
+pub(super) enum Failure {
+    #[error("it refuses its snapshot: {0}")]
+    Snapshot(String),
+    #[error(transparent)]
+    Codec(#[from] CodecError),
+}
+
+/// What a lane runs: an [`AsyncState`], or a typed state, in which every step may fail.
+pub(super) trait LaneState: Send + 'static {
+    /// Applies a command, and adds the reply to the digest.
+    fn step(
+        &mut self,
+        command: Bytes,
+        context: &Context,
+        digest: &mut Fingerprint,
+    ) -> impl Future<Output = Result<Reply, Failure>> + Send;
+
+    fn save(&self) -> Result<Snapshot, Failure>;
+
+    fn load(&mut self, snapshot: Bytes) -> Result<(), Failure>;
+
+    fn own_checksum(&self) -> Option<u64> {
+        None
+    }
+}
+
+impl<S: AsyncState> LaneState for S {
+    async fn step(&mut self, command: Bytes, context: &Context, digest: &mut Fingerprint) -> Result<Reply, Failure> {
+        let reply = self.apply(command, context).await;
+        digest.add(context, &reply);
+        Ok(reply)
+    }
+
+    fn save(&self) -> Result<Snapshot, Failure> {
+        Ok(self.snapshot())
+    }
+
+    fn load(&mut self, snapshot: Bytes) -> Result<(), Failure> {
+        self.restore(snapshot).map_err(Failure::Snapshot)
+    }
+
+    fn own_checksum(&self) -> Option<u64> {
+        self.checksum()
+    }
+}
+
 /// Looks at a state.
 type Read = Box<dyn FnOnce(&dyn Any) + Send>;
 
@@ -89,14 +141,14 @@ impl<S> Drop for Lane<S> {
     }
 }
 
-impl<S: AsyncState> Lane<S> {
-    /// Works until the member has left, or the state refuses a snapshot.
+impl<S: LaneState> Lane<S> {
+    /// Works until the member has left, or the state fails.
     pub(super) async fn run(mut self) {
-        self.failure = self.work_off().await.err().map(|reason| format!("it refuses its snapshot: {reason}"));
+        self.failure = self.work_off().await.err().map(|failure| failure.to_string());
     }
 
-    async fn work_off(&mut self) -> Result<(), String> {
-        let initial = self.snapshot();
+    async fn work_off(&mut self) -> Result<(), Failure> {
+        let initial = self.snapshot()?;
         let (mut replies, mut steps) = (VecDeque::new(), 0);
         // A snapshot is due when the commands since the last one are as large as that was. So snapshots cost each command a constant time.
         let (mut room, mut fingerprint) = (0, Fingerprint::default());
@@ -108,15 +160,14 @@ impl<S: AsyncState> Lane<S> {
                     room = snapshot.len();
                     replies.clear();
                     fingerprint = Fingerprint::default();
-                    self.state.restore(snapshot)?;
+                    self.state.load(snapshot)?;
                 }
                 Work::Step(Step::Apply(command, context)) => {
                     room = room.saturating_sub(OVERHEAD + command.len());
-                    let reply = self.state.apply(command, &context).await;
-                    fingerprint.add(&context, &reply);
+                    let reply = self.state.step(command, &context, &mut fingerprint).await?;
                     replies.extend((context.from.node == self.me).then_some((context.at, reply)));
                     if room == 0 {
-                        let (name, snapshot) = (self.name.clone(), self.snapshot());
+                        let (name, snapshot) = (self.name.clone(), self.snapshot()?);
                         room = snapshot.len() + 64 * OVERHEAD;
                         self.post.order(move |core| {
                             core.with_services(|services| services.handle_snapshot(&name, steps, snapshot))
@@ -124,8 +175,9 @@ impl<S: AsyncState> Lane<S> {
                     }
                 }
                 Work::Step(Step::Check(check)) => {
-                    let (name, report) =
-                        (self.name.clone(), fingerprint.report(self.state.checksum(), || self.state.snapshot()));
+                    // A state that cannot be saved stops at its next snapshot.
+                    let snapshot = || self.state.save().unwrap_or_else(|_| Bytes::new().into());
+                    let (name, report) = (self.name.clone(), fingerprint.report(self.state.own_checksum(), snapshot));
                     self.post.order(move |core| core.services.handle_report(&name, check, report));
                 }
                 Work::Step(_) => {}
@@ -136,13 +188,13 @@ impl<S: AsyncState> Lane<S> {
         Ok(())
     }
 
-    fn snapshot(&self) -> Bytes {
-        self.state.snapshot().collect::<Vec<_>>().concat().into()
+    fn snapshot(&self) -> Result<Bytes, Failure> {
+        Ok(self.state.save()?.collect::<Vec<_>>().concat().into())
     }
 }
 
 /// What the command at this place was answered. Nobody asks for earlier ones any more.
-fn outcome(replies: &mut VecDeque<(Position, Result<Bytes, Bytes>)>, at: Position) -> Outcome {
+fn outcome(replies: &mut VecDeque<(Position, Reply)>, at: Position) -> Outcome {
     let through = replies.partition_point(|(place, _)| *place <= at);
     match replies.drain(..through).next_back().filter(|(place, _)| *place == at) {
         Some((_, Ok(reply))) => Outcome::Done { at, reply },

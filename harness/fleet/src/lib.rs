@@ -23,25 +23,66 @@
 //! | What you need | Where it is |
 //! | --- | --- |
 //! | one process at a time does something | [`Fleet::exactly_one`], [`Fleet::lock`] |
-//! | the same data in all processes | [`Fleet::map`]; of your own kind: [`Fleet::replicated`], [`Fleet::replicated_slow`], [`Fleet::replicated_async`] |
-//! | work for whoever is free, done at least once | [`Fleet::queue`] |
+//! | each process does a share of it | [`Fleet::shards`] |
+//! | the same data in all processes | [`Fleet::map`] with [`Map::typed`]; a state machine: [`Fleet::state`] |
+//! | a retry that applies once | [`TypedState::command_once`], [`JobQueue::send_once`] |
+//! | work for whoever is free, with retries and dead letters | [`Fleet::jobs`] |
+//! | state as bytes | [`Fleet::replicated`], [`Fleet::replicated_slow`], [`Fleet::replicated_async`] |
 //! | news for all who listen | [`Fleet::publish`], [`Fleet::subscribe`] |
 //! | services that depend on each other, or prefer some members | `Placement`, with the feature `placement` |
 //! | who is there | [`Fleet::view`], [`Fleet::views`] |
 //! | why something does not come | [`Fleet::why`], [`Fleet::explain`], [`Config::log`] |
 //! | readiness and liveness | [`Fleet::health`] |
-//! | new commands in a rolling deploy | [`Config::state_version`], [`Replicated::command_since`] |
+//! | new commands in a rolling deploy | [`Config::state_version`], [`StateMachine::since_version`] |
 //! | backups | [`Fleet::backup`], [`Fleet::restore`] |
 //! | members without fixed addresses | [`Config::members`], [`Config::stateful_set`], [`Config::members_at`] |
 //! | many processes that only read | [`Config::read_only`] |
 //! | a token for a database | [`Token::as_i64`] |
 //! | limits and deadlines | [`Fleet::limits`], [`Config::patience`], [`Fleet::lock_within`] |
 //!
+//! # Typed data, retries, jobs and shards
+//!
+//! ```no_run
+//! use harness_fleet::{Context, Fleet, Retry, StateMachine};
+//! use std::time::Duration;
+//!
+//! #[derive(serde::Serialize, serde::Deserialize)]
+//! struct Balance(u64);
+//!
+//! impl StateMachine for Balance {
+//!     type Command = u64;
+//!     type Reply = u64;
+//!
+//!     fn apply(&mut self, deposit: u64, _: &Context) -> u64 {
+//!         self.0 = self.0.saturating_add(deposit);
+//!         self.0
+//!     }
+//! }
+//!
+//! # async fn serve(shard: u16, token: harness_fleet::Token) {}
+//! # async fn run(fleet: Fleet) -> Result<(), Box<dyn std::error::Error>> {
+//! fleet.map("prices").typed::<u32>().put("tea", &320).await?;
+//!
+//! let balance = fleet.state("balance", Balance(0)).await?;
+//! balance.command_once("payment-4711", &320).await?; // safe to retry, from any member
+//!
+//! let receipts = fleet.jobs::<u64>("receipts", Retry::new(5, Duration::from_secs(10)));
+//! receipts.send(&4711).await?;
+//! if let Some(attempt) = receipts.next().await {
+//!     println!("receipt for {}", attempt.job()?);
+//!     attempt.done().await?; // otherwise it is retried, and a dead letter after five attempts
+//! }
+//!
+//! fleet.shards("accounts", 64).run(|shard| serve(shard.index(), shard.token())).await;
+//! # Ok(()) }
+//! ```
+//!
 //! # What holds, and what you must do
 //!
 //! - Things change only where more than half of the members reach each other. Elsewhere requests are refused, and locks are given up in time.
 //! - Every change ends in one of three ways: [`Outcome::Done`], [`Outcome::Refused`] (certainly without effect), [`Outcome::Unknown`] (it may have
 //!   taken effect, or still may). Treat the last one as what it is: look, or repeat what is harmless to repeat. [`Outcome::done`] is for `?`.
+//!   Typed requests return the last two as a [`RequestError`].
 //! - No lock can stop a write that is already on its way. Hand the [`Token`] on with each write to the outside, and let whoever is written to keep the
 //!   highest one and refuse lower ones. [SV-13]
 //!
@@ -49,11 +90,12 @@
 //!
 //! | Future | Dropped before its end, as in `select!` |
 //! | --- | --- |
-//! | `next` of a [`Queue`], [`Watch`], [`Subscription`] or [`Views`]; [`ExactlyOne::turn`] | safe: nothing is lost or counted |
+//! | `next` of a [`JobQueue`], [`Queue`], [`Watch`], [`Subscription`] or [`Views`]; [`ExactlyOne::turn`] | safe: nothing is lost or counted |
+//! | [`Shards::run`] | safe: the work is cancelled, then the shards move |
 //! | locks, reads, `current`, `health`, `why`, `watch`, `subscribe`, [`Turn::confirm`] | safe: nothing is held |
-//! | whatever gives an [`Outcome`]; `set_limits`, `change_secret`, `go_on_without_majority` | **not safe**: it may still take effect, once, as after [`Outcome::Unknown`] |
+//! | whatever gives an [`Outcome`] or a [`RequestError`]; `set_limits`, `change_secret`, `go_on_without_majority` | **not safe**: it may still take effect, once, as after [`Outcome::Unknown`] |
 //! | `add_member`, `remove_member`, `replace_member` | **not safe**: it may be half done; call it again |
-//! | `replicated`, `replicated_slow`, `replicated_async` | **not safe**: the state may be registered without a handle |
+//! | `state`, `replicated`, `replicated_slow`, `replicated_async` | **not safe**: the state may be registered without a handle |
 //! | `leave`, `hand_over`, `resign`, `backup`, `restore` | once begun, it goes on unobserved |
 //! | [`Fleet::join`] | the member leaves again; its address and directory stay in use until then |
 //!
@@ -87,6 +129,7 @@ pub mod behaviour;
 mod backup;
 mod channel;
 mod clock;
+mod codec;
 mod config;
 mod door;
 mod engine;
@@ -97,6 +140,7 @@ mod feed;
 mod guest;
 mod health;
 mod inbox;
+mod jobs;
 mod lane;
 mod limits;
 mod lock;
@@ -111,20 +155,25 @@ mod replicated;
 mod review;
 mod ring;
 mod roster;
+mod shards;
 #[cfg(feature = "sim")]
 mod stepped;
 mod store;
 mod tell;
 mod trouble;
+mod typed_map;
+mod typed_state;
 mod view;
 mod watcher;
 mod why;
 
 pub use backup::BackupError;
 pub use bytes::Bytes;
+pub use codec::{CodecError, RequestError};
 pub use config::{Addresses, Config, ConfigError, PORT};
 pub use events::{News, Subscription};
 pub use health::Health;
+pub use jobs::{Attempt, DeadLetter, JobQueue};
 pub use lane::AsyncState;
 pub use lock::{ExactlyOne, Lock, Turn, UntilLost};
 pub use map::{Change, Map, Watch};
@@ -133,16 +182,19 @@ pub use placement::{Placed, Placement};
 pub use queue::{Job, Queue};
 pub use replicated::Replicated;
 pub use roster::ChangeError;
+pub use shards::{Shard, Shards};
 #[cfg(feature = "sim")]
 #[doc(hidden)]
 pub use stepped::{Effect, Start, Stepped};
 pub use store::StoreError;
 pub use totem_core::member::{Difference, Symptom, Unreachable};
 pub use totem_core::services::{
-    Batch, ClusterId, Context, Entry, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Services,
+    Batch, ClusterId, Context, Entry, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Retry, Services,
     Snapshot, State, StateFault, Token,
 };
 pub use trouble::Trouble;
+pub use typed_map::{TypedChange, TypedMap, TypedWatch, Versioned};
+pub use typed_state::{StateMachine, TypedState};
 pub use view::{View, Views};
 pub use why::Why;
 
@@ -216,7 +268,7 @@ macro_rules! debug_as_sentence {
     )*};
 }
 
-debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, BackupError, Why);
+debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, BackupError, Why, CodecError, RequestError);
 
 /// A fleet as one of its members sees it: cheap to clone, and free to move between threads and runtimes. The member leaves when the last clone and the
 /// last handle that was made from one are dropped; [`leave`](Fleet::leave) waits for it.

@@ -13,7 +13,7 @@ use tokio::sync::{oneshot, watch};
 use totem_core::services::{RequestId, View};
 
 /// How soon a lock is asked for again that was refused for want of room.
-const AGAIN: Duration = Duration::from_millis(200);
+pub(super) const AGAIN: Duration = Duration::from_millis(200);
 
 /// A request for a lock, followed from here. Dropped, it gives the lock up.
 struct Hold {
@@ -158,6 +158,11 @@ impl Turn<'_> {
             Held::Own(hold) => hold,
             Held::Lent(hold) => hold,
         }
+    }
+
+    /// Whether the lock is gone for good. A lease that has only run out may be renewed.
+    pub(super) fn is_lost(&self) -> bool {
+        !matches!(*self.hold().stands.borrow(), Claim::Granted { .. })
     }
 
     /// Greater than that of everybody who was the one before. Hand it on with each write: whoever is written to keeps the highest one that it has

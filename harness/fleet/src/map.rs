@@ -124,6 +124,7 @@ impl Map {
 
 impl Fleet {
     /// The map of this name, which is there for all members. Maps of different names have nothing in common.
+    /// [`Map::typed`] gives its values a type.
     pub fn map(&self, name: impl AsRef<str>) -> Map {
         // No name contains the byte that ends it.
         let name = name.as_ref().replace('\0', "\u{1}");

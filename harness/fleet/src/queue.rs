@@ -112,6 +112,9 @@ impl Queue {
 
 impl Fleet {
     /// The queue of this name, which is there for all members.
+    ///
+    /// It shares no messages with the [job queue](Fleet::jobs) of the same name: empty it before you stop reading it.
+    #[deprecated(note = "use `Fleet::jobs`, which has typed jobs, a retry delay and dead letters")]
     pub fn queue(&self, name: impl Into<String>) -> Queue {
         Queue { fleet: self.clone(), name: name.into() }
     }

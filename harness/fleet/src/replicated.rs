@@ -3,7 +3,7 @@
 use super::clock::Clock;
 use super::engine::{Core, Post};
 use super::errands::Errand;
-use super::lane::{Blocking, Lane, Work};
+use super::lane::{Blocking, Lane, LaneState, Work};
 use super::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State};
 use bytes::Bytes;
 use harness_drive::threads;
@@ -112,6 +112,8 @@ impl Fleet {
     /// Replicates a state under a name that is the same at all members, beginning with the same value everywhere. A member that comes later, or back,
     /// receives the state of the others in its place.
     ///
+    /// This is the layer below [`state`](Fleet::state), for an encoding of your own or snapshots in pieces.
+    ///
     /// Its `apply` shares a thread with this member's maps, locks and leases, which is fastest. One that takes more than milliseconds belongs in
     /// [`replicated_slow`](Fleet::replicated_slow) or [`replicated_async`](Fleet::replicated_async). Members may differ in which of the three they use.
     /// Here, senders wait for a member that falls behind, and ten seconds of delay take its member out of the fleet until it has ended.
@@ -146,9 +148,17 @@ impl Fleet {
         name: impl Into<String>,
         state: S,
     ) -> Result<Replicated<S>, JoinError> {
+        self.in_blocking_lane(name.into(), Blocking(state)).await
+    }
+
+    pub(super) async fn in_blocking_lane<S: Any>(
+        &self,
+        name: String,
+        state: impl LaneState,
+    ) -> Result<Replicated<S>, JoinError> {
         // A simulation has no threads.
         let start = if matches!(self.line.shared.clock, Clock::Machine) { in_thread } else { in_task };
-        self.in_lane(name.into(), Blocking(state), start).await
+        self.in_lane(name, state, start).await
     }
 
     /// As [`replicated_slow`](Fleet::replicated_slow), for a state that awaits. It is a task of the tokio runtime in which this is called.
@@ -166,7 +176,7 @@ impl Fleet {
     async fn in_lane<S: Any>(
         &self,
         name: String,
-        state: impl AsyncState,
+        state: impl LaneState,
         start: fn(Errand) -> io::Result<()>,
     ) -> Result<Replicated<S>, JoinError> {
         let replicated = Replicated::new(self, name.clone());

@@ -4,6 +4,7 @@
 
 mod production;
 mod readers;
+mod services;
 mod starved;
 mod states;
 mod storage;
@@ -79,6 +80,7 @@ fn main() -> ExitCode {
         a_member_that_is_dropped_hands_over_at_once,
         production::a_state_that_takes_its_time_holds_up_nothing_else,
         a_map_is_the_same_everywhere,
+        services::members_share_typed_data_jobs_and_shards,
         what_was_done_survives_the_end_of_all_members,
         the_secret_changes_without_an_interruption,
         after_the_loss_of_a_majority_the_rest_goes_on_when_told,
@@ -603,8 +605,8 @@ fn the_example_of_the_map_runs_to_its_end() {
         let (text, error) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         assert!(!error.contains("panicked"), "{error}");
         deadline(!error.contains("not written") && !error.contains("Error: no majority"), &error);
-        assert!(output.status.success() && text.contains("n2 reads 3.20\n"), "{text}{error}");
-        deadline(!text.contains("n1 lowers it: Unknown"), &text);
-        assert!(text.contains("n1 lowers it: Refused"), "{text}");
+        assert!(output.status.success() && text.contains("n2 reads 320\n"), "{text}{error}");
+        deadline(!text.contains("n1 lowers it: Err(nobody can say"), &text);
+        assert!(text.contains("n1 lowers it: Err(the entry tea is not as expected)"), "{text}");
     });
 }

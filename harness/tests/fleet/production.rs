@@ -83,6 +83,7 @@ pub(super) fn who_waits_says_who_holds_it() {
 }
 
 #[tokio::main(flavor = "current_thread")]
+#[allow(deprecated, reason = "tests the released queue")]
 pub(super) async fn refusals_name_their_limits() {
     let fleet = Fleet::join(Config::new("n1").members(members(port()).into_iter().take(1))).await.unwrap();
     together(&[&fleet]).await;

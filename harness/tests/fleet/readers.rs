@@ -39,6 +39,7 @@ pub(super) async fn readers_that_lag_are_told_so_and_get_the_latest_values() {
 }
 
 #[tokio::main(flavor = "current_thread")]
+#[allow(deprecated, reason = "tests the released queue")]
 pub(super) async fn a_cancelled_wait_for_a_message_counts_no_attempt() {
     let fleet = alone().await;
     let queue = fleet.queue("jobs");

@@ -17,6 +17,8 @@ mod crm_tutorials;
 mod date_tools;
 #[cfg(feature = "shell")]
 mod elements;
+#[cfg(all(feature = "drive", feature = "sim"))]
+mod fleet_services;
 mod generated_clusters;
 mod journal_transcripts;
 #[cfg(feature = "shell")]

@@ -1,6 +1,6 @@
 //! A backup of the whole state, and the files of a new cluster that begins with it. [SV-21]
 
-use super::codec::{Malformed, Wire};
+use super::codec::{Malformed, Wire, take_format};
 use super::ledger::Founding;
 use super::replica::{Arriving, Record, Records, Replica, link};
 use super::{ClusterId, Commit, Config, Position, Services};
@@ -93,10 +93,7 @@ impl Restored {
 
 fn read(backup: &Bytes) -> Result<(Replica, u128), Malformed> {
     let mut rest = backup.slice_ref(backup.strip_prefix(MAGIC).ok_or(Malformed::NoBackup)?);
-    match u8::take(&mut rest)? {
-        FORMAT => {}
-        found => return Err(Malformed::Format { found, known: FORMAT }),
-    }
+    take_format(&mut rest, FORMAT)?;
     let (mut arriving, mut digest, mut complete) = (Arriving::default(), 0, false);
     while !complete {
         let offset = backup.len() - rest.len();

@@ -83,6 +83,12 @@ pub(super) trait Wire: Sized {
     }
 }
 
+/// Reads the number of a format, which must be this one.
+pub(super) fn take_format(from: &mut Bytes, known: u8) -> Result<(), Malformed> {
+    let found = u8::take(from)?;
+    if found == known { Ok(()) } else { Err(Malformed::Format { found, known }) }
+}
+
 #[inline]
 fn part(from: &mut Bytes, len: usize, what: &'static str) -> Result<Bytes, Malformed> {
     if from.len() < len { Err(Malformed::Short { what }) } else { Ok(from.split_to(len)) }

@@ -7,6 +7,7 @@ use super::compaction::Compaction;
 use super::disk::Disk;
 use super::divergence::Checks;
 use super::health::Faults;
+use super::jobs::Jobs;
 use super::lease::Lease;
 use super::ledger::{Answer, Change, Effect, Laid, Verdict};
 use super::message::{Hello, Message, Messages, Parcel, Way};
@@ -91,7 +92,8 @@ pub struct Services {
     /// This run has taken part in a primary view.
     pub(super) unbroken: bool,
     /// Effects of changes that are not known to every member of a primary view.
-    tentative: Vec<(Position, Effect)>,
+    pub(super) tentative: Vec<(Position, Effect)>,
+    pub(super) jobs: Jobs,
     pub(super) inbound: Option<Inbound>,
     pub(super) outbound: Option<Outbound>,
     pub(super) failures: u32,
@@ -158,6 +160,7 @@ impl Services {
             provisional: false,
             unbroken: false,
             tentative: Vec::new(),
+            jobs: Jobs::default(),
             inbound: None,
             outbound: None,
             failures: 0,

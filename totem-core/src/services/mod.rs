@@ -35,6 +35,8 @@
 //! one.request(now, Request::write(Batch::new().put("invoice/1", "paid")).under("billing", token));
 //! ```
 //!
+//! Built on these requests are [`Sharding`], the [`IdempotencyTable`], and job queues ([`Services::poll_job`]).
+//!
 //! # What is promised
 //!
 //! - **Exactly one**: of all who ask for a lock, one at most acts at any moment of true time, as long as clocks are no further off than
@@ -99,6 +101,8 @@ mod divergence;
 mod ensemble;
 mod extension;
 mod health;
+mod idempotency;
+mod jobs;
 mod label;
 mod lease;
 mod ledger;
@@ -112,6 +116,7 @@ mod replica;
 mod request;
 mod requests;
 mod screening;
+mod shards;
 mod state;
 mod storage;
 mod term;
@@ -128,11 +133,14 @@ pub use config::{Config, ConfigError, Identity, Limits, Recovery, Timing};
 pub use divergence::{Check, Fingerprint, Report};
 pub use ensemble::{Ensemble, StartError, Told};
 pub use health::{Health, StateFault};
+pub use idempotency::IdempotencyTable;
+pub use jobs::{AttemptEnd, JobClaim, Retry, StoredJob};
 pub use machine::Services;
 pub use mirror::{Feed, Portion};
 pub use names::{Position, RequestId, Session, Token};
 pub use output::{Entry, Event, Holder, Output, Participant, Primary, Standing, Taken, View, Write};
 pub use request::{Batch, NotDone, Outcome, Refusal, Request};
+pub use shards::Sharding;
 pub use state::{Context, Snapshot, State};
 pub use storage::{ClusterId, Commit, Defect};
 pub use usage::Usage;

@@ -100,6 +100,12 @@ pub enum Event {
     /// The next [`Write::Replace`] overwrites a file that is damaged, or has changes that the others do not. Keep that
     /// file under another name.
     Discarded,
+    /// [`Services::poll_job`](super::Services::poll_job) may have a job now.
+    #[non_exhaustive]
+    JobDue {
+        /// Its queue.
+        queue: String,
+    },
 }
 
 /// The members and what they can do.

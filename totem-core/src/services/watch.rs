@@ -112,6 +112,7 @@ impl Services {
     }
 
     pub(super) fn tell_entry(&mut self, key: Bytes, at: Position) {
+        self.index_job(&key);
         if self.watches.has(&key) {
             let entry = self.get(&key).cloned();
             self.tell(Event::Changed { key, entry, at });
@@ -126,6 +127,7 @@ impl Services {
 
     /// After the state of others took the place of this member's.
     pub(super) fn tell_differences(&mut self, old: &Map, from: Position, to: Position) {
+        self.reset_job_index();
         if !self.watches.topics.is_empty() {
             self.tell(Event::Gap { from, to });
         }

@@ -1,0 +1,230 @@
+//! Typed job queues with retry delay, a limit of attempts and dead letters.
+
+use super::codec::{decode, encode, result};
+use super::engine::Begun;
+use super::lock::AGAIN;
+use super::{CodecError, Fleet, Outcome, Position, Refusal, RequestError, Retry};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::marker::PhantomData;
+use std::ops::ControlFlow;
+use totem_core::services::{AttemptEnd, JobClaim, StoredJob};
+
+/// A queue that gives each job to one worker at a time, the oldest first, until it is done or a dead letter.
+///
+/// A worker that is cut off may still be at work when the next attempt begins, so the work should be idempotent. Jobs
+/// count against the [limits](Fleet::limits) of the maps, with two or three entries each.
+#[derive(Debug)]
+pub struct JobQueue<T> {
+    fleet: Fleet,
+    name: String,
+    retry: Retry,
+    job: PhantomData<fn(T) -> T>,
+}
+
+impl<T> Clone for JobQueue<T> {
+    fn clone(&self) -> Self {
+        JobQueue { fleet: self.fleet.clone(), name: self.name.clone(), ..*self }
+    }
+}
+
+/// Releases a claim when it is dropped.
+#[derive(Debug)]
+struct Claimed {
+    fleet: Fleet,
+    claim: JobClaim,
+    /// What the others still have to learn.
+    end: Option<AttemptEnd>,
+}
+
+impl Drop for Claimed {
+    fn drop(&mut self) {
+        let (claim, end) = (self.claim.clone(), self.end.take());
+        self.fleet.line.order(move |core| core.services.release_job(&claim, end.as_ref()));
+    }
+}
+
+/// One attempt at a job. It has failed if it is dropped, or if its member dies or leaves.
+#[derive(Debug)]
+pub struct Attempt<T>(Claimed, PhantomData<fn() -> T>);
+
+impl<T: DeserializeOwned> Attempt<T> {
+    /// Decodes the job. If that fails, [fail](Self::fail) the attempt: a newer program may get the next one.
+    pub fn job(&self) -> Result<T, CodecError> {
+        decode(&self.0.claim.job.payload)
+    }
+
+    /// Identifies the job: the same in all its attempts.
+    pub fn id(&self) -> Position {
+        self.0.claim.job.id
+    }
+
+    /// The number of this attempt, from 1.
+    pub fn number(&self) -> u32 {
+        self.0.claim.number()
+    }
+
+    /// Deletes the job.
+    ///
+    /// # Errors
+    /// [`Refusal::Missing`] if this member has lost the job. After [`RequestError::Unknown`] it goes on trying.
+    pub async fn done(self) -> Result<(), RequestError> {
+        self.end(AttemptEnd::Done).await
+    }
+
+    /// The job is due again after the retry delay. After its last attempt it is a dead letter, with the first 256
+    /// characters of this reason.
+    ///
+    /// # Errors
+    /// As for [`done`](Self::done).
+    pub async fn fail(self, reason: impl ToString) -> Result<(), RequestError> {
+        self.end(AttemptEnd::Failed(reason.to_string())).await
+    }
+
+    async fn end(mut self, end: AttemptEnd) -> Result<(), RequestError> {
+        let request = self.0.claim.end(self.0.end.insert(end));
+        let ended = step_result(self.0.fleet.request(request).await, "job at this member");
+        if !matches!(ended, Ok(()) | Err(RequestError::Refused(Refusal::Missing { .. }))) {
+            return Err(RequestError::Unknown);
+        }
+        self.0.end = None;
+        ended
+    }
+}
+
+fn step_result(outcome: Outcome, what: &str) -> Result<(), RequestError> {
+    match outcome {
+        Outcome::Refused(Refusal::Changed { .. }) => Err(Refusal::Missing { what: what.to_owned() }.into()),
+        outcome => result(outcome).map(drop),
+    }
+}
+
+/// A job that has used up its attempts. It is kept until it is requeued or discarded.
+#[derive(Debug)]
+pub struct DeadLetter<T> {
+    fleet: Fleet,
+    stored: StoredJob,
+    job: PhantomData<fn() -> T>,
+}
+
+impl<T: DeserializeOwned> DeadLetter<T> {
+    /// Decodes the job.
+    pub fn job(&self) -> Result<T, CodecError> {
+        decode(&self.stored.payload)
+    }
+
+    /// As [`Attempt::id`].
+    pub fn id(&self) -> Position {
+        self.stored.id
+    }
+
+    /// How many attempts have failed.
+    pub fn attempts(&self) -> u32 {
+        self.stored.attempts()
+    }
+
+    /// Why the last one failed.
+    pub fn reason(&self) -> &str {
+        self.stored.reason()
+    }
+
+    /// Returns it to the queue with no attempts: [`Refusal::Missing`] if it was requeued or discarded already.
+    pub async fn requeue(&self) -> Result<(), RequestError> {
+        step_result(self.fleet.request(self.stored.requeue()).await, "dead letter")
+    }
+
+    /// Deletes it: [`Refusal::Missing`] if it was requeued or discarded already.
+    pub async fn discard(&self) -> Result<(), RequestError> {
+        step_result(self.fleet.request(self.stored.discard()).await, "dead letter")
+    }
+}
+
+impl<T: Serialize + DeserializeOwned> JobQueue<T> {
+    /// Adds a job. Sent again after [`RequestError::Unknown`], it may be in the queue twice.
+    pub async fn send(&self, job: &T) -> Result<(), RequestError> {
+        self.add(None, job).await
+    }
+
+    /// Adds a job unless this queue has the idempotency key already. A key is kept for ten minutes at least.
+    pub async fn send_once(&self, key: &str, job: &T) -> Result<(), RequestError> {
+        match self.add(Some(key.into()), job).await {
+            Err(RequestError::Refused(Refusal::Changed { .. })) => Ok(()),
+            sent => sent,
+        }
+    }
+
+    async fn add(&self, key: Option<Vec<u8>>, job: &T) -> Result<(), RequestError> {
+        let (name, payload) = (self.name.clone(), encode(job)?);
+        // Its place in the queue comes from this member's position.
+        self.fleet.begin(Begun::Keeping).await;
+        let request = self.fleet.ask(move |core| core.services.new_job(&name, key.as_deref(), payload)).await;
+        result(self.fleet.request(request.ok_or(Refusal::Withdrawn)??).await).map(drop)
+    }
+
+    /// Waits for a job; `None` when the member has left. Cancelled, it loses no job and counts no attempt.
+    pub async fn next(&self) -> Option<Attempt<T>> {
+        loop {
+            let mut claimed = self.due().await?;
+            let is_attempt = claimed.claim.is_attempt();
+            claimed.end = is_attempt.then_some(AttemptEnd::Unseen);
+            match self.fleet.request(claimed.claim.begin()).await {
+                Outcome::Done { .. } if is_attempt => {
+                    claimed.end = Some(AttemptEnd::Abandoned);
+                    return Some(Attempt(claimed, PhantomData));
+                }
+                Outcome::Refused(Refusal::Changed { .. }) => claimed.end = None,
+                Outcome::Refused(_) => {
+                    claimed.end = None;
+                    tokio::time::sleep(AGAIN).await;
+                }
+                _ => {}
+            }
+        }
+    }
+
+    async fn due(&self) -> Option<Claimed> {
+        loop {
+            let JobQueue { fleet, name, retry, .. } = self.clone();
+            let polled = self.fleet.ask(move |core| {
+                core.leaves.is_none().then(|| match core.services.poll_job(&name, retry) {
+                    Some(claim) => ControlFlow::Break(Claimed { fleet, claim, end: None }),
+                    None => ControlFlow::Continue(core.idle_workers.entry(name).or_default().subscribe()),
+                })
+            });
+            match polled.await?? {
+                ControlFlow::Break(claimed) => return Some(claimed),
+                ControlFlow::Continue(mut idle) => _ = idle.changed().await,
+            }
+        }
+    }
+
+    /// Jobs that wait or run, without dead letters, in this member's copy. It counts them one by one.
+    pub async fn len(&self) -> usize {
+        let name = self.name.clone();
+        self.fleet.read(move |core| core.services.job_count(&name)).await.unwrap_or_default()
+    }
+
+    /// Whether there is none.
+    pub async fn is_empty(&self) -> bool {
+        self.len().await == 0
+    }
+
+    /// The oldest dead letters, `limit` at most.
+    ///
+    /// # Errors
+    /// There is no majority.
+    pub async fn dead_letters(&self, limit: usize) -> Result<Vec<DeadLetter<T>>, Refusal> {
+        self.fleet.current().await?;
+        let name = self.name.clone();
+        let all = self.fleet.look(move |services| services.dead_letters(&name, limit)).await;
+        let letter = |stored| DeadLetter { fleet: self.fleet.clone(), stored, job: PhantomData };
+        Ok(all.ok_or(Refusal::Withdrawn)?.into_iter().map(letter).collect())
+    }
+}
+
+impl Fleet {
+    /// The job queue of this name. The worker that records a failure applies its own `retry`, so give all the same.
+    pub fn jobs<T: Serialize + DeserializeOwned>(&self, name: &str, retry: Retry) -> JobQueue<T> {
+        JobQueue { fleet: self.clone(), name: name.to_owned(), retry, job: PhantomData }
+    }
+}

@@ -1,0 +1,145 @@
+//! Work that is split into shards, which spread evenly over the members.
+
+use super::lock::AGAIN;
+use super::{Fleet, Lock, Request, Token};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::sleep;
+use totem_core::services::Sharding;
+
+/// A fixed number of shards, each with one holder at most.
+///
+/// The shares of the members that [`run`](Self::run) them differ by one shard at most. When a member comes or goes,
+/// the fewest shards move that make this true again.
+#[derive(Clone, Debug)]
+pub struct Shards {
+    fleet: Fleet,
+    sharding: Arc<Sharding>,
+}
+
+/// A shard that this member holds. Rebalancing waits until it and its clones are dropped, so a thread that has one can
+/// finish its step. Do not store it.
+#[derive(Clone)]
+pub struct Shard {
+    index: u16,
+    lock: Arc<Lock>,
+    /// Dropped after the lock.
+    guard: Arc<Lock>,
+}
+
+impl fmt::Debug for Shard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Shard").field("index", &self.index).field("token", &self.token()).finish()
+    }
+}
+
+impl Shard {
+    /// Its number, from 0.
+    pub fn index(&self) -> u16 {
+        self.index
+    }
+
+    /// The fencing token: greater than that of every earlier holder. Storage must keep the highest one for each shard
+    /// or key, not one for all shards.
+    pub fn token(&self) -> Token {
+        self.lock.token()
+    }
+
+    /// Its lease, with [`remaining`](Lock::remaining), [`confirm`](Lock::confirm) and the like.
+    pub fn lease(&self) -> &Lock {
+        &self.lock
+    }
+}
+
+impl Shards {
+    /// The shard that a key belongs to: the same at all members, and in all releases.
+    pub fn shard_of(&self, key: impl AsRef<[u8]>) -> u16 {
+        self.sharding.shard_of(key.as_ref())
+    }
+
+    /// Runs `work` in a tokio task for each shard of this member, until the member leaves or this future is dropped.
+    ///
+    /// The work is cancelled when the lease ends, and before the shard moves. Work that returns is started again after
+    /// 200 ms. That is also how often the shares are checked.
+    ///
+    /// # Panics
+    /// If `work` panics. The shards then move to the other members.
+    pub async fn run<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        work: impl Fn(Shard) -> F + Send + Sync + 'static,
+    ) {
+        let work = Arc::new(work);
+        while self.take_part(work.clone()).await.is_some() {}
+    }
+
+    /// Ends with this member's session; with `None` if the member has left.
+    async fn take_part<F: Future<Output = ()> + Send + 'static>(&self, work: Work<F>) -> Option<()> {
+        let guard = Arc::new(self.acquire(self.sharding.guard()).await?);
+        let token = guard.token();
+        while !self.look(move |sharding, services| sharding.admits(services, token)).await? {
+            sleep(AGAIN).await;
+        }
+        let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<u16, AbortHandle>::new());
+        let _membership = self.acquire(self.sharding.membership()).await?;
+        while !guard.is_lost() {
+            if let Some(share) = self.look(Sharding::share).await? {
+                running.iter().filter(|(index, _)| !share.contains(index)).for_each(|(_, task)| task.abort());
+                running.retain(|index, task| share.contains(index) && !task.is_finished());
+                for index in share {
+                    let start = || tasks.spawn(self.clone().hold(index, guard.clone(), work.clone()));
+                    running.entry(index).or_insert_with(start);
+                }
+            }
+            sleep(AGAIN).await;
+            while let Some(ended) = tasks.try_join_next() {
+                if let Some(panic) = ended.err().and_then(|error| error.try_into_panic().ok()) {
+                    std::panic::resume_unwind(panic);
+                }
+            }
+        }
+        Some(())
+    }
+
+    async fn hold<F: Future<Output = ()>>(self, index: u16, guard: Arc<Lock>, work: Work<F>) {
+        let Some(lock) = self.acquire(self.sharding.lock(index)).await else { return };
+        let shard = Shard { index, lock: Arc::new(lock), guard };
+        // A request that waits is repeated in the next session, for which this guard does not count.
+        while !shard.lock.is_lost() && !shard.guard.is_lost() {
+            shard.lock.run(async { work(shard.clone()).await }).await;
+            sleep(AGAIN).await;
+        }
+    }
+
+    /// Waits for a lock until the member leaves.
+    async fn acquire(&self, request: Request) -> Option<Lock> {
+        loop {
+            if let Ok(lock) = self.fleet.claim(request.clone()).await {
+                return Some(lock);
+            }
+            self.fleet.look(|_| ()).await?;
+            sleep(AGAIN).await;
+        }
+    }
+
+    async fn look<T: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Sharding, &super::Services) -> T + Send + 'static,
+    ) -> Option<T> {
+        let sharding = self.sharding.clone();
+        self.fleet.look(move |services| look(&sharding, services)).await
+    }
+}
+
+type Work<F> = Arc<dyn Fn(Shard) -> F + Send + Sync>;
+
+impl Fleet {
+    /// The shards of this name: `count` of them, at least one. Each is a lock whose name begins with `NAME/shards`.
+    ///
+    /// A deploy may change the count. A member gets no shards until all that came before it with another count have
+    /// stopped, so no key has two holders.
+    pub fn shards(&self, name: &str, count: u16) -> Shards {
+        Shards { fleet: self.clone(), sharding: Arc::new(Sharding::new(name, count)) }
+    }
+}

@@ -1,0 +1,122 @@
+//! A map whose values are of one type.
+
+use super::codec::{decode, encode, result};
+use super::{CodecError, Entry, Map, Position, Refusal, RequestError, Watch};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::marker::PhantomData;
+
+/// A [`Map`] from strings to values of a serde type. Writes return the new version.
+///
+/// An entry that does not decode is a [`CodecError`] for its reader, and stays as it is. Unknown fields are skipped, so
+/// an older program that writes a value back drops them; `#[serde(deny_unknown_fields)]` prevents that.
+#[derive(Debug)]
+pub struct TypedMap<V> {
+    map: Map,
+    value: PhantomData<fn(V) -> V>,
+}
+
+impl<V> Clone for TypedMap<V> {
+    fn clone(&self) -> Self {
+        TypedMap { map: self.map.clone(), value: PhantomData }
+    }
+}
+
+/// A value of a [`TypedMap`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Versioned<V> {
+    /// What was written.
+    pub value: V,
+    /// For [`TypedMap::replace`].
+    pub version: Position,
+}
+
+fn versioned<V: DeserializeOwned>(entry: Entry) -> Result<Versioned<V>, CodecError> {
+    Ok(Versioned { value: decode(&entry.value)?, version: entry.version })
+}
+
+/// Follows the changes of a [`TypedMap`].
+#[derive(Debug)]
+pub struct TypedWatch<V> {
+    watch: Watch,
+    value: PhantomData<fn() -> V>,
+}
+
+/// A [`Change`](super::Change) of a [`TypedMap`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TypedChange<V> {
+    /// Its key.
+    pub key: String,
+    /// The new value; `None` if it was deleted.
+    pub value: Result<Option<V>, CodecError>,
+    /// Where in the order of all changes.
+    pub at: Position,
+    /// Changes were left out, because the reader was too far behind.
+    pub lagged: bool,
+}
+
+impl<V: DeserializeOwned> TypedWatch<V> {
+    /// As [`Watch::next`].
+    pub async fn next(&mut self) -> Option<TypedChange<V>> {
+        let super::Change { key, entry, at, lagged } = self.watch.next().await?;
+        let value = entry.map(|entry| decode(&entry.value)).transpose();
+        Some(TypedChange { key: String::from_utf8_lossy(&key).into(), value, at, lagged })
+    }
+}
+
+impl Map {
+    /// This map with values of a serde type instead of bytes.
+    pub fn typed<V: Serialize + DeserializeOwned>(self) -> TypedMap<V> {
+        TypedMap { map: self, value: PhantomData }
+    }
+}
+
+impl<V: Serialize + DeserializeOwned> TypedMap<V> {
+    /// Writes an entry, whatever was there.
+    pub async fn put(&self, key: &str, value: &V) -> Result<Position, RequestError> {
+        Ok(result(self.map.put(key, encode(value)?).await)?.0)
+    }
+
+    /// Writes a new entry: [`Refusal::Changed`] if it exists.
+    pub async fn insert(&self, key: &str, value: &V) -> Result<Position, RequestError> {
+        Ok(result(self.map.insert(key, encode(value)?).await)?.0)
+    }
+
+    /// Compare and swap: [`Refusal::Changed`] unless the entry has this version.
+    pub async fn replace(&self, key: &str, version: Position, value: &V) -> Result<Position, RequestError> {
+        Ok(result(self.map.replace(key, version, encode(value)?).await)?.0)
+    }
+
+    /// Writes an entry that is deleted when this member leaves or dies.
+    pub async fn put_while_here(&self, key: &str, value: &V) -> Result<Position, RequestError> {
+        Ok(result(self.map.put_while_here(key, encode(value)?).await)?.0)
+    }
+
+    /// Deletes an entry, if it exists.
+    pub async fn delete(&self, key: &str) -> Result<Position, RequestError> {
+        Ok(result(self.map.delete(key).await)?.0)
+    }
+
+    /// Reads this member's copy, as [`Map::get`] does.
+    pub async fn get(&self, key: &str) -> Result<Option<Versioned<V>>, CodecError> {
+        self.map.get(key).await.map(versioned).transpose()
+    }
+
+    /// The entries whose keys have this prefix, in the order of their keys.
+    pub async fn entries(&self, prefix: &str) -> Vec<(String, Result<Versioned<V>, CodecError>)> {
+        let entries = self.map.entries(prefix).await.into_iter();
+        entries.map(|(key, entry)| (String::from_utf8_lossy(&key).into(), versioned(entry))).collect()
+    }
+
+    /// Waits until this member's copy is current, as [`Map::current`] does.
+    pub async fn current(&self) -> Result<&Self, Refusal> {
+        self.map.current().await.map(|_| self)
+    }
+
+    /// The entries whose keys have this prefix, then each change of them.
+    pub async fn watch(&self, prefix: &str) -> TypedWatch<V> {
+        TypedWatch { watch: self.map.watch(prefix).await, value: PhantomData }
+    }
+}

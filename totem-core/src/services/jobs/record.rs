@@ -1,0 +1,64 @@
+//! How jobs are stored in the map. [SV-22.4]
+
+use crate::services::codec::{Malformed, Wire, take_format, wire};
+use bytes::Bytes;
+
+const FORMAT: u8 = 1;
+const PREFIX: &[u8] = b"\0jobs\0";
+
+/// Identifies a job within its queue, or an attempt. Later ones sort higher.
+pub(super) type Id = [u8; 32];
+
+/// The kinds of entries of a queue.
+#[derive(Clone, Copy)]
+#[repr(u8)]
+pub(super) enum Table {
+    Payload = b'p',
+    /// The [`Record`] of a job that waits or runs.
+    Live = b'l',
+    /// The [`Record`] of a dead letter.
+    Dead = b'd',
+    /// Hides a job from workers: bound to a session during an attempt, with a lifetime during a retry delay.
+    Lease = b'h',
+    IdempotencyKey = b'k',
+}
+
+impl Table {
+    pub(super) fn key(self, queue: &str, rest: &[u8]) -> Bytes {
+        [PREFIX, &queue.to_owned().encoded(), &[self as u8], rest].concat().into()
+    }
+}
+
+/// The queue and the job that a key belongs to.
+pub(super) fn parse_key(key: &Bytes) -> Option<(String, Id)> {
+    let mut rest = key.slice_ref(key.strip_prefix(PREFIX)?);
+    let (queue, _table) = <(String, u8)>::take(&mut rest).ok()?;
+    Some((queue, *rest.first_chunk()?))
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Record {
+    /// How many have begun.
+    pub(super) attempts: u32,
+    /// The last one has no result yet.
+    pub(super) running: bool,
+    /// Why the last attempt of a dead letter failed.
+    pub(super) reason: String,
+}
+
+wire!(struct Record { attempts, running, reason });
+
+impl Record {
+    pub(super) fn new(attempts: u32, running: bool) -> Self {
+        Self { attempts, running, reason: String::new() }
+    }
+
+    pub(super) fn write(self) -> Vec<u8> {
+        (FORMAT, self).encoded()
+    }
+
+    pub(super) fn read(mut bytes: Bytes) -> Result<Self, Malformed> {
+        take_format(&mut bytes, FORMAT)?;
+        Self::decoded(bytes)
+    }
+}
