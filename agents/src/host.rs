@@ -4,10 +4,8 @@ use crate::executor::{CallId, CancelError, Executor, Operation, Options, Output,
 use crate::native::{Agent, Registry};
 use crate::standard::{AgentName, Exit, RunId, Standard};
 use core::time::Duration;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
-
-use sorted_runs::SortedSet;
 
 /// The agents of one machine, for a program with an event loop of its own. It does no I/O and reads no clock.
 ///
@@ -37,7 +35,7 @@ use sorted_runs::SortedSet;
 pub struct Host {
     executor: Executor,
     registry: Registry,
-    native_runs: SortedSet<RunId>,
+    native_runs: BTreeSet<RunId>,
     outputs: VecDeque<Output>,
 }
 
@@ -58,7 +56,7 @@ impl Host {
         Self {
             executor: Executor::new(options),
             registry: Registry::default(),
-            native_runs: SortedSet::new(),
+            native_runs: BTreeSet::new(),
             outputs: VecDeque::new(),
         }
     }

@@ -46,9 +46,7 @@ pub use status::{OperationStatus, ResourceStatus, Stage as StageStatus, Status};
 use crate::standard::{Exit, RunId};
 use core::time::Duration;
 use queue::{Op, OpKey, Resource};
-use std::collections::VecDeque;
-
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use timers::Timer;
 
@@ -90,18 +88,18 @@ pub struct Executor {
     next_call: u64,
     next_run: u64,
     next_op: u64,
-    resources: SortedMap<String, Resource>,
-    ops: SortedMap<OpKey, Op>,
+    resources: BTreeMap<String, Resource>,
+    ops: BTreeMap<OpKey, Op>,
     /// Which operation a live run belongs to.
-    runs: SortedMap<RunId, OpKey>,
+    runs: BTreeMap<RunId, OpKey>,
     /// The run that each resource id has in flight: at most one, even across a new registration of the id.
-    in_flight: SortedMap<String, RunId>,
+    in_flight: BTreeMap<String, RunId>,
     /// Operations that were to start while another of their resource was in flight, in order of arrival.
     blocked: VecDeque<OpKey>,
-    alerts: SortedMap<RunId, alert::Running>,
+    alerts: BTreeMap<RunId, alert::Running>,
     alert_sequence: u64,
     alerts_closed: bool,
-    timers: SortedSet<(Duration, Timer)>,
+    timers: BTreeSet<(Duration, Timer)>,
     outputs: VecDeque<Output>,
 }
 
@@ -113,15 +111,15 @@ impl Executor {
             next_call: 1,
             next_run: 1,
             next_op: 1,
-            resources: SortedMap::new(),
-            ops: SortedMap::new(),
-            runs: SortedMap::new(),
-            in_flight: SortedMap::new(),
+            resources: BTreeMap::new(),
+            ops: BTreeMap::new(),
+            runs: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             blocked: VecDeque::new(),
-            alerts: SortedMap::new(),
+            alerts: BTreeMap::new(),
             alert_sequence: 0,
             alerts_closed: false,
-            timers: SortedSet::new(),
+            timers: BTreeSet::new(),
             outputs: VecDeque::new(),
         }
     }

@@ -6,8 +6,6 @@ use crate::standard::AgentName;
 use core::time::Duration;
 use std::collections::VecDeque;
 
-use sorted_runs::Arrange;
-
 impl Executor {
     /// Registers a resource; the same agent again changes nothing, another agent replaces the old registration.
     ///
@@ -42,7 +40,7 @@ impl Executor {
         let Some(resource) = self.resources.remove(id) else { return Unregistered::Removed };
         let keys = resource.pending.iter().chain(&resource.recurring).chain(&resource.active);
         let mut keys: Vec<_> = keys.copied().collect();
-        keys.arrange();
+        keys.sort();
         keys.dedup();
         for key in &keys {
             if let Some(op) = self.ops.get_mut(key) {

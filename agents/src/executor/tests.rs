@@ -1,6 +1,6 @@
 //! Behaviour, rule by rule, as recorded with the released programs [RA-15].
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::*;
 use crate::standard::{AgentName, Answer, Call, ExecutionStatus, ExitStatus, Standard};
@@ -215,7 +215,7 @@ fn nine_monitors_of_one_resource_are_never_two_at_a_time() {
         e.request(ms(0), op("r", "monitor").interval_ms(interval)).unwrap();
     }
     let mut now = 0;
-    let mut runs: SortedMap<u64, u32> = SortedMap::new();
+    let mut runs: BTreeMap<u64, u32> = BTreeMap::new();
     for _ in 0..90 {
         let call = one(&mut e);
         *runs.entry(call.interval_ms).or_default() += 1;

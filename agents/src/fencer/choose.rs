@@ -1,7 +1,5 @@
 //! Chooses the next peer and device, and how long they may take [CT-9.6], [CT-9.7].
 
-use sorted_runs::Arrange;
-
 use super::message::{ActionOffer, DeviceOffer};
 use super::operation::{Owned, Phase, phase_of, stretched};
 
@@ -108,7 +106,7 @@ impl Owned {
                 found.push(offer.id.clone());
             }
         }
-        found.arrange();
+        found.sort();
         found
     }
 

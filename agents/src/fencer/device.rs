@@ -8,10 +8,8 @@ use crate::standard::{
     AgentName, Answer, Call, ExecutionStatus, Exit, ExitStatus, Metadata, Parameters, RunId, Standard,
 };
 use core::time::Duration;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
-
-use sorted_runs::SortedSet;
 
 /// Who registered a device; it lives as long as either does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,7 +51,7 @@ pub(super) struct Capabilities {
     pub(super) reboot: bool,
     pub(super) status: bool,
     pub(super) automatic: bool,
-    pub(super) on_target: SortedSet<String>,
+    pub(super) on_target: BTreeSet<String>,
     pub(super) host_argument: Option<String>,
 }
 
@@ -233,7 +231,7 @@ impl Fencer {
         now: Duration,
         devices: impl IntoIterator<Item = (&'a str, &'a str, Parameters)>,
     ) {
-        let mut dirty: SortedSet<String> = self.devices.values().filter(|d| d.cib).map(|d| d.id.clone()).collect();
+        let mut dirty: BTreeSet<String> = self.devices.values().filter(|d| d.cib).map(|d| d.id.clone()).collect();
         for (id, agent, parameters) in devices {
             dirty.remove(id);
             self.register_device(now, id, agent, parameters, Source::Cib);

@@ -6,7 +6,7 @@ use crate::standard::ExecutionStatus;
 use core::time::Duration;
 use std::cmp::Reverse;
 
-use sorted_runs::{Arrange, SortedSet};
+use std::collections::BTreeSet;
 
 /// How many operations are kept, and how many finished ones remain when there are more.
 const KEPT: usize = 500;
@@ -18,7 +18,7 @@ impl Fencer {
     /// The history: pending operations first, then the newest completion first.
     pub fn history(&self) -> Vec<&Record> {
         let mut records: Vec<&Record> = self.operations.values().map(|o| &o.record).collect();
-        records.arrange_by_key(|r| (r.state.is_final(), Reverse(r.completed), r.id.clone()));
+        records.sort_by_cached_key(|r| (r.state.is_final(), Reverse(r.completed), r.id.clone()));
         records
     }
 
@@ -65,7 +65,7 @@ impl Fencer {
         if self.is_me(from) {
             return;
         }
-        let theirs: SortedSet<OperationId> = records.iter().map(|r| r.id.clone()).collect();
+        let theirs: BTreeSet<OperationId> = records.iter().map(|r| r.id.clone()).collect();
         for record in records.into_iter().take(KEPT) {
             match self.operations.get(&record.id).map(|known| known.record.state.is_final()) {
                 Some(false) if record.state.is_final() => {

@@ -61,7 +61,6 @@ use crate::standard::{Exit, RunId};
 use core::time::Duration;
 use rand::rngs::ChaCha8Rng;
 use rand::{Rng, SeedableRng};
-use sorted_runs::{Arrange, SortedMap, SortedSet};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The internal name of the watchdog's device.
@@ -115,28 +114,28 @@ enum Timer {
 pub struct Fencer {
     options: Options,
     rng: ChaCha8Rng,
-    peers: SortedSet<String>,
+    peers: BTreeSet<String>,
     peers_settled: bool,
-    node_ids: SortedMap<u32, String>,
+    node_ids: BTreeMap<u32, String>,
     attributes: BTreeMap<String, BTreeMap<String, String>>,
     watchdog: Option<Duration>,
     /// Who has a watchdog; `None` = everybody.
-    watchdog_nodes: Option<SortedSet<String>>,
-    devices: SortedMap<String, device::Device>,
-    agents: SortedMap<String, device::Agent>,
+    watchdog_nodes: Option<BTreeSet<String>>,
+    devices: BTreeMap<String, device::Device>,
+    agents: BTreeMap<String, device::Agent>,
     levels: Vec<Level>,
     /// Levels that somebody registered by hand.
     own_levels: Vec<Level>,
-    operations: SortedMap<OperationId, operation::Operation>,
+    operations: BTreeMap<OperationId, operation::Operation>,
     /// The request that was relayed under a place-holder, and the operation that took it over.
-    relayed: SortedMap<OperationId, operation::Relayed>,
-    searches: SortedMap<u64, search::Search>,
-    executions: SortedMap<u64, execution::Execution>,
-    jobs: SortedMap<u64, job::Job>,
-    runs: SortedMap<RunId, job::Running>,
+    relayed: BTreeMap<OperationId, operation::Relayed>,
+    searches: BTreeMap<u64, search::Search>,
+    executions: BTreeMap<u64, execution::Execution>,
+    jobs: BTreeMap<u64, job::Job>,
+    runs: BTreeMap<RunId, job::Running>,
     next_run: u64,
     next: u64,
-    timers: SortedSet<(Duration, Timer)>,
+    timers: BTreeSet<(Duration, Timer)>,
     outputs: VecDeque<Output>,
     /// The calendar time at which `now` was zero.
     origin: Duration,
@@ -152,25 +151,25 @@ impl Fencer {
         Self {
             rng,
             origin: Duration::from_secs(options.epoch_at_origin),
-            peers: SortedSet::from([options.node.clone()]),
-            node_ids: SortedMap::new(),
+            peers: BTreeSet::from([options.node.clone()]),
+            node_ids: BTreeMap::new(),
             attributes: BTreeMap::new(),
             watchdog: None,
             peers_settled: true,
             watchdog_nodes: None,
-            devices: SortedMap::new(),
-            agents: SortedMap::new(),
+            devices: BTreeMap::new(),
+            agents: BTreeMap::new(),
             levels: Vec::new(),
             own_levels: Vec::new(),
-            operations: SortedMap::new(),
-            relayed: SortedMap::new(),
-            searches: SortedMap::new(),
-            executions: SortedMap::new(),
-            jobs: SortedMap::new(),
-            runs: SortedMap::new(),
+            operations: BTreeMap::new(),
+            relayed: BTreeMap::new(),
+            searches: BTreeMap::new(),
+            executions: BTreeMap::new(),
+            jobs: BTreeMap::new(),
+            runs: BTreeMap::new(),
             next_run: 1 << 63,
             next: 0,
-            timers: SortedSet::new(),
+            timers: BTreeSet::new(),
             outputs: VecDeque::new(),
             found: VecDeque::new(),
             inbox: VecDeque::new(),
@@ -237,7 +236,7 @@ impl Fencer {
     }
 
     pub(crate) fn has_watchdog(&self, node: &str) -> bool {
-        let named = |nodes: &SortedSet<String>| nodes.iter().any(|name| name.eq_ignore_ascii_case(node));
+        let named = |nodes: &BTreeSet<String>| nodes.iter().any(|name| name.eq_ignore_ascii_case(node));
         self.watchdog.is_some() && self.watchdog_nodes.as_ref().is_none_or(named)
     }
 
@@ -319,7 +318,7 @@ impl Fencer {
     /// Devices and operations.
     pub fn status(&self) -> Status {
         let mut operations: Vec<_> = self.operations.values().collect();
-        operations.arrange_by_key(|o| o.serial);
+        operations.sort_by_key(|o| o.serial);
         Status {
             devices: self.devices.values().map(device::Device::status).collect(),
             operations: operations.into_iter().map(|o| o.record.clone()).collect(),

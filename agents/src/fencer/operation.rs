@@ -6,7 +6,7 @@ use super::{Destination, Fencer, Message, Output, Request, Timer, Verdict};
 use crate::standard::ExecutionStatus;
 use core::time::Duration;
 
-use sorted_runs::{Arrange, SortedSet};
+use std::collections::BTreeSet;
 
 /// Which part of a remapped reboot is under way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,11 +53,11 @@ pub(super) struct Owned {
     pub(super) extended: bool,
     pub(super) querying: bool,
     pub(super) active_at_start: usize,
-    pub(super) answered: SortedSet<String>,
+    pub(super) answered: BTreeSet<String>,
     /// Peers with devices, most devices first, among equals the latest answer first.
     pub(super) offers: Vec<(String, Vec<DeviceOffer>)>,
     /// What was run in this phase; `None` = the peer was asked as a whole.
-    pub(super) tried: SortedSet<(String, Option<String>)>,
+    pub(super) tried: BTreeSet<(String, Option<String>)>,
     pub(super) asked: Option<(String, Option<String>)>,
     /// The peer that is asked falls by its watchdog: silence is success.
     pub(super) watchdog: Option<super::countdown::Countdown>,
@@ -207,7 +207,7 @@ impl Fencer {
             })
             .map(|(id, o)| (o.serial, id.clone()))
             .collect();
-        candidates.arrange();
+        candidates.sort();
         for (_, id) in candidates {
             let Some(operation) = self.operations.get_mut(&id) else { continue };
             let age = now.saturating_sub(operation.created);
@@ -250,9 +250,9 @@ impl Fencer {
             extended: false,
             querying: true,
             active_at_start: self.peers.len(),
-            answered: SortedSet::new(),
+            answered: BTreeSet::new(),
             offers: Vec::new(),
-            tried: SortedSet::new(),
+            tried: BTreeSet::new(),
             asked: None,
             watchdog: None,
             failure: None,

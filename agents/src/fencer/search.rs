@@ -7,7 +7,7 @@ use super::parameters::{self, HostCheck};
 use super::{Destination, Fencer, Found, Message};
 use core::time::Duration;
 
-use sorted_runs::{Arrange, SortedSet};
+use std::collections::BTreeSet;
 
 /// How long an agent's list is valid.
 const LIST_AGE: Duration = Duration::from_secs(60);
@@ -31,7 +31,7 @@ pub(super) struct Search {
     target: String,
     action: String,
     allow_self: bool,
-    waiting: SortedSet<String>,
+    waiting: BTreeSet<String>,
     /// In order of completion.
     capable: Vec<String>,
 }
@@ -50,7 +50,7 @@ impl Fencer {
     pub(super) fn search(&mut self, now: Duration, target: &str, action: &str, allow_self: bool, wanted: Wanted) {
         self.ask_failed_agents(now);
         let id = self.number();
-        let waiting: SortedSet<String> = self.devices.keys().cloned().collect();
+        let waiting: BTreeSet<String> = self.devices.keys().cloned().collect();
         let search = Search {
             wanted,
             target: target.to_owned(),
@@ -163,7 +163,7 @@ impl Fencer {
             Wanted::Execution(execution) => self.devices_found(now, execution, search.capable),
             Wanted::Tool(number) => {
                 let mut devices = search.capable;
-                devices.arrange();
+                devices.sort();
                 self.found.push_back((number, Found::Devices(devices)));
             }
             Wanted::Offer { owner, id } => {

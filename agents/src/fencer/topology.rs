@@ -2,7 +2,7 @@
 
 use super::Fencer;
 use regex::{Regex, RegexBuilder};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// The nodes that a level is for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,7 +77,7 @@ impl Fencer {
         let Some(entry) = levels().find(named).or_else(|| levels().find(matching)) else {
             return Vec::new();
         };
-        let mut by_index: SortedMap<u32, Vec<String>> = SortedMap::new();
+        let mut by_index: BTreeMap<u32, Vec<String>> = BTreeMap::new();
         for level in levels().filter(|level| level.target == entry.target) {
             by_index.entry(level.index).or_default().extend(level.devices.iter().cloned());
         }

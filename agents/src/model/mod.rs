@@ -58,8 +58,8 @@ use crate::standard::{AgentName, Call, Exit, RunId, Standard};
 use core::time::Duration;
 use rand::Rng;
 use scene::Scene;
-use sorted_runs::SortedMap;
 use state::State;
+use std::collections::BTreeMap;
 
 /// When a run will end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,22 +90,16 @@ struct Running {
 pub struct World {
     state: State,
     cues: Vec<Cue>,
-    running: SortedMap<(String, RunId), Running>,
+    running: BTreeMap<(String, RunId), Running>,
     /// By the agent's full name.
-    metadata: SortedMap<String, String>,
+    metadata: BTreeMap<String, String>,
     calls: Option<Vec<(String, Call)>>,
 }
 
 impl World {
     /// An empty world of one cluster. Nodes are created when they are first mentioned. The name is only for the reader.
     pub fn new(_cluster: &str) -> Self {
-        Self {
-            state: State::new(),
-            cues: Vec::new(),
-            running: SortedMap::new(),
-            metadata: SortedMap::new(),
-            calls: None,
-        }
+        Self { state: State::new(), cues: Vec::new(), running: BTreeMap::new(), metadata: BTreeMap::new(), calls: None }
     }
 
     /// Sets what an OCF agent prints for `meta-data`. Without that, none of its parameters is reloadable.

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a peer that was away needs until it has everything again.
 const RESYNC: Duration = Duration::from_secs(10);
@@ -32,11 +32,11 @@ pub(super) struct Side {
 /// All replicated devices of the cluster.
 #[derive(Debug, Default)]
 pub(super) struct Replicas {
-    pub(super) sides: SortedMap<String, SortedMap<String, Side>>,
-    connected: SortedMap<String, SortedSet<(String, String)>>,
-    pub(super) split: SortedSet<String>,
-    pub(super) two_primaries: SortedSet<String>,
-    devices: SortedMap<String, String>,
+    pub(super) sides: BTreeMap<String, BTreeMap<String, Side>>,
+    connected: BTreeMap<String, BTreeSet<(String, String)>>,
+    pub(super) split: BTreeSet<String>,
+    pub(super) two_primaries: BTreeSet<String>,
+    devices: BTreeMap<String, String>,
     next_generation: u64,
 }
 
@@ -74,7 +74,7 @@ impl Replicas {
         })
     }
 
-    pub(super) fn node_down(&mut self, now: Duration, node: &str, cut: &SortedSet<(String, String)>) {
+    pub(super) fn node_down(&mut self, now: Duration, node: &str, cut: &BTreeSet<(String, String)>) {
         for sides in self.sides.values_mut() {
             if let Some(side) = sides.get_mut(node) {
                 (side.up, side.primary, side.stand_alone, side.sync_ends) = (false, false, false, None);
@@ -92,12 +92,12 @@ impl Replicas {
     }
 
     /// Brings connections and disks in line with what is up and who can reach whom.
-    pub(super) fn settle(&mut self, now: Duration, cut: &SortedSet<(String, String)>) {
+    pub(super) fn settle(&mut self, now: Duration, cut: &BTreeSet<(String, String)>) {
         let resources: Vec<String> = self.sides.keys().cloned().collect();
         for resource in resources {
             let Some(sides) = self.sides.get(&resource) else { continue };
             let live: Vec<&String> = sides.iter().filter(|(_, s)| s.up && !s.stand_alone).map(|(n, _)| n).collect();
-            let mut wanted = SortedSet::new();
+            let mut wanted = BTreeSet::new();
             for (at, a) in live.iter().enumerate() {
                 for b in live.iter().skip(at + 1) {
                     let pair = ((*a).clone(), (*b).clone());

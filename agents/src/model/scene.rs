@@ -4,7 +4,7 @@ use super::state::{Node, State};
 use crate::standard::{Call, Exit};
 use core::time::Duration;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// What a run did outside the agents' world.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -106,7 +106,7 @@ impl<'a> Scene<'a> {
     }
 
     /// Files of this node that outlive a boot.
-    pub(super) fn disk_mut(&mut self) -> &mut SortedMap<String, String> {
+    pub(super) fn disk_mut(&mut self) -> &mut BTreeMap<String, String> {
         self.state.shared.disks.entry(self.node.to_owned()).or_default()
     }
 

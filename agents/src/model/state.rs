@@ -3,7 +3,7 @@
 use crate::standard::Call;
 use core::time::Duration;
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The real role of an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,19 +75,19 @@ pub(super) struct Mount {
 #[derive(Debug, Default)]
 pub(super) struct Node {
     /// Files in directories that do not outlive a boot: state files, pid files, pseudo resources.
-    pub(super) files: SortedMap<String, String>,
+    pub(super) files: BTreeMap<String, String>,
     /// Address with prefix, to the interface it is on.
-    pub(super) addresses: SortedMap<String, String>,
+    pub(super) addresses: BTreeMap<String, String>,
     /// By directory.
-    pub(super) mounts: SortedMap<String, Mount>,
+    pub(super) mounts: BTreeMap<String, Mount>,
     /// Virtual machines that run.
-    pub(super) domains: SortedSet<String>,
+    pub(super) domains: BTreeSet<String>,
     /// Other things that can exist on a node, by kind and name (`route:...`, `export:...`), with a value.
-    pub(super) things: SortedMap<String, String>,
+    pub(super) things: BTreeMap<String, String>,
     /// What is active, by resource id, with the call that was last seen of it.
-    pub(super) instances: SortedMap<String, (Role, Call)>,
+    pub(super) instances: BTreeMap<String, (Role, Call)>,
     /// Resources that `migrate_to` has sent here, and whose agent has not run here since.
-    pub(super) incoming: SortedSet<String>,
+    pub(super) incoming: BTreeSet<String>,
     pub(super) down: bool,
 }
 
@@ -95,36 +95,36 @@ pub(super) struct Node {
 #[derive(Debug, Default)]
 pub(super) struct Shared {
     /// Who sent the last gratuitous ARP for an address.
-    pub(super) arp: SortedMap<String, String>,
+    pub(super) arp: BTreeMap<String, String>,
     /// Outlet to node.
-    pub(super) wiring: SortedMap<String, String>,
+    pub(super) wiring: BTreeMap<String, String>,
     /// Nodes whose outlet is off.
-    pub(super) powered_off: SortedSet<String>,
+    pub(super) powered_off: BTreeSet<String>,
     /// Pairs of nodes that cannot reach each other, the smaller name first.
-    pub(super) cut: SortedSet<(String, String)>,
+    pub(super) cut: BTreeSet<(String, String)>,
     /// Hosts that do not answer to `ping`.
-    pub(super) silent_hosts: SortedSet<String>,
+    pub(super) silent_hosts: BTreeSet<String>,
     /// Files on disks: they outlive a boot. By node.
-    pub(super) disks: SortedMap<String, SortedMap<String, String>>,
+    pub(super) disks: BTreeMap<String, BTreeMap<String, String>>,
     pub(super) drbd: super::replicas::Replicas,
-    pub(super) absent_devices: SortedSet<String>,
+    pub(super) absent_devices: BTreeSet<String>,
     /// System id of a volume group.
-    pub(super) volume_owner: SortedMap<String, String>,
+    pub(super) volume_owner: BTreeMap<String, String>,
     /// Node and agent type.
-    pub(super) missing_software: SortedSet<(String, String)>,
-    pub(super) measures: SortedMap<(String, String), i64>,
+    pub(super) missing_software: BTreeSet<(String, String)>,
+    pub(super) measures: BTreeMap<(String, String), i64>,
     /// Fence devices whose switch cannot be reached.
-    pub(super) unreachable_devices: SortedSet<String>,
-    pub(super) listing_agents: SortedSet<String>,
+    pub(super) unreachable_devices: BTreeSet<String>,
+    pub(super) listing_agents: BTreeSet<String>,
     /// Nodes that a human confirmed to be down.
-    pub(super) confirmed: SortedSet<String>,
+    pub(super) confirmed: BTreeSet<String>,
     /// Nodes that crashed, but could still report it.
-    pub(super) crashed: SortedSet<String>,
+    pub(super) crashed: BTreeSet<String>,
     /// Messages on the shared disk of `fence_sbd`.
-    pub(super) slots: SortedMap<String, String>,
-    pub(super) last_primary: SortedMap<String, String>,
+    pub(super) slots: BTreeMap<String, String>,
+    pub(super) last_primary: BTreeMap<String, String>,
     /// Reservation keys registered with shared disks, by disk.
-    pub(super) keys: SortedMap<String, SortedSet<String>>,
+    pub(super) keys: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Shared {
@@ -140,8 +140,8 @@ impl Shared {
 
 #[derive(Debug)]
 pub(super) struct State {
-    pub(super) nodes: SortedMap<String, Node>,
-    pub(super) attributes: SortedMap<String, SortedMap<String, String>>,
+    pub(super) nodes: BTreeMap<String, Node>,
+    pub(super) attributes: BTreeMap<String, BTreeMap<String, String>>,
     pub(super) shared: Shared,
     /// Grows whenever the instances or their roles change.
     pub(super) changes: u64,
@@ -149,7 +149,7 @@ pub(super) struct State {
 
 impl State {
     pub(super) fn new() -> Self {
-        Self { nodes: SortedMap::new(), attributes: SortedMap::new(), shared: Shared::default(), changes: 0 }
+        Self { nodes: BTreeMap::new(), attributes: BTreeMap::new(), shared: Shared::default(), changes: 0 }
     }
 
     pub(super) fn node_mut(&mut self, name: &str) -> &mut Node {
@@ -243,9 +243,9 @@ impl State {
     }
 
     pub(super) fn conflicts(&self) -> Vec<Conflict> {
-        let mut addresses: SortedMap<&str, SortedSet<&str>> = SortedMap::new();
-        let mut mounts: SortedMap<&str, SortedSet<&str>> = SortedMap::new();
-        let mut domains: SortedMap<&str, SortedSet<&str>> = SortedMap::new();
+        let mut addresses: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        let mut mounts: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        let mut domains: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         for (name, node) in self.nodes.iter().filter(|(_, node)| !node.down) {
             for (address, _) in node.addresses.iter().filter(|(_, interface)| !interface.ends_with("#shared")) {
                 addresses.entry(address.split('/').next().unwrap_or(address)).or_default().insert(name);
@@ -257,8 +257,8 @@ impl State {
                 domains.entry(domain).or_default().insert(name);
             }
         }
-        let several = |nodes: &SortedSet<&str>| nodes.len() > 1;
-        let names = |nodes: &SortedSet<&str>| nodes.iter().map(|n| (*n).to_owned()).collect::<Vec<_>>();
+        let several = |nodes: &BTreeSet<&str>| nodes.len() > 1;
+        let names = |nodes: &BTreeSet<&str>| nodes.iter().map(|n| (*n).to_owned()).collect::<Vec<_>>();
         let mut found = Vec::new();
         for (ip, nodes) in addresses.iter().filter(|(_, nodes)| several(nodes)) {
             found.push(Conflict::Address { ip: (*ip).to_owned(), nodes: names(nodes) });

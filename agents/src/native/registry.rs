@@ -3,10 +3,8 @@
 use super::{Agent, Context, FenceAgent, Progress, fence, perform};
 use crate::standard::{AgentName, Call, Exit, RunId, Standard};
 use core::time::Duration;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
-
-use sorted_runs::SortedMap;
 
 type Maker = Box<dyn FnMut(&str) -> Box<dyn Agent> + Send>;
 
@@ -19,10 +17,10 @@ struct Going {
 /// The native agents of one node: made on first use, one per resource.
 #[derive(Default)]
 pub struct Registry {
-    makers: SortedMap<AgentName, Maker>,
+    makers: BTreeMap<AgentName, Maker>,
     /// By resource and agent: a resource can be redefined with another agent.
-    agents: SortedMap<(String, AgentName), Box<dyn Agent>>,
-    going: SortedMap<RunId, Going>,
+    agents: BTreeMap<(String, AgentName), Box<dyn Agent>>,
+    going: BTreeMap<RunId, Going>,
     done: VecDeque<(RunId, Exit)>,
 }
 

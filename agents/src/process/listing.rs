@@ -6,8 +6,6 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use sorted_runs::Arrange;
-
 /// Lists agents, in the orders that tools print.
 #[derive(Debug, Clone, Copy)]
 pub struct Listing<'a> {
@@ -96,7 +94,7 @@ pub(super) fn unit_names(files: impl IntoIterator<Item = String>) -> Vec<String>
     let files = files.into_iter().filter(known);
     let mut units: Vec<String> =
         files.map(|name| name.strip_suffix(".service").map(str::to_owned).unwrap_or(name)).collect();
-    units.arrange_by_key(|name| (name.to_ascii_lowercase(), name.clone()));
+    units.sort_by_cached_key(|name| (name.to_ascii_lowercase(), name.clone()));
     units.dedup();
     units
 }
@@ -121,6 +119,6 @@ fn names(dir: &Path, wanted: impl Fn(&Path) -> bool) -> Vec<String> {
     let entries = entries.flatten().filter(|entry| wanted(&entry.path()));
     let mut names: Vec<String> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
     names.retain(|name| !name.starts_with('.'));
-    names.arrange();
+    names.sort();
     names
 }

@@ -4,8 +4,6 @@ use super::{Found, Listing, Places};
 use crate::standard::{AgentName, Standard};
 use std::path::PathBuf;
 
-use sorted_runs::Arrange;
-
 /// How many similar names are offered.
 const OFFERED: usize = 3;
 
@@ -68,7 +66,7 @@ fn similar(wanted: &AgentName, known: &[AgentName]) -> Vec<String> {
         *other != wanted && distance(&other.type_name, &wanted.type_name) * 3 <= wanted.type_name.len()
     };
     let mut names: Vec<String> = known.iter().filter(is_near).map(AgentName::to_string).collect();
-    names.arrange_by_key(|name| (distance(name, &wanted.to_string()), name.clone()));
+    names.sort_by_cached_key(|name| (distance(name, &wanted.to_string()), name.clone()));
     names.dedup();
     names.truncate(OFFERED);
     names

@@ -56,7 +56,7 @@ use crate::standard::{Call, Exit, RunId};
 use crate::transcript::Transcript;
 use observe::Observation;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -67,7 +67,7 @@ use transcriber::Transcriber;
 const TRANSCRIPTS: usize = 512;
 
 /// The runs that were started and have not ended.
-type Living = Arc<Mutex<SortedMap<RunId, Life>>>;
+type Living = Arc<Mutex<BTreeMap<RunId, Life>>>;
 
 /// Takes the process id of each run.
 type Processes = UnboundedSender<(RunId, u32)>;
@@ -91,7 +91,7 @@ pub struct Runner {
     ends: UnboundedSender<(RunId, Exit)>,
     processes: Option<Processes>,
     transcriber: Option<Arc<Transcriber>>,
-    observations: Arc<Mutex<SortedMap<RunId, Arc<Observation>>>>,
+    observations: Arc<Mutex<BTreeMap<RunId, Arc<Observation>>>>,
     #[cfg(feature = "systemd")]
     units: Arc<systemd::Units>,
 }

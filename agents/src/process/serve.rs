@@ -3,7 +3,7 @@
 use super::{Places, RunError, Runner};
 use crate::executor::CallId;
 use crate::{Answer, ExecutionStatus, Exit, ExitStatus, Host, Operation, Output, Report};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use tokio::sync::{broadcast, mpsc};
 
@@ -20,7 +20,7 @@ pub(super) enum Command {
 /// Serves until nobody can send commands any more, and all operations are over.
 pub(super) async fn serve(host: Host, places: Places, mut commands: mpsc::UnboundedReceiver<Command>) {
     let (runner, mut ends) = Runner::new(places);
-    let mut server = Server { host, runner, origin: Instant::now(), listeners: SortedMap::new() };
+    let mut server = Server { host, runner, origin: Instant::now(), listeners: BTreeMap::new() };
     let mut open = true;
     while open || !server.listeners.is_empty() {
         let wait = server.host.poll_timeout().map(|at| at.saturating_sub(server.now()));
@@ -42,7 +42,7 @@ struct Server {
     host: Host,
     runner: Runner,
     origin: Instant,
-    listeners: SortedMap<CallId, (Operation, Listener)>,
+    listeners: BTreeMap<CallId, (Operation, Listener)>,
 }
 
 impl Server {

@@ -7,7 +7,7 @@ use super::{Places, lock};
 use crate::standard::outcome::{EXIT_REASON_PREFIX, exit_reason, outcome};
 use crate::standard::{Call, Exit, Metadata, Parameters, Standard};
 use crate::transcript::{Level, LogFilter, Program, Transcript};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 use tokio::sync::mpsc::Sender;
@@ -20,7 +20,7 @@ pub(super) struct Transcriber {
     examiners: Examiners,
     filter: Mutex<LogFilter>,
     /// The parameters that each agent marks as private, from the meta-data that it has printed here.
-    private: Mutex<SortedMap<String, Vec<String>>>,
+    private: Mutex<BTreeMap<String, Vec<String>>>,
 }
 
 impl Transcriber {

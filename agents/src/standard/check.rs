@@ -1,6 +1,6 @@
 //! Checking a configured resource against its agent's meta-data [RA-3.5].
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::metadata::{Action, Metadata};
 use super::{AgentName, Parameters, Standard, parse_interval_ms, readable_interval};
@@ -107,7 +107,7 @@ pub fn check_operations(
 }
 
 fn check_monitor_intervals(monitors: &[&ConfiguredOperation], metadata: &Metadata, warn: &mut impl FnMut(String)) {
-    let mut intervals = SortedSet::new();
+    let mut intervals = BTreeSet::new();
     for operation in monitors {
         let ms = operation.interval.as_deref().and_then(parse_interval_ms).unwrap_or(0);
         let better = advised(metadata, operation).and_then(|a| a.attribute("interval")).unwrap_or("0");

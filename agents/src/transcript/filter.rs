@@ -2,8 +2,7 @@
 
 use super::{Level, Program, Transcript, is_warning};
 use core::time::Duration;
-use sorted_runs::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// The most names that are remembered. Beyond that, all are forgotten.
@@ -18,7 +17,7 @@ const ALL: (u32, Duration) = (200, Duration::from_secs(10));
 #[derive(Debug, Default)]
 pub struct LogFilter {
     /// By name, then by action and interval.
-    checks: SortedMap<String, SortedMap<(String, u64), Check>>,
+    checks: BTreeMap<String, BTreeMap<(String, u64), Check>>,
     limit: RateLimit,
 }
 
@@ -71,7 +70,7 @@ fn fingerprint(transcript: &Transcript) -> Option<u64> {
 /// Token buckets for each name and for all together. Failures have their own, so other output cannot use them up.
 #[derive(Debug, Default)]
 pub struct RateLimit {
-    each: SortedMap<String, ([Bucket; 2], u32)>,
+    each: BTreeMap<String, ([Bucket; 2], u32)>,
     all: [Bucket; 2],
 }
 

@@ -23,8 +23,6 @@ mod render;
 pub use permissions::{Mode, Permissions};
 pub use render::{Marking, RenderError, render};
 
-use sorted_runs::Arrange;
-
 use crate::xml::{Document, Found, XPath, XmlNode};
 
 /// The right that a rule gives for the elements it matches.
@@ -190,7 +188,7 @@ fn enabled(doc: &Document) -> bool {
     let mut sets: Vec<XmlNode> =
         doc.children_named(config, "cluster_property_set").filter(|&set| doc.child(set, "rule").is_none()).collect();
     let score = |set: XmlNode| doc.attr(set, "score").and_then(crate::cib::score::parse_score).unwrap_or(0);
-    sets.arrange_by_key(|&set| (doc.id(set) != Some("cib-bootstrap-options"), core::cmp::Reverse(score(set))));
+    sets.sort_by_cached_key(|&set| (doc.id(set) != Some("cib-bootstrap-options"), core::cmp::Reverse(score(set))));
     let mut pairs = sets.iter().flat_map(|&set| doc.children_named(set, "nvpair"));
     let value =
         pairs.find(|&pair| doc.attr(pair, "name") == Some("enable-acl")).and_then(|pair| doc.attr(pair, "value"));

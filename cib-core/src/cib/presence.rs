@@ -5,7 +5,7 @@
 //! libraries of Pacemaker 2.1.5 know nothing else. So other programs are shown words, and
 //! [`Cib::screen`](super::Cib::screen) translates what they send back.
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::{Operation, Request};
 use crate::patch::Patch;
@@ -58,7 +58,7 @@ pub(super) fn translate(cib: &Document, request: &mut Request) {
 fn restore_times(cib: &Document, input: &mut Document) {
     let given = states(input);
     let Some(status) = cib.child(cib.root(), "status").filter(|_| !given.is_empty()) else { return };
-    let stored: SortedMap<_, _> = cib.children_named(status, "node_state").map(|n| (cib.id(n), n)).collect();
+    let stored: BTreeMap<_, _> = cib.children_named(status, "node_state").map(|n| (cib.id(n), n)).collect();
     let given: Vec<_> = given.into_iter().filter_map(|n| Some((n, *stored.get(&input.id(n))?))).collect();
     for (state, stored) in given {
         for (name, _) in WORDS {

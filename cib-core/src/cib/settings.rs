@@ -3,8 +3,6 @@
 //! A setting can stand in a CIB twice: under its present and its older name, in two sets, or as a lasting attribute of a node and one until its reboot. Sets
 //! with a rule are meant to differ, and are left alone.
 
-use sorted_runs::Arrange;
-
 use super::{pairs, parse_score};
 use crate::options::cluster_option;
 use crate::xml::{Document, XmlNode};
@@ -107,7 +105,7 @@ pub(crate) fn outranking(doc: &Document, pair: XmlNode) -> Vec<XmlNode> {
     let Some((owner, kind, name)) = place(doc, pair) else { return Vec::new() };
     let mut same = pairs::named(doc, owner, kind, name);
     // Among equal sets the later one counts, and the sort is stable.
-    same.arrange_by_key(|&it| rank(doc, it));
+    same.sort_by_cached_key(|&it| rank(doc, it));
     same.into_iter().skip_while(|&it| it != pair).filter(|&it| differ(doc, it, pair)).collect()
 }
 

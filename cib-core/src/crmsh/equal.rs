@@ -1,7 +1,5 @@
 //! Equality of elements for the round-trip test [SH-8.13].
 
-use sorted_runs::Arrange;
-
 use super::parse::REFERENCE;
 use crate::xml::{Document, XmlNode};
 
@@ -29,7 +27,7 @@ pub(super) fn equal_object(own: At<'_>, parsed: At<'_>, container: bool) -> bool
 pub(super) fn same_rules((a, x): At<'_>, (b, y): At<'_>) -> bool {
     fn plain(doc: &Document, node: XmlNode) -> String {
         let mut attributes: Vec<_> = doc.attrs(node).filter(|(name, _)| *name != "id").collect();
-        attributes.arrange();
+        attributes.sort();
         let children: String = doc.children(node).map(|child| plain(doc, child)).collect();
         format!("<{} {attributes:?}{children}>", doc.name(node))
     }
@@ -57,8 +55,8 @@ fn equal_children(a: At<'_>, x: Vec<XmlNode>, b: At<'_>, y: Vec<XmlNode>) -> boo
     }
     let (mut x, mut y) = (x, y);
     if a.0.name(a.1) != "resource_set" {
-        x.arrange_by_key(|node| sort_key((a.0, *node)));
-        y.arrange_by_key(|node| sort_key((b.0, *node)));
+        x.sort_by_cached_key(|node| sort_key((a.0, *node)));
+        y.sort_by_cached_key(|node| sort_key((b.0, *node)));
     }
     x.into_iter().zip(y).all(|(x, y)| equal((a.0, x), (b.0, y)))
 }
@@ -69,6 +67,6 @@ fn sort_key((doc, node): At<'_>) -> (String, String) {
         return (tag, String::new());
     }
     let mut attributes: Vec<String> = doc.attrs(node).map(|(name, value)| format!("{name}{value}")).collect();
-    attributes.arrange();
+    attributes.sort();
     (tag, attributes.concat())
 }

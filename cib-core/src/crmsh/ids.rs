@@ -1,6 +1,6 @@
 //! Generated ids [SH-5].
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::keyword::Keyword;
 use crate::xml::{Document, XmlNode};
@@ -26,13 +26,13 @@ const WITHOUT_ID: [&str; 15] = [
 
 /// The ids that are taken: those of the working copy, and those that were given or generated since.
 pub(super) struct Taken<'a> {
-    before: &'a SortedSet<String>,
-    pub(super) since: SortedSet<String>,
+    before: &'a BTreeSet<String>,
+    pub(super) since: BTreeSet<String>,
 }
 
 impl<'a> Taken<'a> {
-    pub(super) fn new(before: &'a SortedSet<String>) -> Taken<'a> {
-        Taken { before, since: SortedSet::new() }
+    pub(super) fn new(before: &'a BTreeSet<String>) -> Taken<'a> {
+        Taken { before, since: BTreeSet::new() }
     }
 
     fn has(&self, id: &str) -> bool {
@@ -59,21 +59,21 @@ pub(super) fn assign(doc: &mut Document, keyword: Keyword, old: Option<(&Documen
         _ => "",
     };
     let (old_doc, old_node) = old.unzip();
-    let mut used = SortedSet::new();
+    let mut used = BTreeSet::new();
     let root = doc.root();
     Assignment { doc, old: old_doc, used: &mut used, taken }.visit(root, prefix, old_node, None);
 }
 
 /// Gives ids to one new element below a parent that is already in a document, such as an added operation.
 pub(super) fn assign_below(doc: &mut Document, node: XmlNode, prefix: &str, taken: &mut Taken<'_>) {
-    let mut used = SortedSet::new();
+    let mut used = BTreeSet::new();
     Assignment { doc, old: None, used: &mut used, taken }.visit(node, prefix, None, None);
 }
 
 struct Assignment<'d, 'o, 't> {
     doc: &'d mut Document,
     old: Option<&'o Document>,
-    used: &'d mut SortedSet<XmlNode>,
+    used: &'d mut BTreeSet<XmlNode>,
     taken: &'d mut Taken<'t>,
 }
 

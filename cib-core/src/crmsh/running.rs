@@ -1,6 +1,6 @@
 //! Where resources run, according to the nodes' histories.
 
-use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeMap;
 
 use crate::crmsh::keyword::Keyword;
 use crate::xml::{Document, XmlNode};
@@ -12,9 +12,9 @@ const PENDING: &str = "193";
 #[derive(Clone, Debug, Default)]
 pub struct Running {
     /// Nodes by primitive, and whether it is promoted there.
-    places: SortedMap<String, Vec<(String, bool)>>,
+    places: BTreeMap<String, Vec<(String, bool)>>,
     /// Primitives by the containers around them.
-    members: SortedMap<String, Vec<String>>,
+    members: BTreeMap<String, Vec<String>>,
 }
 
 impl Running {
@@ -87,7 +87,7 @@ fn last_role(cib: &Document, entry: XmlNode) -> Option<bool> {
             Some((call, cib.attr(op, "operation")?, cib.attr(op, "rc-code").unwrap_or("0")))
         })
         .collect();
-    operations.arrange();
+    operations.sort();
     let mut role = None;
     for (_, operation, code) in operations {
         role = match (operation, code) {

@@ -2,7 +2,6 @@
 
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use sorted_runs::Arrange;
 use thiserror::Error;
 
 use super::path::{Step, steps};
@@ -201,7 +200,7 @@ impl Application<'_> {
                 }
             }
         }
-        self.remembered.arrange_by_key(|(position, _)| *position);
+        self.remembered.sort_by_key(|(position, _)| *position);
         let mut places = Places::default();
         for (position, later) in core::mem::take(&mut self.remembered) {
             self.carry_out(position, later, &mut places);

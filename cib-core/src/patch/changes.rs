@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::{Patch, path};
 use crate::cib::version::VERSION_ATTRIBUTES;
@@ -43,9 +43,9 @@ pub(crate) struct Deletion {
 pub(crate) struct Changes {
     pub(crate) deletions: Vec<Deletion>,
     /// Nodes that are new, with everything below them. An ordered map, so that the output has a fixed order.
-    pub(crate) created: SortedMap<XmlNode, ()>,
-    pub(crate) moved: SortedMap<XmlNode, ()>,
-    pub(crate) attrs: SortedMap<XmlNode, AttrChanges>,
+    pub(crate) created: BTreeMap<XmlNode, ()>,
+    pub(crate) moved: BTreeMap<XmlNode, ()>,
+    pub(crate) attrs: BTreeMap<XmlNode, AttrChanges>,
     /// Whether comments were taken as equal although their case differs.
     pub(super) overlooked: bool,
 }

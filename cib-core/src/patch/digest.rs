@@ -5,7 +5,7 @@ use std::hash::{Hash as _, Hasher};
 use md5::{Digest, Md5};
 use rustc_hash::FxHasher;
 use smallvec::SmallVec;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::xml::{Document, Name, Sink, WriteOptions, XmlNode, escape_value};
 
@@ -90,7 +90,7 @@ pub(super) fn exact(doc: &Document) -> String {
 /// The digest of the parameters of an operation: the on-disk form of one element without children whose attributes are
 /// sorted by name. Parameters may have names that are not possible in XML ([ST-16.2]): this text has them unchanged.
 pub fn operation<'a>(element: &str, attributes: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
-    let attributes: SortedMap<&str, &str> = attributes.into_iter().collect();
+    let attributes: BTreeMap<&str, &str> = attributes.into_iter().collect();
     let mut sink = Hash::new();
     sink.put(" <");
     sink.put(element);

@@ -1,6 +1,6 @@
 //! Finds the changes that Pacemaker's patch sets may get wrong. Their paths name the first sibling with a name and an id, and no text [CB-9.2].
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::Changes;
 use super::pairing::tally;
@@ -19,7 +19,7 @@ pub(super) fn is_doubtful(old: &Document, new: &Document, changes: &Changes) -> 
 
 /// Whether the path of each node leads to it alone.
 fn have_own_paths(doc: &Document, mut nodes: impl Iterator<Item = XmlNode>) -> bool {
-    let mut checked = SortedSet::new();
+    let mut checked = BTreeSet::new();
     let has_step = |n| doc.is_element(n) && doc.name(n) != "comment" && !doc.id(n).is_some_and(|id| id.contains('/'));
     nodes.all(|n| {
         let ancestors = core::iter::successors(doc.parent(n), |&n| doc.parent(n));

@@ -1,8 +1,6 @@
 //! The three-way merge of documents.
 
-use std::collections::VecDeque;
-
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::address::Addresses;
 use super::conflict::{Conflict, ConflictKind, Conflicts};
@@ -78,8 +76,8 @@ fn opposite(side: usize) -> usize {
 
 /// The list `leading`, with the items that only `other` has behind those that they follow there.
 fn interleave<T: Ord + Copy>(leading: &[T], other: &[T]) -> Vec<T> {
-    let known: SortedSet<T> = leading.iter().copied().collect();
-    let mut followers: SortedMap<Option<T>, Vec<T>> = SortedMap::new();
+    let known: BTreeSet<T> = leading.iter().copied().collect();
+    let mut followers: BTreeMap<Option<T>, Vec<T>> = BTreeMap::new();
     let mut last = None;
     for &item in other {
         if known.contains(&item) {
@@ -202,7 +200,7 @@ impl<'a> Merge<'a> {
         }
         all.extend(self.additions(&children[BASE], &added[OURS], &added[THEIRS]));
         SIDES.map(|side| {
-            let by_node: SortedMap<_, _> = all.iter().map(|&versions| (versions[side], versions)).collect();
+            let by_node: BTreeMap<_, _> = all.iter().map(|&versions| (versions[side], versions)).collect();
             children[side].iter().map(|&n| by_node[&Some(n)]).collect()
         })
     }
@@ -263,8 +261,8 @@ impl<'a> Merge<'a> {
 }
 
 /// The elements below the root that have an id, by name and id.
-fn by_id(doc: &Document) -> SortedMap<(&str, &str), Vec<XmlNode>> {
-    let mut all: SortedMap<_, Vec<_>> = SortedMap::new();
+fn by_id(doc: &Document) -> BTreeMap<(&str, &str), Vec<XmlNode>> {
+    let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (n, id) in doc.descendants(doc.root()).filter_map(|n| Some((n, doc.id(n)?))) {
         all.entry((doc.name(n), id)).or_default().push(n);
     }

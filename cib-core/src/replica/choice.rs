@@ -2,7 +2,7 @@
 
 use core::cmp::Reverse;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::MemberId;
 use super::message::Offer;
@@ -27,7 +27,7 @@ impl Choice {
     /// cluster. Resources on a node that no member can ask are known only from the status. So the status is the one that changed
     /// in the latest membership with quorum; among several, that of the newest version. Any two memberships with quorum have a
     /// member in common, so their sequence numbers show which was later.
-    pub(super) fn among(offers: &SortedMap<MemberId, Offer>) -> Option<Choice> {
+    pub(super) fn among(offers: &BTreeMap<MemberId, Offer>) -> Option<Choice> {
         let first = |&member: &MemberId| Reverse(member);
         let (&owner, newest) = offers.iter().max_by_key(|(m, o)| (o.version, o.authority, first(m)))?;
         let (&keeper, best) = offers.iter().max_by_key(|(m, o)| (o.authority, o.version, first(m)))?;

@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::MemberId;
 use super::message::Offer;
@@ -124,11 +124,11 @@ struct Side {
 
 /// The identity that all members have once their copies are equal. All see the same offers, and so decide alike.
 pub(super) fn agree(
-    offers: &SortedMap<MemberId, Offer>,
-    claims: &SortedMap<MemberId, Claim>,
+    offers: &BTreeMap<MemberId, Offer>,
+    claims: &BTreeMap<MemberId, Claim>,
 ) -> Result<Option<ClusterId>, Conflict> {
     let nodes = claims.values().map(|claim| claim.nodes).max().unwrap_or(0);
-    let mut sides: SortedMap<Option<ClusterId>, Side> = SortedMap::new();
+    let mut sides: BTreeMap<Option<ClusterId>, Side> = BTreeMap::new();
     for (&member, offer) in offers {
         let Some(claim) = claims.get(&member) else { continue };
         let side = sides.entry(claim.identity()).or_default();
@@ -175,7 +175,7 @@ mod tests {
     /// The identity, or the refused members, in a cluster of three. Each word is a member: its cluster (`a`, `b`, `-`
     /// for none, `?` for an older release), its epoch, and `*` if it is running.
     fn verdict(members: &str) -> Result<Option<u64>, Vec<u32>> {
-        let (mut offers, mut claims) = (SortedMap::new(), SortedMap::new());
+        let (mut offers, mut claims) = (BTreeMap::new(), BTreeMap::new());
         for (member, word) in (1..).map(MemberId).zip(members.split(' ')) {
             let (version, authority) = (Version::new(0, word[1..2].parse().unwrap(), 0), word.ends_with('*').into());
             let (digest, applied) = (String::new(), Progress::default());

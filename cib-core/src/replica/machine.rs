@@ -10,10 +10,8 @@ mod trusted;
 
 use core::time::Duration;
 use std::borrow::Cow;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-
-use sorted_runs::{Arrange, SortedMap};
 
 use self::acknowledge::Unconfirmed;
 use self::cluster::Cluster;
@@ -59,7 +57,7 @@ pub struct Replica {
     sequence: u64,
     /// The sequence of the last membership with quorum in which the copy changed; 0 since a start, when the status is empty.
     authority: u64,
-    offers: SortedMap<MemberId, Offer>,
+    offers: BTreeMap<MemberId, Offer>,
     choice: Option<Choice>,
     /// Requests that were delivered while copies were not equal, in their order.
     waiting: VecDeque<(MemberId, u64, Request)>,
@@ -67,11 +65,11 @@ pub struct Replica {
     applied: Progress,
     next_number: u64,
     /// Own requests on their way, by number.
-    unanswered: SortedMap<u64, RequestId>,
+    unanswered: BTreeMap<u64, RequestId>,
     /// Own requests that were sent in this membership and have not come back, by number.
-    sent: SortedMap<u64, Request>,
+    sent: BTreeMap<u64, Request>,
     /// Own requests that were applied here, but which others have not yet confirmed to have on disk, by number.
-    unconfirmed: SortedMap<u64, Unconfirmed>,
+    unconfirmed: BTreeMap<u64, Unconfirmed>,
     /// Members that have said that they cannot store: nobody waits for their disks.
     unable: Vec<MemberId>,
     /// The number of nodes in the cluster, if every quorum is more than half of them.
@@ -116,13 +114,13 @@ impl Replica {
             round: 0,
             sequence: 0,
             authority: 0,
-            offers: SortedMap::new(),
+            offers: BTreeMap::new(),
             choice: None,
             waiting: VecDeque::new(),
             applied: Progress::default(),
-            unanswered: SortedMap::new(),
-            sent: SortedMap::new(),
-            unconfirmed: SortedMap::new(),
+            unanswered: BTreeMap::new(),
+            sent: BTreeMap::new(),
+            unconfirmed: BTreeMap::new(),
             unable: Vec::new(),
             voters: None,
             held: Vec::new(),
@@ -351,7 +349,7 @@ impl Replica {
     /// The same, with the identity of this membership.
     pub fn handle_view(&mut self, now: Duration, view: View, peers: &[MemberId]) {
         self.peers = peers.to_vec();
-        self.peers.arrange();
+        self.peers.sort();
         self.peers.dedup();
         self.round = u64::from(view.number) << 32;
         self.sequence = view.sequence;

@@ -1,6 +1,6 @@
 //! Records the requests of each member that a copy contains, so that a request that is sent twice is applied once.
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::MemberId;
 
@@ -11,14 +11,14 @@ const MAX_MISSING: usize = 4096;
 /// within one, numbers grow by one.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Progress {
-    members: SortedMap<MemberId, Numbers>,
+    members: BTreeMap<MemberId, Numbers>,
 }
 
 /// All numbers up to `last` are applied, except for the missing ones.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub(super) struct Numbers {
     pub(super) last: u64,
-    pub(super) missing: SortedSet<u64>,
+    pub(super) missing: BTreeSet<u64>,
 }
 
 impl Numbers {

@@ -20,7 +20,7 @@ use harness_shell::history::{is_secret, without_secrets};
 use harness_shell::resource_agents::SystemAgents;
 use harness_shell::resources::instances;
 use maud::{Markup, html};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Lines of the shell.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,13 +140,13 @@ pub(super) fn undo(old: &Document, new: &Document, cib: &Document, places: &Plac
 }
 
 /// The ids of the primitives in a configuration.
-fn primitives(cib: &Document) -> SortedSet<&str> {
+fn primitives(cib: &Document) -> BTreeSet<&str> {
     let all = cib.path(cib.root(), &["configuration", "resources"]).into_iter().flat_map(|all| cib.descendants(all));
     all.filter(|&one| cib.name(one) == "primitive").filter_map(|one| cib.id(one)).collect()
 }
 
 /// Whether a cluster with these options fences.
-fn fences(options: &SortedMap<String, String>, name: &str) -> bool {
+fn fences(options: &BTreeMap<String, String>, name: &str) -> bool {
     cluster_option(name).and_then(|option| option_in(options, option)).and_then(parse_boolean) != Some(false)
 }
 
@@ -327,7 +327,7 @@ fn protect_running(cib: &Document, ids: &[&str]) -> Result<(), Markup> {
 }
 
 /// The objects of a configuration by id, each as XML.
-fn objects(copy: &Configuration<'_>) -> SortedMap<String, String> {
+fn objects(copy: &Configuration<'_>) -> BTreeMap<String, String> {
     let xml = |object: Object| (copy.object_id(object).to_owned(), copy.document().fragment(object.node).write());
     copy.objects().into_iter().map(xml).collect()
 }
@@ -338,7 +338,7 @@ fn written(copy: &Configuration<'_>, id: &str) -> Option<String> {
 }
 
 /// The ids of the objects that are new, gone or different. One is not different because a member of it is.
-fn changed(old: &Configuration<'_>, new: &Configuration<'_>) -> SortedSet<String> {
+fn changed(old: &Configuration<'_>, new: &Configuration<'_>) -> BTreeSet<String> {
     let (was, is) = (objects(old), objects(new));
     let ids = was.keys().chain(is.keys()).filter(|id| was.get(*id) != is.get(*id));
     ids.filter(|id| written(old, id) != written(new, id)).cloned().collect()

@@ -3,7 +3,7 @@
 use super::change::quoted;
 use cib_core::crmsh::Configuration;
 use cib_core::xml::{Document, XmlNode};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// Constraints that `crm resource move` and `ban` leave begin so.
 const LEFTOVER: &str = "cli-";
@@ -212,7 +212,7 @@ impl Constraint {
 pub(super) fn read(cib: &Document) -> Vec<Constraint> {
     let Some(section) = cib.path(cib.root(), &["configuration", "constraints"]) else { return Vec::new() };
     let copy = Configuration::new(cib);
-    let texts: SortedMap<&str, String> =
+    let texts: BTreeMap<&str, String> =
         copy.show_each().into_iter().map(|(object, text)| (copy.object_id(object), text)).collect();
     let one = |node: XmlNode| {
         let id = cib.id(node)?;

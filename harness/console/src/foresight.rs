@@ -6,7 +6,7 @@ use policy_core::display::report::{Report, changes};
 use policy_core::display::simulate;
 use policy_core::prepare;
 use policy_core::scheduler::model::Model;
-use sorted_runs::{Arrange, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Where a resource runs: its nodes, each with whether it is promoted there. `None` if it is not in the configuration.
 pub(super) type Nodes = Option<Vec<(String, bool)>>;
@@ -61,20 +61,20 @@ fn actions(doc: &Document) -> Vec<String> {
 }
 
 /// Where each resource is.
-fn places(state: &State) -> SortedMap<&str, Vec<(String, bool)>> {
-    let mut places: SortedMap<&str, Vec<(String, bool)>> = SortedMap::new();
+fn places(state: &State) -> BTreeMap<&str, Vec<(String, bool)>> {
+    let mut places: BTreeMap<&str, Vec<(String, bool)>> = BTreeMap::new();
     let all = state.resources.iter().flat_map(Resource::all);
     for resource in all.filter(|one| one.form == Form::Primitive && (one.is_active() || !one.orphaned)) {
         let nodes = resource.nodes.iter().map(|node| (node.clone(), resource.role == "Promoted"));
         places.entry(&resource.id).or_default().extend(nodes);
     }
-    places.values_mut().for_each(|nodes| nodes.arrange());
+    places.values_mut().for_each(|nodes| nodes.sort());
     places
 }
 
 /// Resources that are elsewhere than before.
 pub(super) fn moved(before: &State, after: &State) -> Vec<Shift> {
     let (old, new) = (places(before), places(after));
-    let ids: SortedSet<&str> = old.keys().chain(new.keys()).copied().filter(|id| old.get(id) != new.get(id)).collect();
+    let ids: BTreeSet<&str> = old.keys().chain(new.keys()).copied().filter(|id| old.get(id) != new.get(id)).collect();
     ids.into_iter().map(|id| (id.to_owned(), old.get(id).cloned(), new.get(id).cloned())).collect()
 }

@@ -8,7 +8,7 @@ use harness_node::journal::story::is_catching_up;
 use harness_node::journal::{Entry, Kind, Severity, Step};
 use harness_shell::cluster::Live;
 use harness_shell::history::{Period, TOGETHER, first_tellings, read_entries};
-use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -46,7 +46,7 @@ struct Place {
 struct Known {
     /// In the order of time; what several nodes tell stands once.
     entries: Arc<Vec<Arc<Entry>>>,
-    places: SortedMap<String, Place>,
+    places: BTreeMap<String, Place>,
     /// Entries before this time had no room.
     cut: Option<i64>,
 }
@@ -114,7 +114,7 @@ impl Known {
         let place = |time: i64| entries.partition_point(|entry| entry.time < time);
         let near = place(first - TOGETHER)..place(last + TOGETHER);
         new.splice(..0, entries[near.clone()].iter().cloned());
-        new.arrange_by(|a, b| a.place().cmp(&b.place()));
+        new.sort_by(|a, b| a.place().cmp(&b.place()));
         new.dedup_by(|a, b| a.place() == b.place() && a.text == b.text);
         let is_news = first_tellings(new.iter().map(Arc::as_ref));
         entries.splice(near, new.into_iter().zip(is_news).filter(|(_, is_news)| *is_news).map(|(entry, _)| entry));

@@ -1,28 +1,26 @@
 //! Arranges resources that depend on each other. Each cluster of them is a small graph of its own, so that hundreds of resources stay readable.
 
-use std::collections::VecDeque;
-
-use sorted_runs::{Arrange, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Resources that are tied together, in columns: each stands to the right of those that it depends on, where no circle forbids that.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Graph {
     /// The column and row of each resource.
-    pub(super) places: SortedMap<usize, (usize, usize)>,
+    pub(super) places: BTreeMap<usize, (usize, usize)>,
     /// How many more are tied to these, and have no room.
     pub(super) more: usize,
 }
 
 /// The graphs around `wanted` resources, each with at most `most` of those nearest to the first wanted one. A tie is a resource and one that it depends on.
 pub(super) fn graphs(ties: &[(usize, usize)], wanted: &[usize], most: usize) -> Vec<Graph> {
-    let mut neighbours: SortedMap<usize, SortedSet<usize>> = SortedMap::new();
-    let mut needs: SortedMap<usize, SortedSet<usize>> = SortedMap::new();
+    let mut neighbours: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
+    let mut needs: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
     for &(resource, on) in ties {
         neighbours.entry(resource).or_default().insert(on);
         neighbours.entry(on).or_default().insert(resource);
         needs.entry(resource).or_default().insert(on);
     }
-    let (mut seen, mut graphs) = (SortedSet::new(), Vec::new());
+    let (mut seen, mut graphs) = (BTreeSet::new(), Vec::new());
     for &first in wanted.iter().filter(|first| neighbours.contains_key(first)) {
         let (mut members, mut next) = (Vec::new(), VecDeque::from_iter(seen.insert(first).then_some(first)));
         while let Some(member) = next.pop_front() {
@@ -36,9 +34,9 @@ pub(super) fn graphs(ties: &[(usize, usize)], wanted: &[usize], most: usize) -> 
     graphs
 }
 
-fn arrange(mut left: Vec<usize>, needs: &SortedMap<usize, SortedSet<usize>>) -> SortedMap<usize, (usize, usize)> {
+fn arrange(mut left: Vec<usize>, needs: &BTreeMap<usize, BTreeSet<usize>>) -> BTreeMap<usize, (usize, usize)> {
     let needed = |member: &usize| needs.get(member).into_iter().flatten();
-    let mut places = SortedMap::new();
+    let mut places = BTreeMap::new();
     for column in 0.. {
         let Some(&first) = left.first() else { break };
         let mut free: Vec<usize> =
@@ -48,7 +46,7 @@ fn arrange(mut left: Vec<usize>, needs: &SortedMap<usize, SortedSet<usize>>) -> 
         // Each stands beside the topmost of those that it needs, or as near below as there is room.
         let beside = |one: &usize| needed(one).filter_map(|on| places.get(on)).map(|&(_, row)| row).min().unwrap_or(0);
         let mut rows: Vec<(usize, usize)> = free.iter().map(|one| (beside(one), *one)).collect();
-        rows.arrange();
+        rows.sort();
         let mut next = 0;
         for (row, one) in rows {
             places.insert(one, (column, row.max(next)));

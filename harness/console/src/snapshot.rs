@@ -12,8 +12,8 @@ use harness_shell::history::is_secret;
 use policy_core::display::report::{DISK_FAILURE, Monitor, Report, execution_status_text, monitor, why};
 use policy_core::scheduler::model::{Level, Model, Wants};
 use policy_core::{Options, prepare};
-use sorted_runs::{SortedMap, SortedSet};
 use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
@@ -37,7 +37,7 @@ pub(super) struct Snapshot {
     /// What the scheduler has decided, with its reasons.
     decided: Arc<Model>,
     /// Answers about this CIB that took long, by their questions.
-    answers: Arc<Mutex<SortedMap<String, String>>>,
+    answers: Arc<Mutex<BTreeMap<String, String>>>,
 }
 
 /// What a CIB says.
@@ -53,11 +53,11 @@ pub(super) struct State {
     pub(super) fencings: Vec<Fencing>,
     pub(super) constraints: Vec<Constraint>,
     /// Cluster options that are set, by name.
-    pub(super) options: SortedMap<String, String>,
+    pub(super) options: BTreeMap<String, String>,
     /// What is wrong with the configuration, in the scheduler's words.
     pub(super) complaints: Vec<String>,
     /// For the id of each resource, the place of its outermost one in `resources`.
-    tops: SortedMap<String, usize>,
+    tops: BTreeMap<String, usize>,
 }
 
 /// A node.
@@ -145,7 +145,7 @@ impl Resource {
     }
 
     /// The nodes on which anything of it runs.
-    pub(super) fn places(&self) -> SortedSet<&str> {
+    pub(super) fn places(&self) -> BTreeSet<&str> {
         self.all().into_iter().flat_map(|part| &part.nodes).map(String::as_str).collect()
     }
 
@@ -262,7 +262,7 @@ impl State {
 
     /// The nodes on which anything of a resource runs.
     pub(super) fn places(&self, id: &str) -> Vec<&str> {
-        let nodes: SortedSet<&str> = self.instances(id).into_iter().flat_map(Resource::places).collect();
+        let nodes: BTreeSet<&str> = self.instances(id).into_iter().flat_map(Resource::places).collect();
         nodes.into_iter().collect()
     }
 
@@ -290,7 +290,7 @@ impl State {
 }
 
 /// The value of an option among those that are set.
-pub(super) fn option_in<'o>(options: &'o SortedMap<String, String>, option: &ClusterOption) -> Option<&'o str> {
+pub(super) fn option_in<'o>(options: &'o BTreeMap<String, String>, option: &ClusterOption) -> Option<&'o str> {
     options.get(option.name).or_else(|| options.get(option.older_name?)).map(String::as_str)
 }
 
@@ -340,7 +340,7 @@ fn read(doc: &Document) -> State {
         leaving: is(node, "shutdown"),
         attributes: attributes(doc.attr(node, "name").unwrap_or_default()),
     });
-    let mut counts: SortedMap<String, Vec<(String, String)>> = SortedMap::new();
+    let mut counts: BTreeMap<String, Vec<(String, String)>> = BTreeMap::new();
     for node in section("node_history") {
         for history in doc.children_named(node, "resource_history") {
             if let Some(count) = doc.attr(history, "fail-count").filter(|count| *count != "0") {
@@ -385,7 +385,7 @@ fn read(doc: &Document) -> State {
     }
 }
 
-fn resource(doc: &Document, node: XmlNode, counts: &SortedMap<String, Vec<(String, String)>>) -> Resource {
+fn resource(doc: &Document, node: XmlNode, counts: &BTreeMap<String, Vec<(String, String)>>) -> Resource {
     let attr = |name: &str| doc.attr(node, name).unwrap_or_default().to_owned();
     let is = |name: &str| doc.attr(node, name) == Some("true");
     let (id, form) = (attr("id"), doc.name(node));
@@ -429,7 +429,7 @@ fn explain(resource: &mut Resource, spare: bool, why: &dyn Fn(&str) -> Option<St
 }
 
 /// The cluster options that are set, by name.
-pub(super) fn set_options(cib: &Document) -> SortedMap<String, String> {
+pub(super) fn set_options(cib: &Document) -> BTreeMap<String, String> {
     let options = cib.path(cib.root(), &["configuration", "crm_config"]);
     let sets = options.into_iter().flat_map(|options| cib.children_named(options, "cluster_property_set"));
     let pairs = sets.flat_map(|set| cib.children_named(set, "nvpair"));

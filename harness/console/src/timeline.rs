@@ -1,7 +1,7 @@
 //! A stretch of time as a picture: what ran where, who was there, and what happened, from the entries of journals.
 
 use harness_node::journal::{Entry, Kind, Severity};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a mark is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,7 +40,7 @@ pub(super) struct Lane<'e> {
     /// When it was a member.
     pub(super) up: Vec<Bar>,
     /// When each resource ran there.
-    pub(super) resources: SortedMap<&'e str, Vec<Bar>>,
+    pub(super) resources: BTreeMap<&'e str, Vec<Bar>>,
     pub(super) marks: Vec<Mark<'e>>,
     /// The load of its machine from a time on, in per cent of its processors.
     pub(super) loads: Vec<(i64, u32)>,
@@ -75,7 +75,7 @@ impl Lane<'_> {
 }
 
 /// What is so at the end of the time: resources with their nodes, and whether they are promoted.
-pub(super) type Now = SortedSet<(String, String, bool)>;
+pub(super) type Now = BTreeSet<(String, String, bool)>;
 
 /// A thing that lasts: since when, and whether it is promoted.
 type Open = (i64, bool);
@@ -83,15 +83,15 @@ type Open = (i64, bool);
 /// The picture of a time from entries in their order. What is not told is concluded: what stops had run before, and what runs `now` without having been
 /// started has run all the time.
 pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[String], now: &'e Now) -> Vec<Lane<'e>> {
-    let mut lanes: SortedMap<String, Lane<'e>> = SortedMap::new();
+    let mut lanes: BTreeMap<String, Lane<'e>> = BTreeMap::new();
     for name in members.iter().chain(entries.iter().map(|entry| &entry.node)) {
         if !lanes.contains_key(name) {
             lanes.insert(name.clone(), Lane { node: name.clone(), ..Lane::default() });
         }
     }
-    let mut running: SortedMap<(&str, &'e str), Open> = SortedMap::new();
-    let mut there: SortedMap<String, Option<i64>> = SortedMap::new();
-    let mut told: SortedSet<(&str, &str)> = SortedSet::new();
+    let mut running: BTreeMap<(&str, &'e str), Open> = BTreeMap::new();
+    let mut there: BTreeMap<String, Option<i64>> = BTreeMap::new();
+    let mut told: BTreeSet<(&str, &str)> = BTreeSet::new();
     for entry in entries {
         if let Some(sign) = sign(entry) {
             let origin = entry.change.as_ref().and_then(|change| change.origin.as_ref());

@@ -1,6 +1,6 @@
 //! The result of a conversion: a ring, resources, and notes on differences.
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Names and values, in order.
 pub(super) type Pairs = Vec<(String, String)>;
@@ -141,7 +141,7 @@ pub(super) struct Notes {
     /// Further remarks, which become comments: settings that had no effect although they look intended, and guesses.
     pub(super) asides: Vec<String>,
     /// The names of all other settings that are not in the result, by where they stood. Values are not kept, because they may be secret.
-    pub(super) skipped: SortedMap<String, SortedSet<String>>,
+    pub(super) skipped: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// Settings that matter and cannot be converted: their names, separated by blanks, and what to do instead.
@@ -240,7 +240,7 @@ pub(super) struct Container {
 /// Resources and constraints, collected from an old configuration.
 #[derive(Debug, Default)]
 pub(super) struct Cluster {
-    taken: SortedSet<String>,
+    taken: BTreeSet<String>,
     pub(super) primitives: Vec<Primitive>,
     pub(super) groups: Vec<Container>,
     pub(super) clones: Vec<Container>,
@@ -354,7 +354,7 @@ impl Cluster {
 
     /// Makes a resource prefer nodes by rank, of which the lowest is the best. The best node is the resource's home.
     pub(super) fn prefer(&mut self, resource: &str, nodes: &[(&str, i64)]) {
-        let ranks: SortedSet<i64> = nodes.iter().map(|(_, rank)| *rank).collect();
+        let ranks: BTreeSet<i64> = nodes.iter().map(|(_, rank)| *rank).collect();
         for (node, rank) in nodes {
             let grade = ranks.range(rank..).count();
             self.locate(resource, &(grade * STEP).to_string(), node);

@@ -1,7 +1,6 @@
 //! Completion of command lines [SH-16.8].
 
 use cib_core::crmsh::{Agents, Configuration, Keyword};
-use sorted_runs::Arrange;
 
 use super::help::text;
 use super::levels::{Child, level};
@@ -67,7 +66,7 @@ impl Completion {
         let words: Vec<&str> = line[..start].split_whitespace().collect();
         let mut found = self.candidates(&words, begun);
         found.retain(|word| word.starts_with(begun));
-        found.arrange();
+        found.sort();
         found.dedup();
         (start, found)
     }

@@ -16,7 +16,6 @@ use jiff::Zoned;
 use policy_core::display::report::printable;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
-use sorted_runs::Arrange;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -710,7 +709,7 @@ pub(super) fn session(session: &mut Session, arguments: &[String]) -> bool {
             let files = std::fs::read_dir(&folder).into_iter().flatten().flatten();
             let names = files.filter_map(|file| file.file_name().to_str()?.strip_suffix(".json").map(str::to_owned));
             let mut names: Vec<String> = names.collect();
-            names.arrange();
+            names.sort();
             names.iter().for_each(|name| println!("{name}"));
         }
         (Some("pack"), name) => {

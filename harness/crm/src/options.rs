@@ -2,7 +2,7 @@
 
 use cib_core::crmsh::Preferences;
 use cib_core::rules::is_true;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::session::Session;
 
@@ -35,7 +35,7 @@ const KNOWN: [(&str, &str, &[&str]); 22] = [
 
 /// The options that the user has set.
 #[derive(Debug, Default)]
-pub(super) struct Options(SortedMap<&'static str, String>);
+pub(super) struct Options(BTreeMap<&'static str, String>);
 
 impl Options {
     pub(super) fn get(&self, name: &str) -> &str {

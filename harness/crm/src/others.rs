@@ -2,7 +2,6 @@
 
 use agents::standard::AgentName;
 use cib_core::crmsh::Keyword;
-use sorted_runs::Arrange;
 
 use super::levels::level;
 use super::session::Session;
@@ -106,7 +105,7 @@ pub(super) fn ls(session: &mut Session, _arguments: &[String]) -> bool {
     // The released program knows the first one without listing it. The others exist only in its older releases.
     let unlisted = [("configure", "acl_group"), ("configure", "meta"), ("node", "status")];
     names.retain(|name| !unlisted.contains(&(here.name, *name)));
-    names.arrange();
+    names.sort();
     if !here.name.is_empty() {
         names.insert(0, "..");
     }

@@ -5,7 +5,7 @@ use super::others::no_cluster;
 use super::session::Session;
 use super::verbs::{on_cib, on_copy, run_on_copy};
 use harness_shell::resources::{Instance, instances};
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// The instances of these resources in the running cluster.
 fn read(session: &mut Session, names: &[String]) -> Option<Vec<Instance>> {
@@ -15,7 +15,7 @@ fn read(session: &mut Session, names: &[String]) -> Option<Vec<Instance>> {
 
 /// The ids of the instances that are `wanted`, for a message; `None` if there are none.
 fn listed(all: &[Instance], wanted: impl Fn(&Instance) -> bool) -> Option<String> {
-    let ids: SortedSet<&str> = all.iter().filter(|one| wanted(one)).map(|one| one.id.as_str()).collect();
+    let ids: BTreeSet<&str> = all.iter().filter(|one| wanted(one)).map(|one| one.id.as_str()).collect();
     (!ids.is_empty()).then(|| ids.into_iter().collect::<Vec<_>>().join(", "))
 }
 

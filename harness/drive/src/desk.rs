@@ -1,10 +1,9 @@
 //! Answers the ring's tools on a running node: key store, votes, groups and links.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use sorted_runs::{Arrange, SortedMap};
 use totem_core::config::{Cmap, Config, CsError, KeyChange, QuorumSection, Transport, Value};
 use totem_core::control::{ControlOutput, ShutdownFlag};
 use totem_core::ipc::{KeyStore, LinkState, NodeStatus};
@@ -32,7 +31,7 @@ pub struct Desk {
     /// The longest turns of the loops of a whole node, as keys.
     longest: Cmap,
     /// Links by node and number, as they were at the last look.
-    connected: SortedMap<(u32, u8), bool>,
+    connected: BTreeMap<(u32, u8), bool>,
     /// Changes of keys that tools which watch have not been told of.
     for_tools: Vec<Event>,
     /// The same for the clients of Corosync's libraries, if there is a server for them.
@@ -93,7 +92,7 @@ impl Desk {
             reopen_logs: false,
             pauses: VecDeque::new(),
             longest: Cmap::default(),
-            connected: SortedMap::new(),
+            connected: BTreeMap::new(),
             for_tools: Vec::new(),
             for_clients: None,
             shutdown: None,
@@ -376,7 +375,7 @@ impl Desk {
         };
         let states = config.nodes.iter().filter_map(|node| NodeStatus::of(NodeId(node.id), member, config));
         let mut nodes: Vec<NodeRow> = states.map(row).collect();
-        nodes.arrange_by_key(|node| node.node);
+        nodes.sort_by_key(|node| node.node);
         let word = |link: &totem_core::config::Link| if knet { link.knet_transport.clone() } else { String::new() };
         let links = config.links.iter().map(|link| (link.number, word(link))).collect();
         LinkReport { node: own.id, transport: config.totem.transport.name().to_owned(), nodes, links }

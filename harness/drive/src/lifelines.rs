@@ -11,7 +11,7 @@ use super::queues::{self, Ordered, Orders};
 use crate::{sys, threads};
 use nix::sys::socket::{ControlMessage, MsgFlags, sendmsg};
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
@@ -40,9 +40,9 @@ const SELDOM: Duration = Duration::from_secs(10);
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Others {
     /// Who may hold a connection to this member.
-    from: SortedSet<IpAddr>,
+    from: BTreeSet<IpAddr>,
     /// Where the others take connections, by host and link.
-    to: SortedMap<(NodeId, u8), Call>,
+    to: BTreeMap<(NodeId, u8), Call>,
 }
 
 /// This member's end of a connection, and the other one.
@@ -64,9 +64,9 @@ fn with_port(mut address: SocketAddr, port: u16) -> SocketAddr {
 
 /// The lifelines of one member. A thread of their own looks after them. Its descriptor is readable when one has ended.
 pub(super) struct Lifelines {
-    links: SortedMap<u8, SocketAddr>,
+    links: BTreeMap<u8, SocketAddr>,
     /// The port for connections, by the address of its link.
-    ports: SortedMap<SocketAddr, u16>,
+    ports: BTreeMap<SocketAddr, u16>,
     others: Others,
     tell: Option<UnboundedSender<News>>,
     ended: Ordered<NodeId>,
@@ -80,7 +80,7 @@ impl Lifelines {
     ///
     /// # Errors
     /// Whatever the system refuses.
-    pub(super) fn open(links: &SortedMap<u8, SocketAddr>, guarded: bool) -> io::Result<Lifelines> {
+    pub(super) fn open(links: &BTreeMap<u8, SocketAddr>, guarded: bool) -> io::Result<Lifelines> {
         let kept = if guarded { Some(Kept::new()?) } else { None };
         let copy = kept.as_ref().map(|kept| kept.held.as_fd().try_clone_to_owned()).transpose()?;
         let (tell, inbox) = mpsc::unbounded_channel();
@@ -95,7 +95,7 @@ impl Lifelines {
         let thread = Some(threads::spawn("lifelines", run)?);
         let (ports, others) = Default::default();
         let mut lifelines =
-            Lifelines { links: SortedMap::new(), ports, others, tell: Some(tell), ended, kept: copy, thread };
+            Lifelines { links: BTreeMap::new(), ports, others, tell: Some(tell), ended, kept: copy, thread };
         lifelines.listen_at(links)?;
         Ok(lifelines)
     }
@@ -104,7 +104,7 @@ impl Lifelines {
     ///
     /// # Errors
     /// Whatever the system refuses.
-    pub(super) fn listen_at(&mut self, links: &SortedMap<u8, SocketAddr>) -> io::Result<()> {
+    pub(super) fn listen_at(&mut self, links: &BTreeMap<u8, SocketAddr>) -> io::Result<()> {
         for old in std::mem::replace(&mut self.links, links.clone()).into_values() {
             if !links.values().any(|own| *own == old) {
                 self.ports.remove(&old);
@@ -204,10 +204,10 @@ async fn look_after(mut inbox: UnboundedReceiver<News>, say: Orders<NodeId>, mut
     // Both end with this function.
     let mut tasks = JoinSet::new();
     let mut ends = JoinSet::new();
-    let mut listeners: SortedMap<SocketAddr, AbortHandle> = SortedMap::new();
+    let mut listeners: BTreeMap<SocketAddr, AbortHandle> = BTreeMap::new();
     let mut others = Others::default();
-    let mut calls: SortedMap<(NodeId, u8), AbortHandle> = SortedMap::new();
-    let mut held: SortedMap<u64, Arc<TcpStream>> = SortedMap::new();
+    let mut calls: BTreeMap<(NodeId, u8), AbortHandle> = BTreeMap::new();
+    let mut held: BTreeMap<u64, Arc<TcpStream>> = BTreeMap::new();
     let mut next = 0;
     loop {
         tokio::select! {
@@ -301,7 +301,7 @@ impl Kept {
     }
 
     /// Keeps these connections instead of those before.
-    fn replace(&mut self, lines: &SortedMap<u64, Arc<TcpStream>>) -> io::Result<()> {
+    fn replace(&mut self, lines: &BTreeMap<u64, Arc<TcpStream>>) -> io::Result<()> {
         let lines: Vec<_> = lines.values().map(|line| line.as_fd()).collect();
         hand_over(&self.send, &lines)?;
         // Whoever reads the byte without room for descriptors closes them.
@@ -350,7 +350,7 @@ mod tests {
         let listener = TcpListener::bind((here(), 0)).await.unwrap();
         let pair = async || {
             let other = connect((here(), 0).into(), listener.local_addr().unwrap()).await.unwrap();
-            (other, SortedMap::from([(0, Arc::new(listener.accept().await.unwrap().0))]))
+            (other, BTreeMap::from([(0, Arc::new(listener.accept().await.unwrap().0))]))
         };
         let (soon, patience) = (Duration::from_millis(50), Duration::from_secs(20));
         let ends = async |other: &TcpStream, within| tokio::time::timeout(within, other.peek(&mut [0])).await.is_ok();

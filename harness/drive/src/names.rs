@@ -2,7 +2,7 @@
 //!
 //! A name service may take its time, so nothing here may be called from the ring's loop.
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::thread;
 use totem_core::config::{
@@ -63,7 +63,7 @@ pub fn with_accounts<T>(
     accounts: &mut Accounts,
     mut read: impl FnMut(&Accounts) -> Result<T, ParseError>,
 ) -> Result<T, ParseError> {
-    let mut asked = SortedSet::new();
+    let mut asked = BTreeSet::new();
     loop {
         let error = match read(accounts) {
             Err(error) => error,

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use rand::rngs::ChaCha20Rng;
 use rand::{Rng, SeedableRng};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 use totem_core::link::Protection;
@@ -19,14 +19,14 @@ pub(super) struct Seal {
     protection: Protection,
     salts: ChaCha20Rng,
     /// When each unknown sender was last reported.
-    strangers: SortedMap<IpAddr, Instant>,
+    strangers: BTreeMap<IpAddr, Instant>,
     log: Vec<LogLine>,
 }
 
 impl Seal {
     /// `seed` must come from the system's random numbers.
     pub(super) fn new(protection: Protection, seed: [u8; 32]) -> Seal {
-        Seal { protection, salts: ChaCha20Rng::from_seed(seed), strangers: SortedMap::new(), log: Vec::new() }
+        Seal { protection, salts: ChaCha20Rng::from_seed(seed), strangers: BTreeMap::new(), log: Vec::new() }
     }
 
     pub(super) fn close(&mut self, datagram: &Bytes) -> Bytes {

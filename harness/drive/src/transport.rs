@@ -14,8 +14,7 @@ use bytes::Bytes;
 use link_local::Zones;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::SockaddrStorage;
-use sorted_runs::{SortedMap, SortedSet};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Read};
 use std::net::{IpAddr, SocketAddr};
@@ -151,7 +150,7 @@ fn interface_mtu(config: &Config) -> BTreeMap<u8, u32> {
 /// The sockets of one member.
 pub struct Transport {
     /// One for each link, by number; `udp` and `udpu` have only the first. Numbers above those of links are addresses that the ring is leaving.
-    sockets: SortedMap<u8, RingSockets>,
+    sockets: BTreeMap<u8, RingSockets>,
     /// Whether they were opened for the redundant links of a configuration, and so follow the next one.
     linked: bool,
     /// Whether a guardian holds the ports, too.
@@ -165,7 +164,7 @@ pub struct Transport {
     lifelines: Option<Lifelines>,
     tcp_probes: TcpProbes,
     /// Links whose sockets are broken and cannot be opened again yet.
-    lost: SortedSet<u8>,
+    lost: BTreeSet<u8>,
     /// When to look after the sockets again.
     look_at: Duration,
     /// The last wait has found nothing in the sockets.
@@ -177,13 +176,13 @@ pub struct Transport {
 
 impl From<RingSockets> for Transport {
     fn from(sockets: RingSockets) -> Self {
-        Self::with(SortedMap::from([(0, sockets)]))
+        Self::with(BTreeMap::from([(0, sockets)]))
     }
 }
 
 impl Transport {
-    fn with(sockets: SortedMap<u8, RingSockets>) -> Self {
-        let (lost, look_at, log) = (SortedSet::new(), Duration::ZERO, Vec::new());
+    fn with(sockets: BTreeMap<u8, RingSockets>) -> Self {
+        let (lost, look_at, log) = (BTreeSet::new(), Duration::ZERO, Vec::new());
         Self {
             sockets,
             linked: false,
@@ -256,7 +255,7 @@ impl Transport {
 
     /// Opens redundant links: a socket for each, and the key file if packets are encrypted.
     fn open_links(config: &Config, held: bool) -> Result<(Self, Settings), RingError> {
-        let mut sockets = SortedMap::new();
+        let mut sockets = BTreeMap::new();
         let mut missing = Vec::new();
         let zones = Zones::of(config)?;
         for link in &config.links {

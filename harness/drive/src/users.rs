@@ -2,7 +2,7 @@
 
 use harness_node::Asker;
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 use std::ffi::CString;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
@@ -36,8 +36,8 @@ pub(super) fn is_owner(tool: &UnixStream) -> bool {
 /// Users and groups that may use the ring, from the `uidgid` sections of `corosync.conf`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RingUsers {
-    users: SortedSet<u32>,
-    groups: SortedSet<u32>,
+    users: BTreeSet<u32>,
+    groups: BTreeSet<u32>,
     /// Whether the socket was opened to everybody for them. It stays open, and these rules alone decide who may ask for what.
     open: bool,
 }
@@ -47,7 +47,7 @@ impl RingUsers {
         let map = config.view();
         let numbers =
             |prefix: &str| map.prefixed(prefix).filter_map(|(key, _)| key[prefix.len()..].parse().ok()).collect();
-        let (users, groups): (SortedSet<u32>, SortedSet<u32>) =
+        let (users, groups): (BTreeSet<u32>, BTreeSet<u32>) =
             (numbers("uidgid.config.uid."), numbers("uidgid.config.gid."));
         RingUsers { open: !users.is_empty() || !groups.is_empty(), users, groups }
     }
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn users_have_names_and_strangers_a_number() {
-        let mut ring = RingUsers { users: [3_999_999_998].into(), groups: SortedSet::new(), open: true };
+        let mut ring = RingUsers { users: [3_999_999_998].into(), groups: BTreeSet::new(), open: true };
         let guest = |uid| known(Uid::from_raw(uid), Gid::from_raw(3_999_999_990), &ring);
         let root = guest(0);
         assert_eq!(root.asker.user.as_deref(), Some("root"));

@@ -2,7 +2,7 @@
 
 use super::engine::Log;
 use super::plan::Endpoint;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
@@ -408,13 +408,13 @@ impl Config {
     }
 
     /// Everybody's addresses, read and compared.
-    pub(super) fn endpoints(&self) -> Result<SortedMap<String, Vec<Endpoint>>, ConfigError> {
+    pub(super) fn endpoints(&self) -> Result<BTreeMap<String, Vec<Endpoint>>, ConfigError> {
         let Some((_, first)) = self.members.first() else { return Err(ConfigError::NoMembers) };
         if self.members.len() > MEMBERS {
             return Err(ConfigError::TooManyMembers(self.members.len()));
         }
         let links = first.0.len();
-        let (mut all, mut numbers, mut taken) = (SortedMap::new(), SortedMap::new(), SortedMap::new());
+        let (mut all, mut numbers, mut taken) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         for (name, addresses) in &self.members {
             if !is_name(name) {
                 return Err(ConfigError::Name(name.clone()));
@@ -445,7 +445,7 @@ impl Config {
         Ok(all)
     }
 
-    fn check_settings(&self, all: &SortedMap<String, Vec<Endpoint>>) -> Result<(), ConfigError> {
+    fn check_settings(&self, all: &BTreeMap<String, Vec<Endpoint>>) -> Result<(), ConfigError> {
         if self.read_only && all.contains_key(&self.name) {
             return Err(ConfigError::Votes(self.name.clone()));
         }

@@ -12,7 +12,6 @@ use super::tell::Level;
 use super::view::Seen;
 use super::watcher::Asker;
 use super::{Change, Config, Refusal, Trouble, feed, store};
-use sorted_runs::SortedMap;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
@@ -232,15 +231,15 @@ pub(super) struct Core {
     pub(super) review: Review,
     pub(super) started: Duration,
     pub(super) reads: Reads,
-    pub(super) lanes: SortedMap<String, to_runtime::UnboundedSender<Work>>,
+    pub(super) lanes: BTreeMap<String, to_runtime::UnboundedSender<Work>>,
     /// Where a read-only member asks whether it is current.
     pub(super) upstream: Option<to_runtime::UnboundedSender<Asker>>,
     pub(super) troubles: watch::Sender<Vec<Trouble>>,
     position: watch::Sender<Position>,
     /// By rising ids, which is nearly the order of their answers.
     pub(super) answers: VecDeque<(RequestId, Asked)>,
-    claims: SortedMap<RequestId, watch::Sender<Claim>>,
-    takers: SortedMap<RequestId, oneshot::Sender<Taken>>,
+    claims: BTreeMap<RequestId, watch::Sender<Claim>>,
+    takers: BTreeMap<RequestId, oneshot::Sender<Taken>>,
     /// By job queue. They wake when the sender is dropped.
     pub(super) idle_workers: BTreeMap<String, watch::Sender<()>>,
     watches: Vec<(bytes::Bytes, feed::Sender<feed::Changes>)>,
@@ -294,8 +293,8 @@ impl Core {
             clock,
             reads: Reads::default(),
             answers: VecDeque::new(),
-            claims: SortedMap::new(),
-            takers: SortedMap::new(),
+            claims: BTreeMap::new(),
+            takers: BTreeMap::new(),
             idle_workers: BTreeMap::new(),
             watches: Vec::new(),
             subscriptions: Vec::new(),
@@ -312,7 +311,7 @@ impl Core {
             config,
             shared: shared.clone(),
             review: Review::default(),
-            lanes: SortedMap::new(),
+            lanes: BTreeMap::new(),
             upstream: None,
             troubles,
             position,

@@ -1,8 +1,7 @@
 //! Bounded queues from the loop to a subscription or a watch. The loop never waits for a reader.
 
 use super::{Bytes, Change, News, Position};
-use sorted_runs::{SortedMap, SortedSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::mpsc;
 
@@ -106,8 +105,8 @@ pub(super) struct Changes {
     queue: VecDeque<Change>,
     bytes: usize,
     /// The keys that exist for a reader at the end of the queue.
-    keys: SortedSet<Bytes>,
-    overflow: SortedMap<Bytes, Change>,
+    keys: BTreeSet<Bytes>,
+    overflow: BTreeMap<Bytes, Change>,
     /// Changes in the overflow were left out.
     skipped: bool,
 }

@@ -2,7 +2,6 @@
 
 use super::config::{Config, ConfigError};
 use sha2::{Digest, Sha512};
-use sorted_runs::Arrange;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -74,7 +73,7 @@ impl Endpoint {
         let found = harness_drive::threads::blocking("name look-up", move || resolver(&host)).await;
         let found = found.map_err(|error| error.to_string())?;
         let mut found = found.map_err(|error| error.to_string())?;
-        found.arrange();
+        found.sort();
         found.dedup();
         if found.is_empty() {
             return Err("it has no address".to_owned());

@@ -4,8 +4,7 @@ use super::engine::{Core, Shared};
 use super::roster::Roster;
 use super::tell::{Level, Reading};
 use super::{Outcome, Refusal, Token, Trouble, Why};
-use sorted_runs::{Arrange, SortedMap};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -64,15 +63,15 @@ impl Sources {
 pub(super) struct Review {
     /// When to look again.
     pub(super) due: Duration,
-    waiting: SortedMap<RequestId, Waiting>,
+    waiting: BTreeMap<RequestId, Waiting>,
     /// Turns that were granted.
-    turns: SortedMap<RequestId, String>,
+    turns: BTreeMap<RequestId, String>,
     /// Whether the lease had run out.
     lapsed: bool,
     /// The last view in words, and what it was made of.
     view: String,
     sources: Option<Sources>,
-    complained: SortedMap<&'static str, Duration>,
+    complained: BTreeMap<&'static str, Duration>,
 }
 
 impl Core {
@@ -266,7 +265,7 @@ impl Core {
     pub(super) fn set_troubles(&mut self, kind: fn(&Trouble) -> bool, new: impl IntoIterator<Item = Trouble>) {
         self.troubles.send_if_modified(|before| {
             let mut all: Vec<_> = before.iter().filter(|trouble| !kind(trouble)).cloned().chain(new).collect();
-            all.arrange();
+            all.sort();
             std::mem::replace(before, all) != *before
         });
     }

@@ -9,7 +9,6 @@ use super::ring::Order;
 use super::tell::Level;
 use super::{Addresses, Config, ConfigError, Fleet, Outcome, Refusal, Request};
 use bytes::Bytes;
-use sorted_runs::SortedMap;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -72,7 +71,7 @@ fn done(outcome: Outcome) -> Result<(), ChangeError> {
 pub(super) struct Roster {
     pub(super) config: Config,
     /// All members, as their addresses were written.
-    pub(super) written: SortedMap<String, Vec<Endpoint>>,
+    pub(super) written: BTreeMap<String, Vec<Endpoint>>,
     /// Where they are, as far as that is known.
     pub(super) addresses: BTreeMap<String, Vec<SocketAddr>>,
     /// Members that only others were started with.

@@ -2,7 +2,6 @@
 
 use super::engine::Shared;
 use super::{Fleet, Primary, Trouble, Why};
-use sorted_runs::Arrange;
 use std::collections::BTreeSet;
 use std::fmt;
 use tokio::sync::watch;
@@ -134,7 +133,7 @@ impl Shared {
         let roster = self.roster.borrow().clone();
         let sorted = |nodes: &mut dyn Iterator<Item = NodeId>| {
             let mut names: Vec<String> = nodes.map(|node| roster.name(node)).collect();
-            names.arrange();
+            names.sort();
             names
         };
         let view = self.view.borrow().clone();

@@ -8,7 +8,6 @@ use super::plan::Endpoint;
 use super::roster::Roster;
 use super::{Bytes, Config, JoinError, Outcome, Refusal, Trouble};
 use harness_drive::threads;
-use sorted_runs::SortedMap;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -71,7 +70,7 @@ fn is_unfed(trouble: &Trouble) -> bool {
 
 /// Follows one member after the other, for ever.
 async fn watch(post: Post, mut askers: UnboundedReceiver<Asker>) {
-    let mut troubles = SortedMap::new();
+    let mut troubles = BTreeMap::new();
     loop {
         let roster = post.roster();
         let mut members: Vec<_> = roster.written.iter().collect();

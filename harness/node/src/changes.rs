@@ -5,7 +5,7 @@ use cib_core::patch::{Operation, Patch};
 use cib_core::replica::Changed;
 use cib_core::xml::{Document, XmlNode};
 use policy_core::coordinator::controller::{Event as ControllerEvent, Report};
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// The most objects of one change that are named.
 const MOST: usize = 20;
@@ -81,7 +81,7 @@ fn remote_host(path: &str) -> Option<&str> {
 /// Operations that ended, as the status section shows them; probes and successful monitors are left out.
 fn operations(patch: &Patch, told_here: impl Fn(&str) -> bool) -> Vec<Event> {
     let doc = patch.document();
-    let (mut ends, mut calls) = (Vec::new(), SortedSet::new());
+    let (mut ends, mut calls) = (Vec::new(), BTreeSet::new());
     for change in patch.changes().filter(|change| change.path.starts_with("/cib/status")) {
         let object = match change.operation {
             Some(Operation::Create) => doc.children(change.node).next(),

@@ -4,7 +4,7 @@ use super::RequestError;
 use cib_core::xml::{Document, XmlNode};
 use policy_core::scheduler::model::{Model, base_name};
 use policy_core::{Options, prepare};
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// The orders of a clean-up or a refresh.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -62,7 +62,7 @@ fn spelling<'d>(cib: &'d Document, name: &str) -> Result<&'d str, RequestError> 
 }
 
 /// The primitives of a resource, also the implicit ones of a bundle, without the numbers of instances.
-fn names_in(cib: &Document, id: &str, alone: bool) -> Result<SortedSet<String>, RequestError> {
+fn names_in(cib: &Document, id: &str, alone: bool) -> Result<BTreeSet<String>, RequestError> {
     let refused = |error: &dyn ToString| RequestError::Refused(error.to_string());
     let prepared = prepare(cib.clone()).map_err(|error| refused(&error))?;
     let model = Model::read(&prepared, &Options::default()).map_err(|error| refused(&error))?;

@@ -3,7 +3,7 @@
 use super::remote::{FromRemote, Introduction, Later, RemoteEvent, RemoteOutput, ToRemote, Unread, decode, encode};
 use super::{Event, Output, Services};
 use policy_core::coordinator::controller::{AgentKey, RemoteCommand, RemoteInput};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The most kinds of unreadable messages that are logged for one host.
@@ -11,12 +11,12 @@ const KINDS: usize = 32;
 
 /// What this node knows of the remote hosts that it is connected to.
 #[derive(Debug, Default)]
-pub(super) struct RemoteHosts(SortedMap<String, RemoteHost>);
+pub(super) struct RemoteHosts(BTreeMap<String, RemoteHost>);
 
 #[derive(Debug, Default)]
 struct RemoteHost {
     introduction: Option<Introduction>,
-    passed_over: SortedSet<Unread>,
+    passed_over: BTreeSet<Unread>,
 }
 
 impl RemoteHosts {

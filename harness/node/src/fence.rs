@@ -5,7 +5,6 @@ use agents::fencer::{A_HUMAN, Level, LevelTarget, Record};
 use cib_core::xml::{Document, XmlNode};
 use policy_core::coordinator::controller::FencingOutcome;
 use policy_core::scheduler::fencing;
-use sorted_runs::SortedMap;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -54,11 +53,11 @@ pub(super) struct Stays {
     /// When this node started.
     born: Duration,
     /// Since when the other nodes are in the group.
-    since: SortedMap<u32, Duration>,
+    since: BTreeMap<u32, Duration>,
     /// A member has left at some time, so this node may have been cut off.
     parted: bool,
     /// Nodes that were back in the group before their fencing had ended, with the time of that end. They stay here until they show that they are alive.
-    doubtful: SortedMap<u32, (Duration, FencingOutcome)>,
+    doubtful: BTreeMap<u32, (Duration, FencingOutcome)>,
 }
 
 impl Stays {

@@ -7,7 +7,6 @@ use cib_core::xml::Document;
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, CibWrite};
 use policy_core::scheduler::graph::{Place, Primitive};
-use sorted_runs::Arrange;
 use std::time::Duration;
 
 impl Services {
@@ -99,7 +98,7 @@ impl Services {
         let Some(status) = doc.child(doc.root(), "status") else { return Vec::new() };
         let histories = doc.descendants(status).filter(|&n| doc.name(n) == "lrm_resource");
         let mut names: Vec<String> = histories.filter_map(|n| doc.id(n)).map(str::to_owned).collect();
-        names.arrange();
+        names.sort();
         names.dedup();
         names
     }

@@ -7,7 +7,7 @@ use super::Services;
 use super::schedule::Plan;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ControllerOptions;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// A series of saved inputs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -98,7 +98,7 @@ impl InputPlace {
 pub(super) struct Inputs {
     /// The directory before and the ending after a file's name, for the log.
     around: (String, String),
-    next: SortedMap<Series, u32>,
+    next: BTreeMap<Series, u32>,
 }
 
 impl Inputs {
@@ -158,7 +158,7 @@ mod tests {
             Document::parse(&format!("<cib><configuration><crm_config>{set}</crm_config></configuration></cib>"))
                 .unwrap()
         };
-        let mut inputs = Inputs { around: Default::default(), next: SortedMap::from([(Series::Plain, 3)]) };
+        let mut inputs = Inputs { around: Default::default(), next: BTreeMap::from([(Series::Plain, 3)]) };
         let mut numbers = |limit: &str, series| {
             let document = configured(limit);
             (0..3).filter_map(|_| inputs.place(series, &document, 0)).map(|(number, _)| number).collect::<Vec<_>>()

@@ -3,7 +3,7 @@
 use super::translate;
 use agents::standard::{AgentName, Call, Exit, Metadata, RunId, Standard};
 use policy_core::coordinator::controller::{AgentKey, AgentMeta};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub(super) struct OwnRuns {
     count: u64,
     /// The agents that run, and when each must have ended.
-    going: SortedMap<RunId, (AgentKey, Duration)>,
+    going: BTreeMap<RunId, (AgentKey, Duration)>,
 }
 
 impl OwnRuns {

@@ -18,7 +18,6 @@ use policy_core::coordinator::attributes::{self, Update};
 use policy_core::coordinator::controller::{
     self, ChangeKind, CibChange, CibWrite, NodeId, Receiver, Report, View, op_status,
 };
-use sorted_runs::Arrange;
 use std::time::Duration;
 use totem_core::config::Value;
 use totem_core::member::{self, DIFFERENCES};
@@ -378,7 +377,7 @@ impl Services {
             self.fail_unstored(now);
         }
         self.in_group = members;
-        self.in_group.arrange();
+        self.in_group.sort();
         if !joined.is_empty() {
             self.introduce(joined);
         }

@@ -3,7 +3,7 @@
 
 use super::Services;
 use cib_core::replica::{Decoded, MemberId, MessageError};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub struct Readings(Arc<Mutex<Kept>>);
 #[derive(Debug, Default)]
 struct Kept {
     /// By their lengths first, since most begin alike.
-    messages: SortedMap<(usize, Vec<u8>), Arc<Decoded>>,
+    messages: BTreeMap<(usize, Vec<u8>), Arc<Decoded>>,
     bytes: usize,
 }
 

@@ -12,7 +12,7 @@ use policy_core::scheduler::graph::{CompactGraph, ElementKind};
 use policy_core::scheduler::model::{Level, Model};
 use policy_core::scheduler::{Safeguards, exclude_newcomers, reconnect_guests};
 use policy_core::{Options, prepare, prepare_for};
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ pub struct Plan {
     /// The series in which its input is kept.
     pub(super) series: Series,
     /// What the scheduler finds wrong in the configuration, and which actions are blocked.
-    complaints: SortedSet<String>,
+    complaints: BTreeSet<String>,
     /// What is changed in the graph before it is executed.
     safeguards: Safeguards,
 }
@@ -54,7 +54,7 @@ pub(super) struct Planning {
     /// Local time against UTC, in seconds, positive to the east.
     pub(super) utc_offset: i32,
     /// What the last plan complained of.
-    complaints: SortedSet<String>,
+    complaints: BTreeSet<String>,
     /// The last plan, if the node is [observed](super::NodeConfig::observed).
     last: Option<Plan>,
     /// The nodes that were listed when this one started, and have not been in its CIB since.
@@ -116,7 +116,7 @@ impl Services {
     /// is fenced before anything starts.
     fn add_unseen_nodes(&mut self, cib: &mut Document) {
         let Some(nodes) = cib.path(cib.root(), &["configuration", "nodes"]) else { return };
-        let known: SortedSet<u32> = cib.children(nodes).filter_map(|node| cib.id(node)?.parse().ok()).collect();
+        let known: BTreeSet<u32> = cib.children(nodes).filter_map(|node| cib.id(node)?.parse().ok()).collect();
         self.planning.unseen.retain(|id| !known.contains(id) && self.config.totem.node(*id).is_some());
         let quorum = &self.config.totem.quorum;
         let starts_alone = quorum.two_node && quorum.wait_for_all == Some(false);

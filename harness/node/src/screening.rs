@@ -7,7 +7,7 @@ use cib_core::cib::screen::Screened;
 use cib_core::cib::{Code, Operation, Request};
 use cib_core::replica::{self, RequestId};
 use cib_core::xml::{Document, XmlNode};
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 impl Services {
@@ -60,7 +60,7 @@ impl Services {
         if histories.is_empty() {
             return false;
         }
-        let histories: SortedSet<(&str, &str)> = histories.iter().map(|(n, r)| (n.as_str(), r.as_str())).collect();
+        let histories: BTreeSet<(&str, &str)> = histories.iter().map(|(n, r)| (n.as_str(), r.as_str())).collect();
         let request = self.controller.schedule_request();
         let cib = without(self.replica.trusted(), &histories);
         let Ok(plan) = schedule::plan(cib, &request, &[], &self.scheduling(now)) else { return false };
@@ -88,7 +88,7 @@ impl Services {
 }
 
 /// The document without the histories of these nodes and resources.
-fn without(cib: &Document, histories: &SortedSet<(&str, &str)>) -> Document {
+fn without(cib: &Document, histories: &BTreeSet<(&str, &str)>) -> Document {
     let mut rest = cib.clone();
     for state in cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status)) {
         let all = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));

@@ -22,8 +22,7 @@ use cib_core::replica::{self, MemberId, Replica};
 use cib_core::xml::Document;
 use policy_core::coordinator::attributes::{Attribute, Attributes};
 use policy_core::coordinator::controller::{self, AgentKey, Controller, State};
-use sorted_runs::{Outlined, SortedMap, SortedSet};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
 use totem_core::wire::RingId;
@@ -55,13 +54,13 @@ pub(super) enum Writer {
 /// outputs to [`handle_ring`](Services::handle_ring), and the services' [wishes](crate::ServicesOutput::Ring) to the member.
 pub struct Services {
     pub(super) config: NodeConfig,
-    pub(super) replica: Outlined<Replica>,
+    pub(super) replica: Replica,
     /// Set in a simulation.
     pub(super) readings: Option<super::Readings>,
-    pub(super) controller: Outlined<Controller>,
-    pub(super) attributes: Outlined<Attributes>,
-    pub(super) executor: Outlined<Executor>,
-    pub(super) fencer: Outlined<Fencer>,
+    pub(super) controller: Controller,
+    pub(super) attributes: Attributes,
+    pub(super) executor: Executor,
+    pub(super) fencer: Fencer,
     pub(super) devices: fence::Devices,
     pub(super) names: BTreeMap<u32, String>,
     pub(super) ring: Option<RingId>,
@@ -77,20 +76,20 @@ pub struct Services {
     /// The signs that the ring takes for the end of a member.
     pub(super) signs: totem_core::member::Signs,
     /// Nodes that have left the ring since the services last synchronised, but not the group.
-    pub(super) departed: SortedSet<u32>,
+    pub(super) departed: BTreeSet<u32>,
     pub(super) next_request: u64,
-    pub(super) writing: SortedMap<u64, Writer>,
+    pub(super) writing: BTreeMap<u64, Writer>,
     pub(super) syncing: Option<u64>,
     pub(super) sent: u32,
     /// Orders of the controller that wait for others, by their nodes.
-    pub(super) orders: SortedMap<u32, Vec<controller::Message>>,
+    pub(super) orders: BTreeMap<u32, Vec<controller::Message>>,
     /// Number of changes of the CIB so far.
     pub(super) cib_changes: u64,
     /// The last of them, if it came from a request and the node is [observed](NodeConfig::observed).
     pub(super) last_patch: Option<Patch>,
     pub(super) runs: OwnRuns,
     /// Remote nodes whose connection this node takes over from another one.
-    pub(super) taking_over: SortedSet<String>,
+    pub(super) taking_over: BTreeSet<String>,
     /// Remote hosts that are connected.
     pub(super) remote_hosts: connections::RemoteHosts,
     /// Agents that were asked for their meta-data over a connection.
@@ -171,12 +170,12 @@ impl Services {
         let fencing =
             fencer::Options { epoch_at_origin: epoch.as_secs(), ..fencer::Options::new(&config.name, config.seed) };
         let mut services = Services {
-            controller: Outlined::new(Controller::new(config.identity(), now)),
-            attributes: Outlined::new(Attributes::new(config.id, &config.name, Duration::ZERO, now)),
-            executor: Outlined::new(Executor::new(options)),
-            fencer: Outlined::new(Fencer::new(fencing)),
+            controller: Controller::new(config.identity(), now),
+            attributes: Attributes::new(config.id, &config.name, Duration::ZERO, now),
+            executor: Executor::new(options),
+            fencer: Fencer::new(fencing),
             devices: fence::Devices::default(),
-            replica: Outlined::new(replica),
+            replica,
             readings: None,
             names,
             ring: None,
@@ -188,16 +187,16 @@ impl Services {
             coming: None,
             in_group: Vec::new(),
             signs: totem_core::member::Signs::default(),
-            departed: SortedSet::new(),
+            departed: BTreeSet::new(),
             next_request: 1,
-            writing: SortedMap::new(),
+            writing: BTreeMap::new(),
             syncing: None,
             runs: OwnRuns::default(),
-            taking_over: SortedSet::new(),
+            taking_over: BTreeSet::new(),
             remote_hosts: connections::RemoteHosts::default(),
             described_by: Vec::new(),
             sent: 0,
-            orders: SortedMap::new(),
+            orders: BTreeMap::new(),
             cib_changes: 0,
             last_patch: None,
             ending: None,

@@ -4,7 +4,7 @@ use super::{Asker, Services};
 use cib_core::acl::Acl;
 use cib_core::cib::{CallOptions, Code, Operation, Request as CibRequest};
 use cib_core::xml::{Document, Found, XmlNode};
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// What a user may see. The access rules of the configuration decide, also about things outside of the CIB.
 #[derive(Debug)]
@@ -111,7 +111,7 @@ impl<'a> Sight<'a> {
     /// Whether an input or a patch names a hidden element and says more about it than that it exists.
     fn writes_hidden(&self, input: &Document) -> bool {
         let elements = self.doc.descendants(self.doc.root()).filter(|&n| !self.shows(n));
-        let hidden: SortedSet<(&str, &str)> =
+        let hidden: BTreeSet<(&str, &str)> =
             elements.filter_map(|n| Some((self.doc.name(n), self.doc.id(n)?))).collect();
         let is_hidden = |n: XmlNode| match input.attr(n, "path").filter(|_| input.name(n) == "change") {
             Some(path) => {

@@ -6,8 +6,7 @@ use super::host::Power;
 use super::{Happening, Kind, NodeIx, Simulation};
 use bytes::Bytes;
 use rand::RngExt;
-use sorted_runs::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::time::Duration;
 use totem_core::config::{Config, CsError, DeviceModel, DeviceSettings};
@@ -84,9 +83,9 @@ pub(super) struct ArbiterHost {
     server: Arbiter,
     is_down: bool,
     /// The connections that the server has accepted.
-    clients: SortedMap<ClientId, NodeIx>,
+    clients: BTreeMap<ClientId, NodeIx>,
     connections: u64,
-    routes: SortedMap<NodeIx, Route>,
+    routes: BTreeMap<NodeIx, Route>,
     /// The earliest timer that is scheduled.
     timer: Option<Duration>,
 }

@@ -4,7 +4,7 @@ use super::{Builder, World};
 use cib_core::Document;
 use cib_core::cib::Version;
 use cib_core::rules::is_true;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -36,7 +36,7 @@ impl Builder {
 
 /// What these rules remember during one run, by resource.
 #[derive(Default)]
-struct Watches(Mutex<SortedMap<String, Watched>>);
+struct Watches(Mutex<BTreeMap<String, Watched>>);
 
 type Finding = Result<(), String>;
 

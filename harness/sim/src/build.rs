@@ -24,9 +24,8 @@ use harness_fleet::Fleet;
 use harness_node::NodeConfig;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use sorted_runs::SortedMap;
 use std::any::Any;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::panic::Location;
 use std::sync::Arc;
@@ -638,7 +637,7 @@ impl Builder {
             hosts,
             remotes: self.remotes.iter().map(|(n, c)| RemoteHost::new(n, c.as_deref())).collect(),
             remote_index: super::remote::RemoteIndex::of(self.remotes.iter().map(|(name, _)| name)),
-            links: SortedMap::new(),
+            links: BTreeMap::new(),
             next_connection: 0,
             alerts: Vec::new(),
             saved_cib: None,

@@ -15,7 +15,7 @@ use super::total_order::TotalOrder;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::{Node, Order};
 use policy_core::coordinator::controller::{Event, State};
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use totem_core::member;
 
@@ -94,7 +94,7 @@ pub(super) struct Checker {
     limits_from: Option<(NodeIx, Epoch)>,
     ring_since: Vec<Duration>,
     fenced: Vec<bool>,
-    fenced_remotes: SortedSet<String>,
+    fenced_remotes: BTreeSet<String>,
     pub(super) marks: Marks,
     copies: EqualCopies,
     pub(super) order: TotalOrder,
@@ -120,7 +120,7 @@ impl Checker {
             limits_from: None,
             ring_since: vec![Duration::ZERO; nodes.len()],
             fenced: vec![false; nodes.len()],
-            fenced_remotes: SortedSet::new(),
+            fenced_remotes: BTreeSet::new(),
             marks: Marks::default(),
             copies: EqualCopies::new(nodes.len(), history_size(cib, nodes.len())),
             order: TotalOrder::default(),

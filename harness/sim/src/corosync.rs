@@ -1,6 +1,6 @@
 //! The `corosync.conf` of a simulated cluster.
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::arbiter::QuorumDevice;
 use super::build::address_of;
@@ -19,7 +19,7 @@ pub(super) struct Corosync {
     /// Their ids.
     pub(super) ids: Vec<u32>,
     /// Those that were taken out of the cluster.
-    pub(super) removed: SortedSet<NodeIx>,
+    pub(super) removed: BTreeSet<NodeIx>,
     /// Redundant links; 0: one network of plain datagrams.
     pub(super) links: u8,
     pub(super) totem: Vec<(String, String)>,

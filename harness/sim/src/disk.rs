@@ -3,7 +3,7 @@
 use super::scenario::DiskFault;
 use harness_node::Persist;
 use rand::{Rng, RngExt};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use std::time::Duration;
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
     /// The files as programs see them, each with the time of its last change.
-    files: SortedMap<String, (Arc<[u8]>, u64)>,
+    files: BTreeMap<String, (Arc<[u8]>, u64)>,
     /// The files as they are after a crash.
-    durable: SortedMap<String, Arc<[u8]>>,
+    durable: BTreeMap<String, Arc<[u8]>>,
     /// Whether there is no room for documents. For numbers there is always some, because their files are reserved.
     pub full: bool,
     /// How long a sync takes.
@@ -130,7 +130,7 @@ impl Disk {
 
     /// Exchanges the files for those of other cluster software. The sequence of the last ring is common to both.
     pub(super) fn exchange(&mut self, other: &mut Disk) {
-        fn but_ring<T>(ours: &mut SortedMap<String, T>, theirs: &mut SortedMap<String, T>) {
+        fn but_ring<T>(ours: &mut BTreeMap<String, T>, theirs: &mut BTreeMap<String, T>) {
             std::mem::swap(ours, theirs);
             ours.extend(theirs.remove_entry("ringid"));
         }

@@ -125,7 +125,7 @@ fn difference(from: &Document, to: &Document) -> String {
 mod tests {
     use super::*;
     use cib_core::patch::{Ordered, diff};
-    use sorted_runs::SortedSet;
+    use std::collections::BTreeSet;
 
     #[test]
     fn changes_differ_where_their_results_do() {
@@ -141,7 +141,7 @@ mod tests {
             "<n id='1' a='x'/><n id='2' a='x'><m b='1'/></n>",
             "<n id='1' a='x'/><n id='2' a='x'><m b='2'/></n>",
         ];
-        assert_eq!(SortedSet::from(results.map(digest)).len(), results.len());
+        assert_eq!(BTreeSet::from(results.map(digest)).len(), results.len());
         assert_eq!(digest("<n id='1' a='y'/><n id='2' a='x' crm-debug-origin='o'/>"), digest(results[0]));
     }
 }

@@ -5,7 +5,7 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::{NodeId, RingId};
@@ -147,25 +147,25 @@ impl Passage {
 /// The checker of one run.
 #[derive(Debug, Default)]
 pub struct Evs {
-    nodes: SortedMap<NodeId, Watched>,
+    nodes: BTreeMap<NodeId, Watched>,
     /// How often each node has lost its stored ring sequence.
-    forgot: SortedMap<NodeId, u32>,
-    members: SortedMap<RingKey, Vec<NodeId>>,
-    order: SortedMap<RingKey, SortedMap<Place, Token>>,
+    forgot: BTreeMap<NodeId, u32>,
+    members: BTreeMap<RingKey, Vec<NodeId>>,
+    order: BTreeMap<RingKey, BTreeMap<Place, Token>>,
     /// The messages that each node delivered in each ring before the transitional change, in order.
-    regular: SortedMap<(RingKey, NodeId, u32), Vec<Place>>,
-    passages: SortedMap<(RingKey, RingKey), Vec<Passage>>,
+    regular: BTreeMap<(RingKey, NodeId, u32), Vec<Place>>,
+    passages: BTreeMap<(RingKey, RingKey), Vec<Passage>>,
     /// The nodes that joined in the middle of a ring.
-    joined_late: SortedSet<(RingKey, NodeId, u32)>,
+    joined_late: BTreeSet<(RingKey, NodeId, u32)>,
     /// The members of a ring that were in no group whose order is checked.
-    outside: SortedSet<(RingId, NodeId)>,
+    outside: BTreeSet<(RingId, NodeId)>,
     submitted_after: FxHashMap<Token, Option<(RingKey, Place)>>,
     /// Safe messages that some node has delivered in the ring's regular configuration, each once, in order.
     stable: Vec<(RingKey, Token)>,
     seen_stable: FxHashSet<(RingKey, Token)>,
     /// The messages that each node delivered in each ring, including those after the transitional change, and the nodes that crashed as members.
     accounted: FxHashMap<(RingKey, NodeId), Tokens>,
-    crashed: SortedSet<(RingKey, NodeId)>,
+    crashed: BTreeSet<(RingKey, NodeId)>,
     deliveries: u64,
     configurations: u64,
 }
@@ -451,7 +451,7 @@ impl Evs {
             let Some(last) = places.last() else { continue };
             let late = self.joined_late.contains(&(*key, *node, *life));
             let first = if late { places.first().copied().unwrap_or(*last) } else { (0, 0) };
-            for (place, token) in self.order[key].range(first..=*last) {
+            for (place, token) in self.order[key].range(first..).take_while(|(place, _)| *place <= last) {
                 if places.binary_search(place).is_err() {
                     let what = format!("{token:?} at {place:?} of ring {} is missing before {last:?}", key.0);
                     return Err(Violation { invariant: 11, node: *node, what });
@@ -517,7 +517,7 @@ mod tests {
         #[test]
         fn runs_hold_what_a_set_holds(added in prop::collection::vec((0..2_u32, 0..24_u32), 0..40)) {
             let token = |(life, count)| Token { node: NodeId(1), life, count };
-            let (mut runs, mut set) = (Tokens::default(), SortedSet::new());
+            let (mut runs, mut set) = (Tokens::default(), BTreeSet::new());
             for (life, count) in added {
                 let highest = set.range((life, 0)..(life + 1, 0)).next_back().map(|&(_, count)| count);
                 prop_assert_eq!(runs.insert(token((life, count))), set.insert((life, count)).then_some(highest).ok_or(()));

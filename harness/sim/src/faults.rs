@@ -5,7 +5,6 @@ use super::scenario::{AgentFault, At, Between, DiskFault, Event, NetworkSetting,
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt, SeedableRng};
-use sorted_runs::Arrange;
 use std::time::Duration;
 
 /// Which faults may happen, and when. The number for each kind of fault is its weight in the draw.
@@ -143,7 +142,7 @@ impl Faults {
             plan.push(end + Duration::from_secs(1), Event::Boot(name.clone()));
         }
         let mut events = plan.events;
-        events.arrange_by_key(|e| e.time);
+        events.sort_by_key(|e| e.time);
         events
     }
 }
@@ -439,7 +438,7 @@ impl<R: Rng> Plan<'_, R> {
 #[cfg(test)]
 mod tests {
 
-    use sorted_runs::SortedSet;
+    use std::collections::BTreeSet;
 
     use super::*;
 
@@ -469,7 +468,7 @@ mod tests {
                 Event::Cut(Stretch { link, .. }) | Event::Mend(Stretch { link, .. }) | Event::Network(_, link) => link,
                 _ => None,
             };
-            plans.filter_map(|e| link(e.what)).collect::<SortedSet<u8>>()
+            plans.filter_map(|e| link(e.what)).collect::<BTreeSet<u8>>()
         };
         assert!(of_one_link(0).is_empty() && of_one_link(1).is_empty());
         assert_eq!(of_one_link(2), [0, 1].into());

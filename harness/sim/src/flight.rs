@@ -6,7 +6,7 @@
 use super::NodeIx;
 use agents::standard::RunId;
 use policy_core::coordinator::controller::{ActionEnd, Event, State};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How much later than its timer an action may end. Clocks drift, and a process that hung has much to catch up on.
@@ -30,17 +30,17 @@ type FlightName = (NodeIx, i64, u32);
 /// All actions that have not ended, and everything that may delay them.
 #[derive(Debug, Default)]
 pub(super) struct Flights {
-    open: SortedMap<FlightName, Flight>,
+    open: BTreeMap<FlightName, Flight>,
     /// Those that have a timer, by the time at which they are overdue.
-    dues: SortedSet<(Duration, FlightName)>,
+    dues: BTreeSet<(Duration, FlightName)>,
     /// When something last kept a machine from working, by name.
-    disturbed: SortedMap<String, Duration>,
+    disturbed: BTreeMap<String, Duration>,
     /// Agents that hang, by machine and run, with their resource.
-    hanging: SortedMap<(String, RunId), String>,
+    hanging: BTreeMap<(String, RunId), String>,
     /// When an agent of a resource last stopped hanging on a machine.
-    hung: SortedMap<(String, String), Duration>,
+    hung: BTreeMap<(String, String), Duration>,
     /// Machines that hang.
-    still: SortedSet<String>,
+    still: BTreeSet<String>,
 }
 
 impl Flights {

@@ -1,11 +1,11 @@
 //! What the histories in a CIB say about resources, read without the scheduler's code.
 
 use cib_core::xml::{Document, XmlNode};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// Whether each resource is active on a node, from its history in the CIB. Only for resources with a recurring monitor on that node. If the last
 /// operation has failed, the state is not known.
-pub(super) fn active_by_history(cib: &Document) -> SortedMap<(String, String), bool> {
+pub(super) fn active_by_history(cib: &Document) -> BTreeMap<(String, String), bool> {
     let monitored = histories(cib).into_iter().filter(|(_, entries)| entries.iter().any(|e| e.interval > 0));
     monitored
         .filter_map(|((id, node), entries)| Some(((id.to_owned(), node.to_owned()), last_state(&entries)?)))
@@ -22,8 +22,8 @@ pub(super) fn last_state(entries: &[Entry<'_>]) -> Option<bool> {
 }
 
 /// The histories of all resources but fence devices, by resource and node.
-pub(super) fn histories(cib: &Document) -> SortedMap<(&str, &str), Vec<Entry<'_>>> {
-    let mut found = SortedMap::new();
+pub(super) fn histories(cib: &Document) -> BTreeMap<(&str, &str), Vec<Entry<'_>>> {
+    let mut found = BTreeMap::new();
     let states = cib.path(cib.root(), &["status"]).into_iter().flat_map(|s| cib.children_named(s, "node_state"));
     for state in states {
         let Some(node) = cib.attr(state, "uname") else { continue };

@@ -10,10 +10,10 @@ use agents::model::Role;
 use cib_core::xml::Document;
 use policy_core::scheduler::model::{Model, Resource, ResourceFlags};
 use policy_core::{Options, prepare};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The role of everything that is active, by resource and node.
-pub(super) type Active = SortedMap<(String, String), Role>;
+pub(super) type Active = BTreeMap<(String, String), Role>;
 
 /// Whether an action makes a resource active on its node, or promotes it.
 pub(super) fn activates(task: &str) -> bool {
@@ -75,7 +75,7 @@ impl Limits {
 #[derive(Debug, Default)]
 pub(super) struct Instances {
     /// By id, without an instance number. A resource that was deleted keeps its last limits.
-    limits: SortedMap<String, Limits>,
+    limits: BTreeMap<String, Limits>,
 }
 
 impl Instances {
@@ -123,7 +123,7 @@ impl Instances {
 }
 
 /// The ids of the configured primitives and of the parts of bundles, without fence devices and instance numbers.
-pub(super) fn configured(cib: &Document, clock: i64) -> SortedSet<String> {
+pub(super) fn configured(cib: &Document, clock: i64) -> BTreeSet<String> {
     read_configuration(cib, clock).iter().flat_map(services).map(|(id, _)| id.to_owned()).collect()
 }
 

@@ -3,18 +3,18 @@
 use super::BuildError;
 use super::scenario::{Between, Condition, Event, Step};
 use cib_core::xml::Document;
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// Names of nodes, resources and replicated states.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Known {
-    nodes: SortedSet<String>,
-    resources: SortedSet<String>,
+    nodes: BTreeSet<String>,
+    resources: BTreeSet<String>,
     /// Bundles. The names of their parts begin with the bundle's.
-    bundles: SortedSet<String>,
+    bundles: BTreeSet<String>,
     /// Agents of resources, as `ocf:PROVIDER:TYPE`.
-    agents: SortedSet<String>,
-    states: SortedSet<String>,
+    agents: BTreeSet<String>,
+    states: BTreeSet<String>,
 }
 
 impl Known {
@@ -23,7 +23,7 @@ impl Known {
         nodes: impl IntoIterator<Item = &'a String>,
         cib: &Document,
         later: &[&Event],
-        states: SortedSet<String>,
+        states: BTreeSet<String>,
     ) -> Self {
         let mut known = Known { nodes: nodes.into_iter().cloned().collect(), states, ..Known::default() };
         known.learn(cib);
@@ -80,13 +80,13 @@ impl Known {
 
     /// # Errors
     /// No resource uses this agent, but one uses an agent with a similar name, which would run as a model instead.
-    pub(super) fn agent(&self, provider: &str, of: &str, served: &SortedSet<String>) -> Result<(), BuildError> {
+    pub(super) fn agent(&self, provider: &str, of: &str, served: &BTreeSet<String>) -> Result<(), BuildError> {
         let name = format!("ocf:{provider}:{of}");
         let alike = |other: &&String| {
             let mut parts = other.split(':').skip(1);
             parts.next() == Some(provider) || parts.next() == Some(of)
         };
-        let forgotten: SortedSet<String> = self.agents.difference(served).filter(alike).cloned().collect();
+        let forgotten: BTreeSet<String> = self.agents.difference(served).filter(alike).cloned().collect();
         if self.agents.contains(&name) || forgotten.is_empty() {
             return Ok(());
         }
@@ -171,7 +171,7 @@ impl Known {
     }
 }
 
-fn check(what: &'static str, name: &str, known: &SortedSet<String>) -> Result<(), BuildError> {
+fn check(what: &'static str, name: &str, known: &BTreeSet<String>) -> Result<(), BuildError> {
     if known.contains(name) {
         return Ok(());
     }

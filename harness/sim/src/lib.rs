@@ -211,9 +211,8 @@ use harness_node::{ConnectionId, RemoteEvent};
 use host::Host;
 use rand::rngs::ChaCha8Rng;
 use scenario::{Event, Step};
-use sorted_runs::SortedMap;
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::time::Duration;
 
 /// How long a machine takes from power on to the start of its cluster software.
@@ -319,7 +318,7 @@ pub struct Simulation {
     remotes: Vec<remote::RemoteHost>,
     remote_index: remote::RemoteIndex,
     /// Connections of nodes to remote hosts.
-    links: SortedMap<(NodeIx, String), ConnectionId>,
+    links: BTreeMap<(NodeIx, String), ConnectionId>,
     next_connection: ConnectionId,
     alerts: Vec<Told>,
     /// The operator's copy of the CIB.

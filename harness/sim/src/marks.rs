@@ -6,7 +6,7 @@
 
 use cib_core::xml::Document;
 use harness_node::Node;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// `admin_epoch` and `epoch`: the version of a configuration.
 pub(super) type Epoch = (i64, i64);
@@ -31,15 +31,15 @@ pub(super) struct Mark {
 struct Seen {
     epoch: Epoch,
     group: Vec<u32>,
-    marks: SortedSet<u64>,
+    marks: BTreeSet<u64>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Marks {
-    acknowledged: SortedMap<u64, Mark>,
+    acknowledged: BTreeMap<u64, Mark>,
     seen: Vec<Seen>,
     /// The version and the group that each node had last.
-    last: SortedMap<u32, (Epoch, Vec<u32>)>,
+    last: BTreeMap<u32, (Epoch, Vec<u32>)>,
 }
 
 impl Marks {
@@ -80,7 +80,7 @@ impl Marks {
     }
 }
 
-fn marks_in(cib: &Document) -> SortedSet<u64> {
+fn marks_in(cib: &Document) -> BTreeSet<u64> {
     let set = cib.path(cib.root(), &["configuration", "crm_config"]).and_then(|options| cib.find_id(options, "marks"));
     let pairs = set.into_iter().flat_map(|set| cib.children(set));
     pairs.filter_map(|pair| cib.id(pair)?.strip_prefix("mark-")?.parse().ok()).collect()

@@ -2,7 +2,7 @@
 
 use super::run::{Broken, Outcome, RunOptions};
 use super::scenario::{ArbiterFault, DiskFault, Event, NetworkSetting, Script, Step};
-use sorted_runs::{Arrange, SortedSet};
+use std::collections::BTreeSet;
 
 impl Broken {
     /// What was seen, without the words that have a digit. Failures that differ only in times, counts and numbered
@@ -51,7 +51,7 @@ struct Search {
     runs: usize,
     broken: Broken,
     /// What may be left unrepaired; `None`: anything.
-    damage: Option<SortedSet<String>>,
+    damage: Option<BTreeSet<String>>,
 }
 
 impl Search {
@@ -75,7 +75,7 @@ impl Search {
         let Ok(outcome) = script.run(self.seed, &RunOptions::default()) else { return false };
         self.runs -= 1;
         let is_same = |b: &Broken| b.invariant == self.broken.invariant && b.signature() == self.broken.signature();
-        let is_repaired = |allowed: &SortedSet<String>| damage(&script, &outcome).iter().all(|d| allowed.contains(d));
+        let is_repaired = |allowed: &BTreeSet<String>| damage(&script, &outcome).iter().all(|d| allowed.contains(d));
         let fails = outcome.broken.as_ref().is_some_and(is_same) && self.damage.as_ref().is_none_or(is_repaired);
         if fails {
             self.best = script;
@@ -136,12 +136,12 @@ fn without_word(line: &str, word: &str) -> String {
 }
 
 /// Names for everything that is still broken at the end of a run.
-fn damage(script: &Script, outcome: &Outcome) -> SortedSet<String> {
+fn damage(script: &Script, outcome: &Outcome) -> BTreeSet<String> {
     let events = script.scenario.events.iter().filter_map(|at| Some((at.time, effect_of_event(&at.what)?)));
     let steps = script.steps.iter().filter_map(|at| Some((at.time, effect_of_step(script, &at.what)?)));
     let mut effects: Vec<_> = events.chain(steps).collect();
-    effects.arrange_by_key(|(time, _)| *time);
-    let mut damage = SortedSet::new();
+    effects.sort_by_key(|(time, _)| *time);
+    let mut damage = BTreeSet::new();
     for (_, (what, breaks)) in effects {
         if breaks {
             damage.insert(what);

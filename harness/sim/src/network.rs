@@ -2,7 +2,7 @@
 
 use super::scenario::NetworkSetting;
 use rand::{Rng, RngExt};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Index of a node in a simulation.
@@ -41,7 +41,7 @@ pub struct Network {
     /// How each link carries datagrams.
     weather: Vec<Weather>,
     /// The links on which datagrams of one node do not reach another; never an empty set.
-    cuts: SortedMap<(NodeIx, NodeIx), Links>,
+    cuts: BTreeMap<(NodeIx, NodeIx), Links>,
     /// Datagrams handed over.
     pub sent: u64,
     /// Datagrams that never arrived.
@@ -58,7 +58,7 @@ impl Network {
     /// A network with this number of links, from 1 to 8, on which all nodes reach each other.
     pub fn new(links: usize) -> Self {
         assert!((1..=MAX_LINKS).contains(&links), "{links} links");
-        Network { weather: vec![Weather::default(); links], cuts: SortedMap::new(), sent: 0, lost: 0 }
+        Network { weather: vec![Weather::default(); links], cuts: BTreeMap::new(), sent: 0, lost: 0 }
     }
 
     /// How many links there are.

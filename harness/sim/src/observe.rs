@@ -11,7 +11,7 @@ use harness_node::Event;
 use harness_node::timeline::headline;
 use policy_core::coordinator::controller::Event as ControllerEvent;
 use policy_core::display::report::DISK_FAILURE;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use totem_core::link::LinkStatus;
 use totem_core::wire::NodeId;
@@ -19,15 +19,15 @@ use totem_core::wire::NodeId;
 /// The last observations, to report only changes.
 #[derive(Debug, Default)]
 pub(super) struct Observer {
-    rings: SortedSet<String>,
+    rings: BTreeSet<String>,
     /// When the last of them formed.
     ring_at: Option<Duration>,
-    instances: SortedMap<(String, String), Role>,
+    instances: BTreeMap<(String, String), Role>,
     /// The changes of the agents' world up to then.
     changes: u64,
-    coordinators: SortedSet<NodeIx>,
+    coordinators: BTreeSet<NodeIx>,
     /// The nodes that have made a plan in this step.
-    planners: SortedSet<NodeIx>,
+    planners: BTreeSet<NodeIx>,
 }
 
 /// Whether it is one of the details that each operation has. They are most of all events, and are not put into words unless somebody reads them.
@@ -156,7 +156,7 @@ impl Simulation {
         if std::mem::replace(&mut self.observer.changes, self.world.changes()) == self.world.changes() {
             return;
         }
-        let seen: SortedMap<(String, String), Role> =
+        let seen: BTreeMap<(String, String), Role> =
             self.world.instances().map(|i| ((i.resource.to_owned(), i.node.to_owned()), i.role)).collect();
         if seen == self.observer.instances {
             return self.watch_guests();

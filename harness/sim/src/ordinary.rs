@@ -7,7 +7,6 @@ use harness_node::NodeConfig;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
-use sorted_runs::Arrange;
 use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -131,8 +130,8 @@ impl Ordinary {
         if self.to_one && nodes.len() > 2 {
             day.spared = nodes.iter().filter(|node| *node != one).cloned().collect();
         }
-        day.events.arrange_by_key(|e| e.time);
-        day.steps.arrange_by_key(|s| s.time);
+        day.events.sort_by_key(|e| e.time);
+        day.steps.sort_by_key(|s| s.time);
         day
     }
 }
@@ -254,7 +253,7 @@ impl Plan<'_> {
         }
         let old = |step: &At<Step>| if let Step::List(node, _) = &step.what { Some(node.clone()) } else { None };
         let mut listed: Vec<String> = self.day.steps.iter().filter_map(old).collect();
-        listed.arrange();
+        listed.sort();
         listed.dedup();
         for node in listed {
             self.step(at, Step::List(node.clone(), self.nodes.to_vec()));
@@ -334,7 +333,7 @@ impl Simulation {
 #[cfg(test)]
 mod tests {
 
-    use sorted_runs::SortedSet;
+    use std::collections::BTreeSet;
 
     use super::*;
 
@@ -342,7 +341,7 @@ mod tests {
     fn one_seed_gives_one_day_and_one_member_has_it() {
         let nodes = ["a", "b", "c"].map(str::to_owned);
         let day = |seed| Ordinary::for_one().day(seed, &nodes, &["r".to_owned()]);
-        let mut had = SortedSet::new();
+        let mut had = BTreeSet::new();
         for seed in 0..50 {
             let Day { events, steps, spared } = day(seed);
             assert_eq!((&events, &steps), (&day(seed).events, &day(seed).steps));

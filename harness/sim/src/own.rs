@@ -9,8 +9,8 @@ use agents::model::{Fault, Role};
 use agents::native::{Agent, Registry};
 use agents::standard::{Call, Exit, ExitStatus, RunId};
 use rand::RngExt;
-use sorted_runs::SortedMap;
 use std::any::{Any, type_name};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -123,9 +123,9 @@ struct Run {
 pub(super) struct OwnAgents {
     /// Behind a lock, because simulations are `Sync` and agents need not be.
     registry: Mutex<Registry>,
-    runs: SortedMap<RunId, Run>,
+    runs: BTreeMap<RunId, Run>,
     /// Resources that these agents run, with their last call.
-    active: SortedMap<String, Call>,
+    active: BTreeMap<String, Call>,
 }
 
 impl OwnAgents {

@@ -9,7 +9,7 @@ use cib_core::cib::{Cib, Operation};
 use cib_core::schema;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::NodeConfig;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use totem_core::member::Output;
 
@@ -39,16 +39,16 @@ pub(super) fn equip(config: &mut NodeConfig) {
 /// Invariant 12: a Pacemaker understands all that it hears, and gets an answer to its offers, pings and requests for a copy.
 #[derive(Debug, Default)]
 pub(super) struct Strictness {
-    listeners: SortedMap<NodeIx, Listener>,
+    listeners: BTreeMap<NodeIx, Listener>,
 }
 
 /// What one Pacemaker has seen.
 #[derive(Debug, Default)]
 struct Listener {
     /// The ids of the nodes in each of its groups.
-    groups: SortedMap<Vec<u8>, SortedSet<u32>>,
+    groups: BTreeMap<Vec<u8>, BTreeSet<u32>>,
     /// What it has asked of which node, and since when.
-    open: SortedMap<(Question, u32), Duration>,
+    open: BTreeMap<(Question, u32), Duration>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -7,7 +7,7 @@ use agents::standard::RunId;
 use bytes::Bytes;
 use harness_node::{ConnectionId, RemoteEvent, RemoteExecutor, RemoteHostOutput, RemoteOutput};
 use rustc_hash::FxHashMap;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How long a message between a cluster node and a remote host takes.
@@ -42,7 +42,7 @@ pub(super) struct RemoteHost {
     /// Messages that wait while it hangs.
     frozen: Option<Vec<Happening>>,
     /// Open connections to it, with the node at the other end and that node's start.
-    open: SortedMap<ConnectionId, (NodeIx, u32)>,
+    open: BTreeMap<ConnectionId, (NodeIx, u32)>,
     /// When its next timer is due.
     wakes_at: Option<Duration>,
 }
@@ -51,12 +51,12 @@ pub(super) struct RemoteHost {
 #[derive(Debug, Default)]
 pub(super) struct RemoteIndex {
     by_name: FxHashMap<String, RemoteIx>,
-    by_timer: SortedSet<(Duration, RemoteIx)>,
+    by_timer: BTreeSet<(Duration, RemoteIx)>,
 }
 
 impl RemoteIndex {
     pub(super) fn of<'n>(names: impl Iterator<Item = &'n String>) -> Self {
-        RemoteIndex { by_name: names.cloned().zip(0..).collect(), by_timer: SortedSet::new() }
+        RemoteIndex { by_name: names.cloned().zip(0..).collect(), by_timer: BTreeSet::new() }
     }
 }
 
@@ -69,7 +69,7 @@ impl RemoteHost {
             power: Power::Off,
             boot: 0,
             frozen: None,
-            open: SortedMap::new(),
+            open: BTreeMap::new(),
             wakes_at: None,
         }
     }

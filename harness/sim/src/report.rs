@@ -4,7 +4,7 @@ use super::run::Outcome;
 use super::scenario::Scenario;
 use super::{Kind, Line};
 use serde::Serialize;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 const PAGE: &str = include_str!("report.html");
 
@@ -100,7 +100,7 @@ fn change(line: &Line) -> Option<(Lasting, &str, Option<bool>)> {
 
 /// Bars from the lines that begin and end them.
 fn bars(lines: &[Line], end: f64) -> Vec<Bar> {
-    let mut open: SortedMap<(String, Lasting, String), (f64, bool)> = SortedMap::new();
+    let mut open: BTreeMap<(String, Lasting, String), (f64, bool)> = BTreeMap::new();
     let mut bars = Vec::new();
     let bar = |(node, kind, name): (String, Lasting, String), (from, promoted), to| Bar {
         node,

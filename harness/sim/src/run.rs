@@ -4,8 +4,6 @@ use super::scenario::{At, Condition, Event, Invariant, Recovery, Scenario, Scrip
 use super::{BuildError, Builder, Faults, Line, Mutation, Simulation};
 use std::time::Duration;
 
-use sorted_runs::Arrange;
-
 /// What broke a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broken {
@@ -237,7 +235,7 @@ fn play(script: &Script, simulation: &mut Simulation, end: Duration, settles: bo
     let conditions = scenario.expectations.iter().map(|e| (e.time, e.line, Expected::Condition(&e.what)));
     let formats = script.confirmed.iter().map(|c| (c.time, c.line, Expected::Confirmed(c.what)));
     let mut expectations: Vec<_> = conditions.chain(formats).collect();
-    expectations.arrange_by_key(|(time, ..)| *time);
+    expectations.sort_by_key(|(time, ..)| *time);
     let mut expectations = expectations.into_iter().peekable();
     loop {
         let due = expectations.peek().map_or(end, |(time, ..)| (*time).min(end)).min(rest.unwrap_or(end));

@@ -6,7 +6,7 @@ use super::host::Host;
 use super::instances::activates;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::Event;
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// What each node has seen.
 #[derive(Debug, Default)]
@@ -18,9 +18,9 @@ pub(super) struct Starts {
 #[derive(Clone, Debug, Default)]
 struct Seen {
     /// Nodes that have asked it to shut down.
-    leaving: SortedSet<String>,
+    leaving: BTreeSet<String>,
     /// Nodes in standby in its copy of the CIB, as that was before the present input.
-    standby: SortedSet<String>,
+    standby: BTreeSet<String>,
     changes: u64,
     /// Starts ordered on nodes in standby, which are wrong unless the present input ended the standby.
     asked: Vec<(String, String)>,
@@ -72,10 +72,10 @@ impl Starts {
 }
 
 /// Names of the nodes with the attribute `standby`, in `nodes` or in `status`.
-fn in_standby(cib: &Document) -> SortedSet<String> {
+fn in_standby(cib: &Document) -> BTreeSet<String> {
     let configured = cib.path(cib.root(), &["configuration", "nodes"]);
     let transient = cib.path(cib.root(), &["status"]);
-    let mut found = SortedSet::new();
+    let mut found = BTreeSet::new();
     for node in configured.into_iter().chain(transient).flat_map(|top| cib.children(top)) {
         let sets = match cib.name(node) {
             "node_state" => cib.child(node, "transient_attributes"),

@@ -2,7 +2,7 @@
 
 use super::NodeIx;
 use agents::model::Role;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Nodes to which nothing happens, and what they had.
@@ -10,14 +10,14 @@ use std::time::Duration;
 pub(super) struct Steady {
     /// From when on.
     from: Duration,
-    nodes: SortedMap<String, NodeIx>,
+    nodes: BTreeMap<String, NodeIx>,
     /// What ran on them when it was last looked at.
-    had: SortedMap<(String, String), Role>,
+    had: BTreeMap<(String, String), Role>,
 }
 
 impl Steady {
-    pub(super) fn new(from: Duration, nodes: SortedMap<String, NodeIx>) -> Self {
-        Steady { from, nodes, had: SortedMap::new() }
+    pub(super) fn new(from: Duration, nodes: BTreeMap<String, NodeIx>) -> Self {
+        Steady { from, nodes, had: BTreeMap::new() }
     }
 
     /// A node has entered a ring with these members. Returns what is wrong.
@@ -25,16 +25,16 @@ impl Steady {
         if now < self.from || !self.nodes.values().any(|node| *node == at) {
             return None;
         }
-        let members: SortedSet<&String> = members.iter().collect();
+        let members: BTreeSet<&String> = members.iter().collect();
         let missed = self.nodes.keys().find(|name| !members.contains(name))?;
         let me = self.nodes.iter().find(|(_, node)| **node == at).map_or("?", |(name, _)| name.as_str());
         Some(format!("{me} has lost {missed} from its ring, and both are well"))
     }
 
     /// Resources have started or stopped. Returns what is wrong.
-    pub(super) fn instances(&mut self, now: Duration, seen: &SortedMap<(String, String), Role>) -> Option<String> {
+    pub(super) fn instances(&mut self, now: Duration, seen: &BTreeMap<(String, String), Role>) -> Option<String> {
         let here = seen.iter().filter(|((_, node), _)| self.nodes.contains_key(node));
-        let has: SortedMap<(String, String), Role> = here.map(|(place, role)| (place.clone(), *role)).collect();
+        let has: BTreeMap<(String, String), Role> = here.map(|(place, role)| (place.clone(), *role)).collect();
         let had = std::mem::replace(&mut self.had, has);
         let lost = |(place, role): &(&(String, String), &Role)| {
             self.had.get(*place).is_none_or(|now| **role == Role::Promoted && *now != Role::Promoted)

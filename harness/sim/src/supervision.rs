@@ -8,7 +8,7 @@ use agents::executor::KillScope;
 use agents::standard::{Call, Exit, RunId};
 use harness_node::feeder::Action;
 use harness_node::guardian::{Farewell, Guardian, Message, NodeState, Notice, Output, changes_resource};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use totem_core::wire::NodeId;
 
@@ -45,13 +45,13 @@ pub(super) struct Supervisor {
     /// What the present or last node has told since the machine booted.
     told: NodeState,
     /// Each with the time for which its timer is scheduled. One that was replaced stays until its agents have ended.
-    guardians: SortedMap<Pid, (Guardian, Option<Duration>)>,
+    guardians: BTreeMap<Pid, (Guardian, Option<Duration>)>,
     /// The guardian of the node that runs.
     connected: Option<Pid>,
     /// Agents of the node that change a resource.
-    agents: SortedMap<RunId, (Pid, Call)>,
+    agents: BTreeMap<RunId, (Pid, Call)>,
     /// Agents of guardians, with the guardian and its number for the run.
-    runs: SortedMap<Pid, (Pid, RunId)>,
+    runs: BTreeMap<Pid, (Pid, RunId)>,
     last_pid: Pid,
 }
 

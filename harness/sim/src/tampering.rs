@@ -11,7 +11,7 @@ use cib_core::xml::Document;
 use harness_node::wire::{Envelope, Message};
 use harness_node::{Mutation, Services, Work};
 use policy_core::coordinator::controller::{self, Receiver, View};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use totem_core::member;
 
@@ -23,7 +23,7 @@ const EVERY: u64 = 40;
 pub(super) struct Tampering {
     rule: Mutation,
     id: u32,
-    names: SortedMap<u32, String>,
+    names: BTreeMap<u32, String>,
     /// Number of messages that could have been changed.
     seen: u64,
     /// Sequence and members of the present ring.
@@ -31,18 +31,18 @@ pub(super) struct Tampering {
     /// A message that is held back until another one has passed it.
     late: Option<member::Output>,
     /// Runs of agents whose results are changed or lost.
-    runs: SortedSet<RunId>,
+    runs: BTreeSet<RunId>,
 }
 
 impl Tampering {
     pub(super) fn new(rule: Mutation, id: u32, nodes: &[String]) -> Self {
         let names = (1..).zip(nodes.iter().cloned()).collect();
-        Tampering { rule, id, names, seen: 0, ring: (0, Vec::new()), late: None, runs: SortedSet::new() }
+        Tampering { rule, id, names, seen: 0, ring: (0, Vec::new()), late: None, runs: BTreeSet::new() }
     }
 
     /// The node starts. Messages held back before are gone.
     pub(super) fn starts(&mut self) {
-        (self.late, self.runs) = (None, SortedSet::new());
+        (self.late, self.runs) = (None, BTreeSet::new());
     }
 
     /// Whether it is time to change something: once in `every` calls.

@@ -4,7 +4,7 @@ use super::NodeIx;
 use super::evs::{Event, Evs, Token, Violation};
 use harness_node::Order;
 use rustc_hash::FxHashMap;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use totem_core::wire::NodeId;
 
 /// The checker, and how it numbers the starts of each node.
@@ -13,7 +13,7 @@ pub(super) struct TotalOrder {
     evs: Evs,
     lives: FxHashMap<(u32, u32), u32>,
     /// The ids of new machines. The others count from 1.
-    ids: SortedMap<NodeIx, u32>,
+    ids: BTreeMap<NodeIx, u32>,
     /// Where each ring begins to count. The checker gets the distance from there, which does not wrap around.
     pub(super) first_sequence: u32,
 }

@@ -9,8 +9,6 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use std::{fmt, iter, thread};
 
-use sorted_runs::Arrange;
-
 /// The environment variable that selects a single seed.
 const SEED: &str = "METRONOME_SEED";
 /// How long a cluster has to come to rest after the last event.
@@ -168,7 +166,7 @@ impl Builder {
     fn drawn(&self, seed: u64) -> Result<Vec<At<Event>>, BuildError> {
         let mut drawn = self.losses(seed).concat();
         drawn.extend(self.drawn_for(seed, &Self::cib(&self.configuration)?));
-        drawn.arrange_by_key(|event| event.time);
+        drawn.sort_by_key(|event| event.time);
         Ok(drawn)
     }
 

@@ -7,7 +7,6 @@ use super::{ClusterError, INFINITY, settings};
 use crate::scheduler::config::valid_id;
 use cib_core::Document;
 use cib_core::crmsh::{self, Configuration, ConfigureError, Level};
-use sorted_runs::Arrange;
 
 /// Adds the declarations to a CIB. Between two edits, each comes after those that it refers to.
 pub(super) fn write(cib: &mut Document, declarations: &[Declaration]) -> Result<(), ClusterError> {
@@ -39,7 +38,7 @@ fn create(cib: &mut Document, mut objects: Vec<&Object>) -> Result<(), ClusterEr
     if objects.is_empty() {
         return Ok(());
     }
-    objects.arrange_by_key(|object| object.rank());
+    objects.sort_by_key(|object| object.rank());
     let mut shell = Shell::new(cib);
     for rank in objects.chunk_by(|a, b| a.rank() == b.rank()) {
         shell.names = Names::of(shell.copy.document());

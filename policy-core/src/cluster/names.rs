@@ -2,13 +2,13 @@
 
 use super::ClusterError;
 use cib_core::{Document, XmlNode};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// The nodes and resources of one document.
 pub(super) struct Names {
     /// Remote and guest nodes need no element of their own.
     nodes: Vec<(String, Option<XmlNode>)>,
-    resources: SortedMap<String, XmlNode>,
+    resources: BTreeMap<String, XmlNode>,
 }
 
 /// All elements in a section of the configuration.

@@ -9,7 +9,6 @@ use crate::display::simulate::{Condition, Copy, Target};
 use crate::scheduler::model::{Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx};
 use cib_core::Document;
 use rustc_hash::{FxHashMap, FxHashSet};
-use sorted_runs::Arrange;
 
 /// Configures the nodes that have a state, and are not known yet.
 pub(super) fn add_nodes(cib: &mut Document, facts: &[Fact]) -> Result<(), ClusterError> {
@@ -87,7 +86,7 @@ impl Status<'_> {
         let copies = self.copies.get(name).cloned().or_else(|| Some(vec![m.resource(name)?]));
         let mut all: Vec<_> =
             copies.ok_or_else(|| self.names.no_resource(name))?.iter().flat_map(|&r| m.leaves(r)).collect();
-        all.arrange_by_key(|&r| (!m[r].active.contains(&node), !m[r].active.is_empty()));
+        all.sort_by_cached_key(|&r| (!m[r].active.contains(&node), !m[r].active.is_empty()));
         let mut seen = FxHashSet::default();
         all.retain(|&r| seen.insert(m[r].xml_id));
         all.iter().for_each(|&r| m[r].active.push(node));

@@ -3,7 +3,7 @@
 use crate::scheduler::model::{Model, ResourceFlags, Role};
 use core::fmt;
 use serde::{Deserialize, Serialize};
-use sorted_runs::{Arrange, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Where one copy of a resource runs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -18,9 +18,9 @@ pub struct Place {
 /// The places of all resources, by their configured names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Places {
-    pub(super) services: SortedMap<String, Vec<Place>>,
+    pub(super) services: BTreeMap<String, Vec<Place>>,
     /// Groups, clones and bundles, and the numbered copies of unique clones.
-    others: SortedMap<String, Vec<Place>>,
+    others: BTreeMap<String, Vec<Place>>,
 }
 
 impl Places {
@@ -38,7 +38,7 @@ impl Places {
                 places.others.entry(m.text(name).to_owned()).or_default().extend(own.clone());
             }
         }
-        places.services.values_mut().chain(places.others.values_mut()).for_each(|all| all.arrange());
+        places.services.values_mut().chain(places.others.values_mut()).for_each(|all| all.sort());
         places.others.values_mut().for_each(Vec::dedup);
         places
     }
@@ -48,7 +48,7 @@ impl Places {
     }
 
     pub(super) fn difference(&self, earlier: &Places) -> Difference {
-        let names: SortedSet<&String> = self.services.keys().chain(earlier.services.keys()).collect();
+        let names: BTreeSet<&String> = self.services.keys().chain(earlier.services.keys()).collect();
         let differing = names.into_iter().filter(|name| self.of(name) != earlier.of(name));
         let shift = |name: &String| Shift {
             service: name.clone(),

@@ -6,7 +6,7 @@ use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::model::{Level, Model, ResourceFlags};
 use cib_core::{Document, XmlNode};
 use core::fmt;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Something that a person should look at. The rest of the plan holds.
@@ -79,7 +79,7 @@ pub(super) fn blocked_services(m: &Model) -> impl Iterator<Item = Problem> {
 
 /// Circles among the orders of two resources each. They hold nothing up while their services run, but will at the next start.
 pub(super) fn circles_of_orders(cib: &Document) -> Vec<Circle> {
-    let mut waits: SortedMap<String, Vec<String>> = SortedMap::new();
+    let mut waits: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for order in constraints(cib, "rsc_order").filter(|&n| cib.attr(n, "kind") != Some("Serialize")) {
         let Some((first, then)) = cib.attr(order, "first").zip(cib.attr(order, "then")) else { continue };
         let first_action = cib.attr(order, "first-action").unwrap_or("start");

@@ -13,18 +13,18 @@ use super::model::{
 };
 use crate::Options;
 use cib_core::rules::is_true;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Additional orderings for a graph, and the actions that must be left out of it.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Safeguards {
     /// Additional inputs, by action id.
-    inputs: SortedMap<u32, Vec<u32>>,
+    inputs: BTreeMap<u32, Vec<u32>>,
     /// Why each blocked action is blocked, by its id.
-    blocked: SortedMap<u32, String>,
+    blocked: BTreeMap<u32, String>,
     /// Actions that count as done without being executed.
-    skipped: SortedSet<u32>,
+    skipped: BTreeSet<u32>,
 }
 
 pub(super) fn action_of(step: &Step) -> ActionIx {
@@ -42,7 +42,7 @@ fn disconnected_guests(m: &Model) -> impl Iterator<Item = NodeIx> {
 }
 
 /// The resources whose probe has failed, if the lack of quorum allows only the recovery of active resources.
-fn with_failed_probes(m: &Model) -> SortedSet<ResourceIx> {
+fn with_failed_probes(m: &Model) -> BTreeSet<ResourceIx> {
     let only_recovers = !m.quorate && matches!(m.options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote);
     let is_probe = |entry: EntryIx| m[entry].task == Some(Task::Monitor) && m[entry].interval_ms == 0;
     m.failed.iter().filter(|failed| only_recovers && is_probe(failed.entry)).map(|failed| failed.resource).collect()
@@ -88,13 +88,13 @@ impl Safeguards {
                 step.action.element.kind = ElementKind::Pseudo;
             }
             if let Some(more) = self.inputs.get(&step.action.element.id) {
-                step.inputs = step.inputs.iter().chain(more).copied().collect::<SortedSet<_>>().into_iter().collect();
+                step.inputs = step.inputs.iter().chain(more).copied().collect::<BTreeSet<_>>().into_iter().collect();
             }
         }
         if self.blocked.is_empty() {
             return;
         }
-        let mut removed: SortedSet<u32> = self.blocked.keys().copied().collect();
+        let mut removed: BTreeSet<u32> = self.blocked.keys().copied().collect();
         for step in Sequence::of(&*graph).order.into_iter().map(|at| &graph.steps[at]) {
             if step.inputs.iter().any(|input| removed.contains(input)) {
                 removed.insert(step.action.element.id);
@@ -130,7 +130,7 @@ impl Safeguards {
     }
 
     /// Blocks the recovery of a resource that may never have run in this partition, and may run in the one with quorum.
-    fn require_quorum(&mut self, m: &Model, a: ActionIx, uncertain: &SortedSet<ResourceIx>) {
+    fn require_quorum(&mut self, m: &Model, a: ActionIx, uncertain: &BTreeSet<ResourceIx>) {
         if m[a].needs != Needs::Nothing && m[a].resource.is_some_and(|r| uncertain.contains(&r)) {
             let reason = format!("{} is blocked: a probe has failed, and there is no quorum", m.key(a));
             self.blocked.insert(a.number(), reason);
@@ -223,7 +223,7 @@ pub fn reconnect_guests(prepared: &Document, read: &Model, options: &Options) ->
     while !guests.is_empty() {
         let cib = without_histories(prepared, guests.iter().map(|&guest| read.node_name(guest)).collect())?;
         let graph = Model::read(&cib, options).ok()?.decide_compact();
-        let probes: SortedSet<(&str, &str)> = graph.steps.iter().filter_map(probed).collect();
+        let probes: BTreeSet<(&str, &str)> = graph.steps.iter().filter_map(probed).collect();
         let is_probed = |guest, r| probes.contains(&(read.node_name(guest), read.text(read.history_name(r))));
         let before = guests.len();
         guests.retain(|&guest| read[guest].active.iter().all(|&r| is_probed(guest, r)));
@@ -248,7 +248,7 @@ fn probed(step: &Step) -> Option<(&str, &str)> {
     (action.element.operation == "monitor" && action.interval_ms() == 0).then_some((&place.name, &primitive.id))
 }
 
-fn without_histories(prepared: &Document, nodes: SortedSet<&str>) -> Option<Document> {
+fn without_histories(prepared: &Document, nodes: BTreeSet<&str>) -> Option<Document> {
     let mut cib = prepared.clone();
     let states = cib.children(cib.child(cib.root(), "status")?);
     let states = states.filter(|&state| cib.attr(state, "uname").is_some_and(|name| nodes.contains(name)));

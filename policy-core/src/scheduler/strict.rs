@@ -10,7 +10,7 @@ use super::model::{ActionIx, ActionKey, Document, EntryIx, Kind, Kinds, Model, N
 use super::safeguards::action_of;
 use cib_core::cib::pairs;
 use cib_core::rules::is_true;
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 const ENABLED: &str = "strict-planning";
 const WITHOUT_MIGRATION: &str = "strict-planning-without-migration";
@@ -21,9 +21,9 @@ const NOT_STARTING: &str = "strict-planning-not-starting";
 pub(crate) struct Strict {
     pub(crate) enabled: bool,
     /// Resources that are stopped and started, because their migration would wait for itself.
-    pub(crate) without_migration: SortedSet<String>,
+    pub(crate) without_migration: BTreeSet<String>,
     /// Clones and bundles whose starts are all blocked, and therefore restart nothing else.
-    not_starting: SortedSet<String>,
+    not_starting: BTreeSet<String>,
 }
 
 impl Strict {
@@ -110,7 +110,7 @@ impl Model {
             graph.steps.iter().map(action_of).filter_map(resource)
         };
         let primitives = doing(Task::Start).filter(|&r| self[r].is_primitive());
-        let starting: SortedSet<_> = primitives.map(|r| self.top_with_bundle(r)).collect();
+        let starting: BTreeSet<_> = primitives.map(|r| self.top_with_bundle(r)).collect();
         let clones = doing(Task::Running).filter(|&r| self[r].kind() >= Kind::Clone && self[r].parent.is_none());
         clones.filter(|r| !starting.contains(r)).map(|r| self.id(r)).collect()
     }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::Bound;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::CsError;
 
@@ -197,8 +197,8 @@ pub struct KeyChange {
 /// ```
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Cmap {
-    values: SortedMap<String, Value>,
-    extra_read_only: SortedMap<String, ()>,
+    values: BTreeMap<String, Value>,
+    extra_read_only: BTreeMap<String, ()>,
     changes: Vec<KeyChange>,
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use sorted_runs::{Arrange, SortedSet};
+use std::collections::BTreeSet;
 
 use super::{Cmap, Config, Parsed, Transport, Value};
 
@@ -449,7 +449,7 @@ impl Parsed {
         }
         remarks.extend(self.mistyped(config));
         remarks.extend(self.unsafe_votes(config));
-        remarks.arrange_by_key(Remark::line);
+        remarks.sort_by_key(Remark::line);
         remarks
     }
 
@@ -457,8 +457,8 @@ impl Parsed {
     /// one, because they may belong to other programs.
     pub fn remarks(&self) -> Vec<Remark> {
         let mut lines: Vec<(u32, &str)> = self.lines.iter().map(|(key, line)| (*line, key.as_str())).collect();
-        lines.arrange();
-        let mut told = SortedSet::new();
+        lines.sort();
+        let mut told = BTreeSet::new();
         let mut remarks = Vec::new();
         for (line, key) in lines {
             let path: Vec<&str> = key.split('.').collect();

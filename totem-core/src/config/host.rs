@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use sorted_runs::Arrange;
-
 use super::Cmap;
 
 /// One address of this host.
@@ -137,7 +135,7 @@ pub fn names_to_resolve(map: &Cmap) -> Vec<String> {
         .filter_map(|(_, value)| if let super::Value::Str(text) = value { Some(text.clone()) } else { None })
         .filter(|text| literal(text).is_none())
         .collect();
-    names.arrange();
+    names.sort();
     names.dedup();
     names
 }

@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
-use sorted_runs::{Arrange, SortedMap};
-
 use super::error::{Invalid, Problem};
 use super::host::{self, Host};
 use super::{Cmap, LinkMode, Mode, Totem, Transport, Value, Warning};
@@ -75,7 +73,7 @@ pub(super) fn positions(map: &Cmap) -> Vec<usize> {
         .prefixed("nodelist.node.")
         .filter_map(|(key, _)| key["nodelist.node.".len()..].split('.').next()?.parse().ok())
         .collect();
-    all.arrange();
+    all.sort();
     all.dedup();
     all
 }
@@ -279,7 +277,7 @@ fn read_node(map: &Cmap, host: &Host, totem: &Totem, position: usize, own: bool)
 /// multicast group is a member [QG-11 item 5].
 fn build_implicit_list(map: &mut Cmap, host: &Host, warnings: &mut Vec<Warning>) -> bool {
     let clear = map.get_str("totem.clear_node_high_bit") == Some("yes");
-    let mut rows: SortedMap<usize, Vec<(u8, IpAddr)>> = SortedMap::new();
+    let mut rows: BTreeMap<usize, Vec<(u8, IpAddr)>> = BTreeMap::new();
     for link in 0..=MAX_LINK {
         let prefix = format!("totem.interface.{link}.member.");
         let members: Vec<IpAddr> = map
@@ -390,7 +388,7 @@ impl Membership {
                 return Err(Invalid::new(problem).at(key, other, allowed));
             }
         }
-        let mut seen = SortedMap::new();
+        let mut seen = BTreeMap::new();
         for node in &self.nodes {
             if seen.insert(node.id, node.position).is_some() {
                 let generated = match (node.id_from_address, node.addresses.get(&0)) {

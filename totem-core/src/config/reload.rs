@@ -1,7 +1,5 @@
 //! Limits what a configuration that is read again can change while the ring runs [QG-12.1].
 
-use sorted_runs::Arrange;
-
 use super::{Config, Parsed, Value};
 
 /// Keys that only count at the start. Those of the section `system` are about the process itself.
@@ -64,7 +62,7 @@ impl Parsed {
         let keys = started.map.iter().chain(self.map.iter()).map(|(key, _)| key.to_owned());
         let mut changed: Vec<String> =
             keys.filter(|key| fixed(key) && started.map.get(key) != self.map.get(key)).collect();
-        changed.arrange();
+        changed.sort();
         changed.dedup();
         for key in &changed {
             match started.map.get(key) {
@@ -107,7 +105,7 @@ impl Config {
                 }
             }
         }
-        self.links.arrange_by_key(|link| link.number);
+        self.links.sort_by_key(|link| link.number);
         self.map.take_changes();
         changed
     }

@@ -1,7 +1,7 @@
 //! The service of the configuration map: members exchange the versions of their configurations, and the keys about members are updated
 //! [QG-7.2, QG-7.3].
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::config::Value;
@@ -10,7 +10,6 @@ use crate::ring::{ConfigurationChange, ConfigurationKind};
 use crate::sync::{Outgoing, Progress, Service, ServiceId, ServiceMessage, SyncPhase};
 use crate::wire::{ByteOrder, NodeId, Reader, WireError};
 use bytes::Bytes;
-use sorted_runs::SortedMap;
 
 const VERSION_KEY: &str = "totem.config_version";
 /// Bytes of a message with one item that has no value.
@@ -96,8 +95,8 @@ pub struct ConfigVersions {
     me: NodeId,
     own: Option<u64>,
     /// Addresses as `runtime.members.<id>.ip` shows them.
-    addresses: SortedMap<NodeId, String>,
-    joins: SortedMap<NodeId, u32>,
+    addresses: BTreeMap<NodeId, String>,
+    joins: BTreeMap<NodeId, u32>,
     highest: u64,
     /// Whether versions were compared. That happens once, in the first round with a member that was in a ring before.
     checked: bool,
@@ -113,8 +112,8 @@ impl ConfigVersions {
         ConfigVersions {
             me,
             own,
-            addresses: SortedMap::new(),
-            joins: SortedMap::new(),
+            addresses: BTreeMap::new(),
+            joins: BTreeMap::new(),
             highest: 0,
             checked: false,
             has_company: false,

@@ -1,10 +1,9 @@
 //! A local client of the service: its state, the messages that it still has to send, and the large messages that it is receiving
 //! [QG-5.2, QG-5.3].
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use bytes::{Bytes, BytesMut};
-use sorted_runs::SortedMap;
 
 use super::{GroupName, Part};
 use crate::config::CsError;
@@ -50,7 +49,7 @@ pub(super) struct Connection {
     pub(super) group: Option<GroupName>,
     pub(super) wants_ring: bool,
     pub(super) sending: VecDeque<Sending>,
-    assemblies: SortedMap<(NodeId, u32), BytesMut>,
+    assemblies: BTreeMap<(NodeId, u32), BytesMut>,
 }
 
 impl Connection {
@@ -62,7 +61,7 @@ impl Connection {
             group: None,
             wants_ring: false,
             sending: VecDeque::new(),
-            assemblies: SortedMap::new(),
+            assemblies: BTreeMap::new(),
         }
     }
 

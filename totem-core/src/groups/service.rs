@@ -1,10 +1,9 @@
 //! The process group service: joins, leaves, messages, and changes of the membership [QG-5].
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use sorted_runs::SortedMap;
 
 use super::connection::{Connection, MAX_PART, Sending, State};
 use super::processes::Processes;
@@ -423,7 +422,7 @@ impl Groups {
 
 /// Makes one change for each group, ordered by the groups' names up to the first zero.
 fn by_group(processes: Vec<Process>, reason: Reason) -> Vec<(GroupName, Vec<Address>)> {
-    let mut groups: SortedMap<Vec<u8>, (GroupName, Vec<Address>)> = SortedMap::new();
+    let mut groups: BTreeMap<Vec<u8>, (GroupName, Vec<Address>)> = BTreeMap::new();
     for Process { node, pid, group } in processes {
         let entry = groups.entry(group.c_string().to_vec()).or_insert_with(|| (group, Vec::new()));
         entry.1.push(Address { node, pid, reason });

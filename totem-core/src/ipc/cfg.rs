@@ -12,8 +12,6 @@ use crate::wire::NodeId;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use sorted_runs::Arrange;
-
 /// Frame and header bytes that a message of the ring does not have, on IPv4 [QG-6.2].
 const OVERHEAD: u32 = 90;
 /// The default of `cfg.shutdown_timeout`, in milliseconds.
@@ -168,7 +166,7 @@ impl Cfg {
 fn links(member: &Member, config: &Config) -> Vec<(String, String)> {
     let mut nodes: Vec<_> =
         config.nodes.iter().filter_map(|node| NodeStatus::of(NodeId(node.id), member, config)).collect();
-    nodes.arrange_by_key(|status| status.node);
+    nodes.sort_by_key(|status| status.node);
     let sign = |number: u8, status: &NodeStatus| match status.links.iter().find(|link| link.number == number) {
         _ if status.node == member.node() => 'n',
         Some(link) if link.connected => '3',

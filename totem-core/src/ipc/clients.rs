@@ -4,9 +4,7 @@ use super::reply::{self, Answer, Event};
 use super::{Guests, Message, Request, Service};
 use crate::config::{Cmap, CsError, Value};
 use crate::quorum::{Level, LogLine};
-use std::collections::VecDeque;
-
-use sorted_runs::SortedMap;
+use std::collections::{BTreeMap, VecDeque};
 
 /// A [receipt](Output::Receipt) is given when requests of this [weight](Request::weight) have been served.
 pub const RECEIPT: usize = 64 * 1024;
@@ -82,7 +80,7 @@ struct Counters {
 
 #[derive(Debug, Default)]
 pub(super) struct Clients {
-    all: SortedMap<ClientId, Client>,
+    all: BTreeMap<ClientId, Client>,
     closed: u64,
     pub(super) outputs: VecDeque<Output>,
 }

@@ -9,7 +9,7 @@ use crate::config::{Cmap, Config, CsError, KeyChange, Value};
 use crate::member::Member;
 use std::time::Duration;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// The most iterators, and the most trackers, of one connection.
 const HANDLES: usize = 1024;
@@ -67,15 +67,15 @@ struct Iteration {
 struct Session {
     /// Whether it has chosen the counters.
     statistics: bool,
-    iterations: SortedMap<u64, Iteration>,
-    trackers: SortedMap<u64, Tracker>,
+    iterations: BTreeMap<u64, Iteration>,
+    trackers: BTreeMap<u64, Tracker>,
     handles: u64,
 }
 
 /// The service.
 #[derive(Debug, Default)]
 pub(super) struct Maps {
-    sessions: SortedMap<ClientId, Session>,
+    sessions: BTreeMap<ClientId, Session>,
     /// The counters at the last look, and when that was.
     counters: Cmap,
     looked: Option<Duration>,
@@ -214,7 +214,7 @@ fn write(call: &mut Call<'_>, key: &str, value: Option<Value>) -> Result<Answer,
 }
 
 /// Keeps `item` under the next handle.
-fn add<T>(items: &mut SortedMap<u64, T>, handles: &mut u64, item: T) -> Result<Answer, CsError> {
+fn add<T>(items: &mut BTreeMap<u64, T>, handles: &mut u64, item: T) -> Result<Answer, CsError> {
     if items.len() >= HANDLES {
         return Err(CsError::NoResources);
     }

@@ -11,7 +11,7 @@ use crate::member::{Busy, GroupChange, Member, Output};
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
 use bytes::{Bytes, BytesMut};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::vec;
 
 const SUBSYSTEM: &str = "CPG";
@@ -36,18 +36,18 @@ struct Session {
     in_parts: bool,
     /// A message that comes in parts, and the size that it is to have.
     parts: Option<(BytesMut, usize)>,
-    iterations: SortedMap<u64, vec::IntoIter<Process>>,
+    iterations: BTreeMap<u64, vec::IntoIter<Process>>,
     handles: u64,
 }
 
 /// The service.
 #[derive(Debug, Default)]
 pub(super) struct Cpg {
-    sessions: SortedMap<ClientId, Session>,
+    sessions: BTreeMap<ClientId, Session>,
     /// New clients with their process ids, of which the member does not know yet.
     expected: Vec<(ClientId, u32)>,
     /// The client of each connection to the member's groups.
-    clients: SortedMap<ConnectionId, ClientId>,
+    clients: BTreeMap<ConnectionId, ClientId>,
     /// Connections that have ended in this turn. The member may still have outputs for them.
     ended: Vec<ConnectionId>,
     without_pacemaker: bool,

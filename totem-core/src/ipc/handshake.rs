@@ -1,6 +1,6 @@
 //! The beginning of a connection: who may have one, and the two messages that open it [CI-3].
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use crate::config::{Cmap, Value};
 
@@ -63,15 +63,15 @@ pub enum Refusal {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Guests {
     ready: bool,
-    users: SortedSet<u32>,
-    groups: SortedSet<u32>,
+    users: BTreeSet<u32>,
+    groups: BTreeSet<u32>,
 }
 
 impl Guests {
     /// Those whom the keys `uidgid.*` name.
     pub(super) fn of(keys: &Cmap, ready: bool) -> Guests {
         let named = |kind: &str| {
-            let mut ids = SortedSet::new();
+            let mut ids = BTreeSet::new();
             for prefix in [format!("uidgid.{kind}."), format!("uidgid.config.{kind}.")] {
                 let allowed = keys.prefixed(&prefix).filter(|(_, value)| **value == Value::U8(1));
                 ids.extend(allowed.filter_map(|(key, _)| key[prefix.len()..].parse::<u32>().ok()));

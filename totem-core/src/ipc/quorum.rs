@@ -1,6 +1,6 @@
 //! `libquorum`: whether the partition may act, and who is in it [CI-10, QG-3.3].
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::ClientId;
 use super::clients::Clients;
@@ -22,7 +22,7 @@ struct Session {
 /// The service.
 #[derive(Debug, Default)]
 pub(super) struct Quorum {
-    sessions: SortedMap<ClientId, Session>,
+    sessions: BTreeMap<ClientId, Session>,
     /// The ring and its members in the last node list, and in the last decision.
     listed: (RingId, Vec<NodeId>),
     decided: (RingId, Vec<NodeId>),

@@ -1,6 +1,6 @@
 //! `libvotequorum`: votes, and the requests of a quorum device [CI-11, QG-2.15, QG-4.2].
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::ClientId;
 use super::clients::Clients;
@@ -15,7 +15,7 @@ use crate::wire::NodeId;
 #[derive(Debug, Default)]
 pub(super) struct Votequorum {
     /// Clients that track, each with the context that it wants back.
-    trackers: SortedMap<ClientId, u64>,
+    trackers: BTreeMap<ClientId, u64>,
     /// The client that waits until its device is registered.
     registering: Option<ClientId>,
 }

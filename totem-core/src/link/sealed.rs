@@ -23,7 +23,7 @@ use chacha20poly1305::aead::{Aead, Payload};
 use chacha20poly1305::{ChaCha20Poly1305, KeyInit, Nonce};
 use hkdf::Hkdf;
 use sha2::Sha256;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::Siv;
 use super::crypto::{KEY_LENGTH, KeyTooShort, Refused};
@@ -115,7 +115,7 @@ impl Envelope {
 
 /// The key of each sender's last authentic packet, so that it need not be derived again.
 #[derive(Clone, Default)]
-pub(super) struct Keys(SortedMap<NodeId, (u32, u8, u64, [u8; 32])>);
+pub(super) struct Keys(BTreeMap<NodeId, (u32, u8, u64, [u8; 32])>);
 
 impl std::fmt::Debug for Keys {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

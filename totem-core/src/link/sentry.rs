@@ -6,12 +6,11 @@
 //! A machine that was set back to a snapshot uses numbers again that the others have received already. They ask it with a challenge, too, which
 //! tells it how far its numbers were: then it takes a [new start](Sentry::renew). Two starts that go on beside each other are a machine and its copy.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
 use rand::Rng;
-use sorted_runs::SortedMap;
 
 use super::sealed::{CHALLENGE, Envelope, Kind, NEWEST, OLDEST};
 use crate::wire::NodeId;
@@ -94,9 +93,9 @@ struct Peer {
     /// When its last new packet came; `None` if none has come since it became unreachable.
     last: Option<Duration>,
     over: VecDeque<u64>,
-    heard: SortedMap<u8, Heard>,
+    heard: BTreeMap<u8, Heard>,
     /// The same of the start before.
-    before: SortedMap<u8, Heard>,
+    before: BTreeMap<u8, Heard>,
     challenge: Option<Challenge>,
     /// When it was last asked whether it was set back.
     doubted: Option<Duration>,
@@ -120,13 +119,13 @@ pub(super) enum Verdict {
 /// The start and numbers of this node and of all hosts.
 pub(super) struct Sentry {
     boot: u64,
-    sent: SortedMap<u8, u64>,
-    peers: SortedMap<NodeId, Peer>,
+    sent: BTreeMap<u8, u64>,
+    peers: BTreeMap<NodeId, Peer>,
 }
 
 impl Sentry {
     pub(super) fn new(boot: u64) -> Self {
-        Sentry { boot, sent: SortedMap::new(), peers: SortedMap::new() }
+        Sentry { boot, sent: BTreeMap::new(), peers: BTreeMap::new() }
     }
 
     /// Start and number for this node's next packet on a link.
@@ -304,7 +303,7 @@ mod tests {
     use proptest::prelude::*;
     use rand::SeedableRng;
     use rand::rngs::ChaCha12Rng;
-    use sorted_runs::SortedSet;
+    use std::collections::BTreeSet;
 
     fn packet(boot: u64, number: u64) -> Envelope {
         let (version, reads) = (NEWEST, NEWEST);
@@ -385,7 +384,7 @@ mod tests {
         let mut random = ChaCha12Rng::from_seed([1; 32]);
         let mut sentry = Sentry::new(9);
         let ms = Duration::from_millis;
-        let mut values = SortedSet::new();
+        let mut values = BTreeSet::new();
         let mut put = 0;
         for n in 0..1000 {
             if let Verdict::Unproven(Some(value)) = sentry.admit(ms(n), &packet(n, 1), &mut random) {
@@ -415,7 +414,7 @@ mod tests {
         #[test]
         fn the_window_takes_every_number_once(steps in proptest::collection::vec((any::<bool>(), 0u64..5000), 1..400)) {
             let mut heard = Heard::new();
-            let mut taken = SortedSet::new();
+            let mut taken = BTreeSet::new();
             let mut top = 0u64;
             for (ahead, distance) in steps {
                 let n = if ahead { top + distance } else { top.saturating_sub(distance) };

@@ -4,10 +4,8 @@
 //! pings than the own one, the own one has stood. A ping that was on its way for long looks older than it is, never newer, so the newest looking one of the
 //! last few is compared.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-
-use sorted_runs::SortedMap;
 
 use crate::wire::NodeId;
 
@@ -24,7 +22,7 @@ const LEAST: Duration = Duration::from_millis(100);
 #[derive(Debug, Default)]
 pub(super) struct Clocks {
     /// For the last pings of each host, the own time and the difference, in nanoseconds.
-    ahead: SortedMap<NodeId, VecDeque<(i128, i128)>>,
+    ahead: BTreeMap<NodeId, VecDeque<(i128, i128)>>,
 }
 
 fn nanos(time: Duration) -> i128 {

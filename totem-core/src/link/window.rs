@@ -1,7 +1,7 @@
 //! Recognises duplicates and reassembles messages, for each sender [LK-6, LK-7].
 
 use bytes::{Bytes, BytesMut};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::packet::Data;
 
@@ -49,7 +49,7 @@ impl Bits {
 
 /// Fragments of one message.
 struct Buffer {
-    fragments: SortedMap<u8, Bytes>,
+    fragments: BTreeMap<u8, Bytes>,
     total: u8,
     compress: u8,
     bytes: usize,
@@ -68,7 +68,7 @@ pub(super) struct Window {
     carried: u8,
     last_forced: Option<u16>,
     data_since_forced: bool,
-    buffers: SortedMap<u16, Buffer>,
+    buffers: BTreeMap<u16, Buffer>,
     arrivals: u64,
 }
 
@@ -95,7 +95,7 @@ impl Window {
             carried: 0,
             last_forced: None,
             data_since_forced: false,
-            buffers: SortedMap::new(),
+            buffers: BTreeMap::new(),
             arrivals: 0,
         }
     }
@@ -170,7 +170,7 @@ impl Window {
                 oldest.and_then(|number| self.buffers.remove(&number));
             }
             let fresh = Buffer {
-                fragments: SortedMap::new(),
+                fragments: BTreeMap::new(),
                 total: data.fragments,
                 compress: data.compress,
                 bytes: 0,

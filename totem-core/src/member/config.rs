@@ -6,7 +6,7 @@ use crate::ring::{self, ConfigError};
 use crate::wire::NodeId;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// The number of a link, counting from 0.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -93,7 +93,7 @@ impl Config {
 
     /// Checks that `own` can form a ring with this list. With `plain` datagrams the addresses count, too; links have ports of their own.
     pub(super) fn check_nodes(&self, own: NodeId, plain: bool) -> Result<(), ConfigError> {
-        let (mut ids, mut addresses) = (SortedSet::new(), SortedSet::new());
+        let (mut ids, mut addresses) = (BTreeSet::new(), BTreeSet::new());
         for peer in &self.peers {
             if !ids.insert(peer.node) {
                 return Err(ConfigError::ListedTwice(peer.node));

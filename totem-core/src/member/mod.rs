@@ -34,8 +34,7 @@ use crate::ring::{self, Guarantee, Ring};
 use crate::sync::{Service, ServiceId, Synchroniser};
 use crate::wire::{Header, Kind, NodeId, RingId};
 use bytes::Bytes;
-use sorted_runs::{Outlined, SortedMap};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 use stock::Stock;
@@ -88,22 +87,22 @@ const HEARD: usize = 1024;
 pub struct Member {
     config: Config,
     now: Duration,
-    ring: Outlined<Ring>,
-    sync: Outlined<Synchroniser>,
+    ring: Ring,
+    sync: Synchroniser,
     synchronising: bool,
     versions: ConfigVersions,
     control: Control,
-    groups: Outlined<Groups>,
+    groups: Groups,
     view: QuorumView,
-    votes: Outlined<Option<VoteQuorum>>,
+    votes: Option<VoteQuorum>,
     /// The groups that [`Member::join`] has joined, by name.
-    joined: SortedMap<GroupName, ConnectionId>,
+    joined: BTreeMap<GroupName, ConnectionId>,
     process_id: u32,
     /// Messages that wait for room in the ring's queue.
     outgoing: VecDeque<Parcel>,
     /// Messages that wait for the end of synchronisation.
     held: VecDeque<Parcel>,
-    outputs: Outlined<VecDeque<Output>>,
+    outputs: VecDeque<Output>,
     /// Ring sequences that are stored in advance, if the driver does not wait for its disk.
     stock: Option<Stock>,
     /// The services' place in the total order: the ring and position of the last message.
@@ -114,14 +113,14 @@ pub struct Member {
     announce_at: Option<Duration>,
     signs: Signs,
     /// Hosts that are silent, and when they count as gone.
-    silent: SortedMap<NodeId, Duration>,
+    silent: BTreeMap<NodeId, Duration>,
     /// The addresses of nodes that are in no node list, learnt from their messages to the group.
-    heard: SortedMap<NodeId, SocketAddr>,
+    heard: BTreeMap<NodeId, SocketAddr>,
     /// Redundant links; `None`: plain datagrams.
-    links: Outlined<Option<Knet>>,
+    links: Option<Knet>,
     lists: Lists,
     /// The short way of the services, if they have one.
-    lead: Outlined<Option<Box<lead::Lead>>>,
+    lead: Option<Box<lead::Lead>>,
     /// Bytes that the driver's receive buffers hold, if it has said so.
     room: Option<usize>,
 }
@@ -177,29 +176,29 @@ impl Member {
         local.extend(votes.is_some().then_some(ServiceId::VOTEQUORUM));
         let mut member = Self {
             now,
-            ring: Outlined::new(Ring::new(ring_config, ring_identity, now)),
-            sync: Outlined::new(Synchroniser::new(local)),
+            ring: Ring::new(ring_config, ring_identity, now),
+            sync: Synchroniser::new(local),
             synchronising: true,
             versions,
             control: Control::new(me),
-            groups: Outlined::new(Groups::new(me)),
+            groups: Groups::new(me),
             view: QuorumView::new(provider),
-            votes: Outlined::new(votes),
-            joined: SortedMap::new(),
+            votes,
+            joined: BTreeMap::new(),
             process_id: identity.process_id,
             outgoing: VecDeque::new(),
             held: VecDeque::new(),
-            outputs: Outlined::default(),
+            outputs: VecDeque::new(),
             stock: None,
             place: (RingId { rep: me, seq: 0 }, 0),
             unlisted: 0,
             announce_at: None,
             signs: Signs::default(),
-            silent: SortedMap::new(),
-            heard: SortedMap::new(),
-            links: Outlined::new(links),
+            silent: BTreeMap::new(),
+            heard: BTreeMap::new(),
+            links,
             lists: Lists::default(),
-            lead: Outlined::default(),
+            lead: None,
             room: None,
             config,
         };
@@ -218,7 +217,7 @@ impl Member {
     /// Takes a datagram from `link`. No content can make the member panic or allocate more than the frame limit.
     pub fn handle_datagram(&mut self, now: Duration, link: LinkIx, from: SocketAddr, datagram: Bytes) {
         self.now = now;
-        if let Some(links) = &mut *self.links {
+        if let Some(links) = &mut self.links {
             if let Some(strange) = links.examine(now, link.0, from, &datagram) {
                 self.note_strange(from, strange);
             }
@@ -240,7 +239,7 @@ impl Member {
     /// members, and anybody can forge it: the member is only asked at once whether it is there.
     pub fn handle_refused(&mut self, now: Duration, link: LinkIx, to: SocketAddr) {
         self.now = now;
-        if let Some(links) = &mut *self.links {
+        if let Some(links) = &mut self.links {
             links.handle_refused(now, link.0, to);
         }
     }
@@ -250,7 +249,7 @@ impl Member {
     /// [`Signs::closed_ports`].
     pub fn handle_hang_up(&mut self, now: Duration, member: NodeId) {
         self.now = now;
-        if let Some(links) = &mut *self.links {
+        if let Some(links) = &mut self.links {
             links.handle_hang_up(now, member);
         }
     }
@@ -281,7 +280,7 @@ impl Member {
 
     /// Watches hosts closely if that counts.
     fn watch_links(&mut self) {
-        if let Some(links) = &mut *self.links {
+        if let Some(links) = &mut self.links {
             links.watch(self.signs.no_answer && self.ring.is_of_one_kind());
         }
     }
@@ -314,7 +313,7 @@ impl Member {
     /// Time has passed.
     pub fn handle_timeout(&mut self, now: Duration) {
         self.now = now;
-        if let Some(links) = &mut *self.links {
+        if let Some(links) = &mut self.links {
             links.handle_timeout(now);
         }
         self.ring.handle_timeout(now);
@@ -327,7 +326,7 @@ impl Member {
         self.review_lists();
         self.control.handle_timeout(now);
         self.groups.handle_timeout(now);
-        if let Some(votes) = &mut *self.votes {
+        if let Some(votes) = &mut self.votes {
             votes.handle_timeout(now);
         }
         self.drain_services();
@@ -476,7 +475,7 @@ impl Member {
         let removed: Vec<_> = self.ring.status().members.iter().copied().filter(unlisted).collect();
         (self.config.peers, self.config.block_unlisted) = (new.peers, new.block_unlisted);
         self.config.ring = self.ring.config().clone();
-        if let Some(links) = &mut *self.links {
+        if let Some(links) = &mut self.links {
             links.reconfigure(now, config);
         }
         removed.into_iter().for_each(|node| self.ring.write_off(now, node));

@@ -43,7 +43,7 @@ impl Member {
             ring::Output::Message(message) => self.on_message(message),
             ring::Output::Configuration(change) => self.on_configuration(change),
             ring::Output::TokenAccepted => {
-                if let Some(links) = &mut *self.links {
+                if let Some(links) = &mut self.links {
                     links.handle_token(self.now);
                 }
                 if self.sync.is_running() {
@@ -91,7 +91,7 @@ impl Member {
     }
 
     pub(super) fn unicast(&mut self, to: NodeId, datagram: Bytes) {
-        if let Some(links) = &mut *self.links {
+        if let Some(links) = &mut self.links {
             links.send(self.now, Some(to), &datagram);
             return;
         }
@@ -102,7 +102,7 @@ impl Member {
     }
 
     fn multicast_datagram(&mut self, datagram: &Bytes) {
-        if let Some(links) = &mut *self.links {
+        if let Some(links) = &mut self.links {
             links.send(self.now, None, datagram);
             return;
         }
@@ -169,7 +169,7 @@ impl Member {
         self.control.handle_configuration(now, &change);
         self.groups.handle_configuration(now, &change);
         self.view.handle_configuration(now, &change);
-        if let Some(votes) = &mut *self.votes {
+        if let Some(votes) = &mut self.votes {
             votes.handle_configuration(now, &change);
         }
         self.sync.handle_configuration(&change);
@@ -275,7 +275,7 @@ impl Member {
     }
 
     fn drain_votes(&mut self) {
-        let Some(votes) = &mut *self.votes else { return };
+        let Some(votes) = &mut self.votes else { return };
         let sends: Vec<_> = std::iter::from_fn(|| votes.poll_send()).collect();
         let told: Vec<_> = std::iter::from_fn(|| votes.poll_output()).collect();
         sends.into_iter().for_each(|send| self.post(send));

@@ -2,7 +2,7 @@
 
 use crate::wire::{NodeId, Packed};
 use bytes::{Bytes, BytesMut};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// Bytes that a buffer has for further fragments at first: a frame of Ethernet.
 const ROOM: usize = 1500;
@@ -31,8 +31,8 @@ pub struct Mismatch {
 pub struct Assembly {
     stage: Stage,
     limit: usize,
-    normal: SortedMap<NodeId, Assembler>,
-    synchronising: SortedMap<NodeId, Assembler>,
+    normal: BTreeMap<NodeId, Assembler>,
+    synchronising: BTreeMap<NodeId, Assembler>,
 }
 
 #[derive(Debug, Default)]
@@ -45,7 +45,7 @@ struct Assembler {
 impl Assembly {
     /// Assemblers that refuse messages of more than `limit` bytes.
     pub fn new(limit: usize) -> Self {
-        Self { stage: Stage::Synchronising, limit, normal: SortedMap::new(), synchronising: SortedMap::new() }
+        Self { stage: Stage::Synchronising, limit, normal: BTreeMap::new(), synchronising: BTreeMap::new() }
     }
 
     /// Chooses the set that packets go to from now on.

@@ -3,7 +3,7 @@
 //! By Corosync's rules each decides from its own node list, its own history and its own connection to the device. One
 //! member can then have quorum with the votes of others that have none, while another partition has quorum, too.
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::log::Level;
 use super::{Flags, VoteQuorum};
@@ -26,7 +26,7 @@ struct Announced {
 /// The announcements of members, and of nodes that have left.
 #[derive(Debug, Default)]
 pub(super) struct Agreement {
-    nodes: SortedMap<NodeId, Announced>,
+    nodes: BTreeMap<NodeId, Announced>,
     /// What this node announces in this ring.
     loses_tie: bool,
     /// Whether an administrator has set the expected votes in this ring, directly or with a reload.

@@ -4,10 +4,8 @@
 //! every live slot outside of it is silent. A slot that does not change for `patience` intervals is dead. If a node has not seen its own slot on the disk
 //! for one interval less than that, it takes its vote back, so that it does not vote any more when the others count it as dead.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-
-use sorted_runs::SortedMap;
 
 use super::device::{Device, DeviceInput, DeviceOutput};
 use super::slot::Slot;
@@ -32,7 +30,7 @@ pub struct SharedDisk {
     /// Intervals since the ring changed. Only after `patience` of them is it known which slots are live.
     age: u32,
     votes: bool,
-    seen: SortedMap<NodeId, Seen>,
+    seen: BTreeMap<NodeId, Seen>,
     next: Option<Duration>,
     /// Slots that are being written, with the time, until they are seen on the disk.
     writes: VecDeque<(u64, Duration)>,
@@ -53,7 +51,7 @@ impl SharedDisk {
             generation: 0,
             age: 0,
             votes: false,
-            seen: SortedMap::new(),
+            seen: BTreeMap::new(),
             next: None,
             writes: VecDeque::new(),
             proven: Duration::ZERO,
@@ -178,8 +176,8 @@ mod tests {
     /// Two nodes with one disk; `alive` nodes write and read every interval. Returns who votes yes in each interval.
     fn run(partitions: &[&[u32]], alive: &[u32], rounds: u32) -> Vec<Vec<u32>> {
         let interval = Duration::from_secs(1);
-        let mut disk: SortedMap<u32, Slot> = SortedMap::new();
-        let mut nodes: SortedMap<u32, SharedDisk> = SortedMap::new();
+        let mut disk: BTreeMap<u32, Slot> = BTreeMap::new();
+        let mut nodes: BTreeMap<u32, SharedDisk> = BTreeMap::new();
         for (n, members) in partitions.iter().enumerate() {
             for node in members.iter().filter(|n| alive.contains(n)) {
                 let mut device = SharedDisk::new(NodeId(*node), interval, 3);
@@ -233,10 +231,10 @@ mod tests {
         let step = Duration::from_millis(100);
         let patience = 5;
         let both = vec![NodeId(1), NodeId(2)];
-        let mut nodes: SortedMap<u32, SharedDisk> =
+        let mut nodes: BTreeMap<u32, SharedDisk> =
             (1..=2).map(|n| (n, SharedDisk::new(NodeId(n), interval, patience))).collect();
-        let mut disk: SortedMap<u32, Slot> = SortedMap::new();
-        let mut votes = SortedMap::from([(1, false), (2, false)]);
+        let mut disk: BTreeMap<u32, Slot> = BTreeMap::new();
+        let mut votes = BTreeMap::from([(1, false), (2, false)]);
         let mut history = Vec::new();
         for tick in 0..400 {
             let now = step * tick;

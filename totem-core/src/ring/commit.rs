@@ -1,7 +1,5 @@
 //! COMMIT: the commit token collects what each member has of its old ring. [TM-8.6]
 
-use sorted_runs::Arrange;
-
 use super::seq::{lt, max};
 use super::{Output, Ring, State, Timer, nodes};
 use crate::wire::{Body, CommitEntry, CommitToken, Datagram, NodeId, OrfToken, RingId};
@@ -10,7 +8,7 @@ impl Ring {
     /// The representative starts a ring of all nodes that agreed.
     pub(super) fn create_commit_token(&mut self) {
         let mut members: Vec<_> = self.candidates().into_iter().map(|n| (n, CommitEntry::default())).collect();
-        members.arrange_by_key(|m| m.0);
+        members.sort_by_key(|m| m.0);
         let ring = RingId::new(self.me, self.ring_seq_max.saturating_add(4));
         self.commit(CommitToken { token_seq: 0, ring, retrans_flg: 0, memb_index: 0, members });
     }

@@ -8,7 +8,7 @@ use super::Ring;
 use crate::wire::{Body, Datagram, Join, NodeId};
 use std::time::Duration;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// How often an attempt is repeated because this node has not heard throughout. A ring must also form where much is lost.
 const REPEATS: u8 = 3;
@@ -26,7 +26,7 @@ pub(super) struct Hearing {
     /// Attempts that were repeated since the last ring.
     repeated: u8,
     /// Nodes that were given up and have been in no ring with this one since, and when each may be invited next.
-    given_up: SortedMap<NodeId, Duration>,
+    given_up: BTreeMap<NodeId, Duration>,
 }
 
 impl Hearing {

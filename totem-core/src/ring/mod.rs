@@ -74,8 +74,7 @@ use hearing::Hearing;
 use outbox::Outbox;
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
-use sorted_runs::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use store::Store;
 use thiserror::Error;
@@ -162,7 +161,7 @@ pub struct Ring {
     consensus: Vec<NodeId>,
     hearing: Hearing,
     /// Nodes that run this engine, as their last join says, with the factor that they accept.
-    kin: SortedMap<NodeId, u8>,
+    kin: BTreeMap<NodeId, u8>,
     failed_to_recv: bool,
     /// When the driver called last, and when it was last found to have paused.
     last_alive: Duration,
@@ -258,7 +257,7 @@ impl Ring {
             leavers: Vec::new(),
             consensus: Vec::new(),
             hearing: Hearing::default(),
-            kin: SortedMap::new(),
+            kin: BTreeMap::new(),
             failed_to_recv: false,
             last_alive: now,
             paused_at: None,

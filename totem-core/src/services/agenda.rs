@@ -3,14 +3,14 @@
 use super::ledger::Due;
 use std::time::Duration;
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Things whose time every member measures, so that whoever is left can tell the others.
 #[derive(Default)]
 pub(super) struct Agenda {
-    times: SortedSet<(Duration, Due)>,
+    times: BTreeSet<(Duration, Due)>,
     /// Their time has come; true once the others were told.
-    late: SortedMap<Due, bool>,
+    late: BTreeMap<Due, bool>,
 }
 
 impl Agenda {

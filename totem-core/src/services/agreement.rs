@@ -1,6 +1,6 @@
 //! What the members of a view conclude from what each of them knows: all conclude the same. [SV-9.3] [SV-10] [SV-12.8]
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Primary;
 use super::ledger::{Arrival, Change, Founding, majority};
@@ -14,11 +14,11 @@ pub(super) struct Agreement {
     pub(super) ring: RingId,
     pub(super) members: Vec<Arrival>,
     /// Who has the best copy of the state.
-    pub(super) ready: SortedSet<NodeId>,
+    pub(super) ready: BTreeSet<NodeId>,
     /// Whose copy is sent to those who do not, and the serial of its message.
     pub(super) source: (NodeId, u64),
     pub(super) standing: Primary,
-    voters: SortedSet<NodeId>,
+    voters: BTreeSet<NodeId>,
     pub(super) unbroken: bool,
     /// Nobody here remembers anything, and not all voters are here: the others may. Locks and events need no memory; nothing is kept until all have been
     /// here, or those who remember are a majority.
@@ -28,7 +28,7 @@ pub(super) struct Agreement {
 
 impl Agreement {
     /// Takes what all members of a view have said; there is one at least.
-    pub(super) fn of(hellos: &SortedMap<NodeId, Hello>, screening: &Screening) -> Option<Self> {
+    pub(super) fn of(hellos: &BTreeMap<NodeId, Hello>, screening: &Screening) -> Option<Self> {
         let best = hellos.values().filter_map(|hello| hello.history).max();
         // never from the list of members alone: the smallest id may have started a moment ago
         let equals = hellos.iter().filter(|(_, hello)| hello.history == best);
@@ -38,8 +38,8 @@ impl Agreement {
         let failures = hellos.values().map(|hello| hello.failures as usize).max()?;
         let (&source, first) =
             equals.clone().nth(failures % equals.clone().count().max(1)).or_else(|| equals.next())?;
-        let members: SortedSet<NodeId> = hellos.keys().copied().collect();
-        let who = |test: &dyn Fn(&Hello) -> bool| -> SortedSet<NodeId> {
+        let members: BTreeSet<NodeId> = hellos.keys().copied().collect();
+        let who = |test: &dyn Fn(&Hello) -> bool| -> BTreeSet<NodeId> {
             hellos.iter().filter(|(_, hello)| test(hello)).map(|(node, _)| *node).collect()
         };
         let voters = &first.voters;

@@ -6,8 +6,7 @@
 use super::{Position, Session, Token};
 use crate::wire::{NodeId, RingId};
 use bytes::{Buf, Bytes};
-use sorted_runs::{SortedMap, SortedSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use thiserror::Error;
 
@@ -222,9 +221,9 @@ macro_rules! list {
         }
     )*};
 }
-list!(Vec: Wire, VecDeque: Wire, SortedSet: Wire Ord);
+list!(Vec: Wire, VecDeque: Wire, BTreeSet: Wire Ord);
 
-impl<K: Wire + Ord, V: Wire> Wire for SortedMap<K, V> {
+impl<K: Wire + Ord, V: Wire> Wire for BTreeMap<K, V> {
     fn put(&self, out: &mut Vec<u8>) {
         put_len(self.len(), out);
         for (key, value) in self {
@@ -292,8 +291,8 @@ mod tests {
 
     #[test]
     fn what_is_written_is_read_and_what_is_cut_off_is_refused() {
-        type Sample = (SortedMap<String, Option<Duration>>, (Vec<Bytes>, VecDeque<u128>));
-        let map = SortedMap::from([("a".to_owned(), None), ("b".to_owned(), Some(Duration::from_millis(3)))]);
+        type Sample = (BTreeMap<String, Option<Duration>>, (Vec<Bytes>, VecDeque<u128>));
+        let map = BTreeMap::from([("a".to_owned(), None), ("b".to_owned(), Some(Duration::from_millis(3)))]);
         let sample: Sample = (map, (vec![Bytes::from("xyz"), Bytes::new()], VecDeque::from([1, 2])));
         let bytes = Bytes::from(sample.encoded());
         assert_eq!(Sample::decoded(bytes.clone()), Ok(sample));

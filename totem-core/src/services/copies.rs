@@ -5,8 +5,8 @@ use super::codec::{Malformed, wire};
 use super::ledger::Verdict;
 use super::{Check, Context, Fingerprint, Position, Refusal, Report, Session, Snapshot, State};
 use bytes::{Bytes, BytesMut};
-use sorted_runs::SortedMap;
 use std::any::Any;
+use std::collections::BTreeMap;
 
 /// A command that waits for its state.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -67,7 +67,7 @@ enum Copy {
 /// All of them.
 #[derive(Default)]
 pub(super) struct Copies {
-    copies: SortedMap<String, Copy>,
+    copies: BTreeMap<String, Copy>,
     /// Whether a command has ever had to wait for its state.
     kept: bool,
 }
@@ -254,7 +254,7 @@ impl Copies {
     }
 
     /// Takes over what others have; what they do not have is as it was in the beginning.
-    pub(super) fn replace(&mut self, mut others: SortedMap<String, Dormant>) -> Result<(), Malformed> {
+    pub(super) fn replace(&mut self, mut others: BTreeMap<String, Dormant>) -> Result<(), Malformed> {
         self.copies.retain(|_, copy| !matches!(copy, Copy::Dormant(_)));
         for (name, copy) in &mut self.copies {
             if let Copy::Apart(apart) = copy {

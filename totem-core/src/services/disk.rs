@@ -10,10 +10,8 @@ use super::{Commit, Output, Position, Services, Write};
 use crate::member::Signal;
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-
-use sorted_runs::SortedMap;
 
 /// Bytes of a new copy that are laid out at once.
 const AT_ONCE: usize = 1024 * 1024;
@@ -49,7 +47,7 @@ pub(super) struct Disk {
     announced: Position,
     announcing: bool,
     /// What others have told in this era.
-    voters: SortedMap<NodeId, Position>,
+    voters: BTreeMap<NodeId, Position>,
     direct: Option<Direct>,
 }
 
@@ -73,7 +71,7 @@ struct Direct {
     /// How far this member's disk was when it last said so.
     reported: Position,
     /// The members with commands behind that, each with its last one.
-    waiting: SortedMap<NodeId, Position>,
+    waiting: BTreeMap<NodeId, Position>,
     reminder: Option<Reminder>,
 }
 

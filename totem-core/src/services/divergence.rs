@@ -6,8 +6,8 @@ use super::replica::link;
 use super::{Context, Position, Services, Snapshot, StateFault};
 use crate::wire::NodeId;
 use bytes::Bytes;
-use sorted_runs::{SortedMap, SortedSet};
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Larger snapshots are not compared: making them would hold up the member.
@@ -76,18 +76,18 @@ fn digest(snapshot: Snapshot) -> Option<u64> {
     Some(link(0, &counts.encoded()) as u64)
 }
 
-type Reports = SortedMap<NodeId, Report>;
+type Reports = BTreeMap<NodeId, Report>;
 
 /// The checks of one view, and what is known from earlier ones.
 #[derive(Default)]
 pub(super) struct Checks {
     count: u64,
     due: Option<Duration>,
-    reports: SortedMap<(Check, String), Reports>,
+    reports: BTreeMap<(Check, String), Reports>,
     /// By state and member: the run of that member whose content has once been equal to this member's.
-    matched: SortedMap<(String, NodeId), u64>,
+    matched: BTreeMap<(String, NodeId), u64>,
     /// By state: who differed from this member at the last check.
-    pub(super) differing: SortedMap<String, Vec<NodeId>>,
+    pub(super) differing: BTreeMap<String, Vec<NodeId>>,
 }
 
 impl Checks {
@@ -97,12 +97,12 @@ impl Checks {
 }
 
 /// The largest group of members with the same value. A tie goes to the older state version, then to the lowest id.
-fn reference(reports: &Reports, value: impl Fn(&Report) -> Option<u64>) -> SortedSet<NodeId> {
-    let mut groups = SortedMap::<u64, SortedSet<NodeId>>::new();
+fn reference(reports: &Reports, value: impl Fn(&Report) -> Option<u64>) -> BTreeSet<NodeId> {
+    let mut groups = BTreeMap::<u64, BTreeSet<NodeId>>::new();
     for (node, value) in reports.iter().filter_map(|(node, report)| Some((*node, value(report)?))) {
         groups.entry(value).or_default().insert(node);
     }
-    let oldest = |group: &SortedSet<NodeId>| group.iter().map(|node| (reports[node].state_version, *node)).min();
+    let oldest = |group: &BTreeSet<NodeId>| group.iter().map(|node| (reports[node].state_version, *node)).min();
     groups.into_values().max_by_key(|group| (group.len(), Reverse(oldest(group)))).unwrap_or_default()
 }
 

@@ -5,7 +5,7 @@ use super::replica::link;
 use super::{ClusterId, Defect, Primary, Refusal, Services};
 use crate::ring::Visit;
 use crate::wire::NodeId;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use thiserror::Error;
 
@@ -49,7 +49,7 @@ pub struct Health {
 
 #[derive(Default)]
 pub(super) struct Faults {
-    pub(super) stopped: SortedMap<String, StateFault>,
+    pub(super) stopped: BTreeMap<String, StateFault>,
     /// The session ends as soon as its lease has.
     resigning: bool,
     /// The copy includes a state that has diverged.
@@ -57,7 +57,7 @@ pub(super) struct Faults {
     /// This member has been more than a lease behind since it last got a snapshot.
     pub(super) slow: bool,
     /// Members of this view for which commands are held back.
-    pub(super) behind: SortedSet<NodeId>,
+    pub(super) behind: BTreeSet<NodeId>,
 }
 
 impl Services {

@@ -9,7 +9,7 @@ use crate::ring::{Guarantee, Visit};
 use crate::wire::{NodeId, RingId};
 use std::time::Duration;
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Rings whose last token is remembered.
 const RINGS: usize = 64;
@@ -28,7 +28,7 @@ pub(super) struct Lease {
     /// Number of the last visit of the token.
     seen: u64,
     /// When the last token of each ring had certainly been taken from the network.
-    tokens: SortedMap<RingId, Duration>,
+    tokens: BTreeMap<RingId, Duration>,
     /// The last token, until a later reading of the clock: a driver may have read it long before it read its sockets. [SV-12.11]
     unstamped: Option<(RingId, Duration)>,
     /// The last moment that was noted below, until a later reading of the clock takes its place.
@@ -36,11 +36,11 @@ pub(super) struct Lease {
     /// When the present ring began.
     ring_at: Duration,
     /// Since when nodes are gone that were seen before.
-    gone: SortedMap<NodeId, Duration>,
+    gone: BTreeMap<NodeId, Duration>,
     /// Nodes that were switched off since.
-    fenced: SortedSet<NodeId>,
+    fenced: BTreeSet<NodeId>,
     /// Ends that were told in this era.
-    proposed: SortedSet<(u64, Option<Session>)>,
+    proposed: BTreeSet<(u64, Option<Session>)>,
 }
 
 impl Lease {
@@ -83,7 +83,7 @@ impl Lease {
         self.proposed.clear();
     }
 
-    pub(super) fn note_absence(&mut self, now: Duration, before: &SortedSet<NodeId>, present: &SortedSet<NodeId>) {
+    pub(super) fn note_absence(&mut self, now: Duration, before: &BTreeSet<NodeId>, present: &BTreeSet<NodeId>) {
         for node in before.difference(present) {
             self.gone.entry(*node).or_insert(now);
             self.noted = Some(now);

@@ -27,8 +27,7 @@ use crate::member::{self, Member, Signal};
 use crate::ring::{Guarantee, Visit};
 use crate::wire::{NodeId, RingId};
 use bytes::{Buf, Bytes};
-use sorted_runs::{Outlined, SortedMap, SortedSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
 
@@ -49,7 +48,7 @@ pub struct Services {
     pub(super) run: u64,
     pub(super) now: Duration,
     connection: Option<ConnectionId>,
-    pub(super) outputs: Outlined<VecDeque<Output>>,
+    pub(super) outputs: VecDeque<Output>,
     pub(super) sends: VecDeque<Parcel>,
     /// The ring did not take it yet.
     pub(super) refused: Option<(Bytes, Guarantee)>,
@@ -63,13 +62,13 @@ pub struct Services {
     pub(super) term: Option<u64>,
     /// That term is over, and the same holds for its last changes.
     pub(super) unsettled: bool,
-    pub(super) participants: SortedSet<NodeId>,
+    pub(super) participants: BTreeSet<NodeId>,
     pub(super) serial: u64,
-    pub(super) hellos: SortedMap<NodeId, Hello>,
+    pub(super) hellos: BTreeMap<NodeId, Hello>,
     /// What came with them; nothing from older releases.
-    pub(super) hello_details: SortedMap<NodeId, Option<Details>>,
+    pub(super) hello_details: BTreeMap<NodeId, Option<Details>>,
     /// What members have said before the `Hello` with this serial.
-    pub(super) details: SortedMap<NodeId, (u64, Details)>,
+    pub(super) details: BTreeMap<NodeId, (u64, Details)>,
     /// That of the last agreement.
     pub(super) screening: Screening,
     pub(super) agreement: Option<Agreement>,
@@ -78,7 +77,7 @@ pub struct Services {
     pub(super) found: bool,
 
     // the state
-    pub(super) replica: Outlined<Replica>,
+    pub(super) replica: Replica,
     /// The copy is one: it was founded, received or read.
     pub(super) remembers: bool,
     /// Why this member does not vouch for it.
@@ -101,9 +100,9 @@ pub struct Services {
     pub(super) disk: Disk,
     pub(super) session: Option<Session>,
     pub(super) requests: Requests,
-    pub(super) lease: Outlined<Lease>,
-    pub(super) agenda: Outlined<Agenda>,
-    pub(super) watches: Outlined<Watches>,
+    pub(super) lease: Lease,
+    pub(super) agenda: Agenda,
+    pub(super) watches: Watches,
     pub(super) mirror: Mirror,
     pub(super) faults: Faults,
     pub(super) checks: Checks,
@@ -134,7 +133,7 @@ impl Services {
             run: identity.run,
             now,
             connection: None,
-            outputs: Outlined::default(),
+            outputs: VecDeque::new(),
             sends: VecDeque::new(),
             refused: None,
             ring: RingId::default(),
@@ -142,16 +141,16 @@ impl Services {
             stretch: false,
             term: None,
             unsettled: false,
-            participants: SortedSet::new(),
+            participants: BTreeSet::new(),
             serial: 0,
-            hellos: SortedMap::new(),
-            hello_details: SortedMap::new(),
-            details: SortedMap::new(),
+            hellos: BTreeMap::new(),
+            hello_details: BTreeMap::new(),
+            details: BTreeMap::new(),
             screening: Screening::default(),
             agreement: None,
             last_members: Vec::new(),
             found: false,
-            replica: Outlined::default(),
+            replica: Replica::default(),
             remembers: false,
             defect: None,
             cluster: None,
@@ -167,9 +166,9 @@ impl Services {
             disk: Disk::default(),
             session: None,
             requests: Requests::default(),
-            lease: Outlined::default(),
-            agenda: Outlined::default(),
-            watches: Outlined::default(),
+            lease: Lease::default(),
+            agenda: Agenda::default(),
+            watches: Watches::default(),
             mirror: Mirror::default(),
             faults: Faults::default(),
             checks: Checks::default(),
@@ -243,7 +242,7 @@ impl Services {
                 self.gather();
             }
             member::Output::Group(change) if Some(change.to) == self.connection => {
-                let participants: SortedSet<_> = change.members.iter().map(|member| member.node).collect();
+                let participants: BTreeSet<_> = change.members.iter().map(|member| member.node).collect();
                 if participants != self.participants || self.synchronised {
                     self.lease.note_absence(self.now, &self.participants, &participants);
                     self.participants = participants;

@@ -13,7 +13,7 @@ use crate::member::Signal;
 use crate::ring::Guarantee;
 use crate::wire::{NodeId, RingId};
 use bytes::Bytes;
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// The format that is written, and the newest that is read.
 const FORMAT: u8 = 1;
@@ -179,14 +179,14 @@ impl Iterator for Messages {
 pub(super) struct Hello {
     /// The view it is about: one that was meant for another is passed over.
     pub(super) ring: RingId,
-    pub(super) members: SortedSet<NodeId>,
+    pub(super) members: BTreeSet<NodeId>,
     /// Names this message among those of its sender.
     pub(super) serial: u64,
     pub(super) run: u64,
     pub(super) timing: Timing,
     pub(super) limits: Limits,
     /// The voters by its copy of the state, or by its configuration if it has none.
-    pub(super) voters: SortedSet<NodeId>,
+    pub(super) voters: BTreeSet<NodeId>,
     /// Its copy; `None` if it remembers nothing.
     pub(super) history: Option<History>,
     /// It has run since it last took part in a primary view.

@@ -6,8 +6,7 @@ use super::ledger::{Change, Effect, Laid, Ledger, Map};
 use super::recent::Recent;
 use super::{Entry, Position, Snapshot};
 use bytes::Bytes;
-use sorted_runs::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use twox_hash::XxHash3_128;
 
 /// Bytes of a state that stand in one record.
@@ -167,7 +166,7 @@ impl Replica {
     /// comes next replaces them.
     pub(super) fn reset(&mut self) {
         (self.history, self.ledger, self.recent) = (History::default(), Ledger::default(), Recent::default());
-        let _ = self.copies.replace(SortedMap::new());
+        let _ = self.copies.replace(BTreeMap::new());
     }
 
     /// The whole copy as it is now, made piece by piece while the copy itself goes on.
@@ -190,7 +189,7 @@ impl Replica {
 pub(super) struct Records {
     head: Option<Record>,
     core: Bytes,
-    entries: sorted_runs::map::IntoIter<Bytes, Entry>,
+    entries: std::collections::btree_map::IntoIter<Bytes, Entry>,
     /// Each with its name until that has been told.
     states: VecDeque<(Option<String>, Option<Snapshot>, std::vec::IntoIter<Kept>)>,
     part: Bytes,
@@ -249,7 +248,7 @@ pub(super) struct Arriving {
     history: Option<History>,
     core: Vec<u8>,
     pub(super) map: Map,
-    states: SortedMap<String, Dormant>,
+    states: BTreeMap<String, Dormant>,
     name: Option<String>,
     parts: Vec<u8>,
 }

@@ -5,7 +5,6 @@ use super::label::Label;
 use super::{Limits, Position, RequestId, Token};
 use crate::wire::NodeId;
 use bytes::Bytes;
-use sorted_runs::Arrange;
 use std::fmt;
 use std::time::Duration;
 use thiserror::Error;
@@ -59,7 +58,7 @@ impl Request {
     /// Several exclusive locks, all of them or none.
     pub fn locks(names: impl IntoIterator<Item = String>) -> Self {
         let mut names: Vec<_> = names.into_iter().collect();
-        names.arrange();
+        names.sort();
         names.dedup();
         Operation::Lock { names, shared: false, wait: true }.into()
     }

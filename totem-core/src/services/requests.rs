@@ -7,8 +7,7 @@ use super::request::{Operation, What};
 use super::{Event, Holder, Outcome, Output, Refusal, Request, RequestId, Services, Standing, Taken, Token};
 use crate::ring::Guarantee;
 use bytes::Bytes;
-use sorted_runs::{SortedMap, SortedSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// Requests that wait here at most.
@@ -46,8 +45,8 @@ pub(super) struct Requests {
     pending: VecDeque<Pending>,
     under_way: usize,
     last_number: u64,
-    interests: SortedMap<RequestId, Interest>,
-    by_number: SortedMap<u64, RequestId>,
+    interests: BTreeMap<RequestId, Interest>,
+    by_number: BTreeMap<u64, RequestId>,
     patience_ends: Option<Duration>,
 }
 
@@ -294,7 +293,7 @@ impl Services {
             }
         }
         // those that stood in a queue already have been answered
-        let asked: SortedSet<_> = again.iter().map(|pending| pending.id).collect();
+        let asked: BTreeSet<_> = again.iter().map(|pending| pending.id).collect();
         for (id, interest) in &mut requests.interests {
             interest.number = None;
             if !asked.contains(id) {

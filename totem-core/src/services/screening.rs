@@ -7,7 +7,7 @@ use super::message::Hello;
 use super::replica::{History, link};
 use super::{ClusterId, Primary};
 use crate::wire::NodeId;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a member says beside its `Hello`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -30,13 +30,13 @@ pub(super) struct Details {
 
 wire!(struct Details { cluster, nonce, unverified, damaged, diverged, slow, existing, state_version });
 
-type Hellos = SortedMap<NodeId, Hello>;
+type Hellos = BTreeMap<NodeId, Hello>;
 
 /// The result. The default is that of a view with members of older releases.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Screening {
     /// Those of the members that take part.
-    pub(super) details: SortedMap<NodeId, Details>,
+    pub(super) details: BTreeMap<NodeId, Details>,
     pub(super) cluster: Option<ClusterId>,
     /// Members of other clusters than this member's.
     pub(super) foreign: Vec<(NodeId, ClusterId)>,
@@ -50,13 +50,13 @@ fn remembers(hello: &Hello) -> bool {
     hello.history.is_some_and(|history| !history.is_provisional())
 }
 
-fn nodes(hellos: &Hellos, test: impl Fn(&Hello) -> bool) -> SortedSet<NodeId> {
+fn nodes(hellos: &Hellos, test: impl Fn(&Hello) -> bool) -> BTreeSet<NodeId> {
     hellos.iter().filter(|(_, hello)| test(hello)).map(|(node, _)| *node).collect()
 }
 
 impl Screening {
     /// Removes the members that do not take part from `hellos`, and leaves only the histories that count.
-    pub(super) fn of(me: NodeId, hellos: &mut Hellos, details: SortedMap<NodeId, Details>) -> Self {
+    pub(super) fn of(me: NodeId, hellos: &mut Hellos, details: BTreeMap<NodeId, Details>) -> Self {
         let mut screening = Self { details, ..Self::default() };
         screening.exclude_foreign(me, hellos);
         if screening.blocked.is_some() {
@@ -176,7 +176,7 @@ impl Screening {
     }
 
     /// Nobody else can know more. What is left of a damaged copy counts only if an administrator has decided so.
-    fn use_unverified(&mut self, hellos: &mut Hellos, voters: &SortedSet<NodeId>, decided: bool) {
+    fn use_unverified(&mut self, hellos: &mut Hellos, voters: &BTreeSet<NodeId>, decided: bool) {
         let identified =
             hellos.keys().filter(|node| self.has_copy(hellos, **node) && self.details[*node].cluster.is_some());
         let needs_identity = majority(voters, identified);

@@ -3,9 +3,7 @@
 use super::ServiceId;
 use crate::ring::{ConfigurationChange, ConfigurationKind};
 use crate::wire::{Barrier, MAX_SERVICES, NodeId, RingId, ServiceBuild, SyncMessage};
-use std::collections::VecDeque;
-
-use sorted_runs::{Arrange, SortedSet};
+use std::collections::{BTreeSet, VecDeque};
 
 /// A step that the member has to carry out, in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -46,12 +44,12 @@ enum Phase {
 #[derive(Debug)]
 pub struct Synchroniser {
     local: Vec<ServiceId>,
-    services: SortedSet<u32>,
+    services: BTreeSet<u32>,
     phase: Phase,
     ring: Option<RingId>,
     members: Vec<NodeId>,
     transitional: Vec<NodeId>,
-    reported: SortedSet<NodeId>,
+    reported: BTreeSet<NodeId>,
     steps: VecDeque<Step>,
 }
 
@@ -59,15 +57,15 @@ impl Synchroniser {
     /// A synchroniser of these local services.
     pub fn new(local: impl IntoIterator<Item = ServiceId>) -> Self {
         let mut local: Vec<_> = local.into_iter().collect();
-        local.arrange();
+        local.sort();
         Self {
             local,
-            services: SortedSet::new(),
+            services: BTreeSet::new(),
             phase: Phase::Idle,
             ring: None,
             members: Vec::new(),
             transitional: Vec::new(),
-            reported: SortedSet::new(),
+            reported: BTreeSet::new(),
             steps: VecDeque::new(),
         }
     }

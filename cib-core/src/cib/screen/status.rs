@@ -1,6 +1,6 @@
 //! Which differences between two status sections a tool may make.
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cib::settings::OF_NODES;
 use crate::xml::{Document, XmlNode};
@@ -57,7 +57,7 @@ pub(super) fn is_permitted(
         return true;
     }
     let sets_attributes = client.is_some_and(|client| ATTRIBUTE_TOOLS.contains(&client));
-    let mut rest: SortedMap<_, _> = states(before).map(|state| (before.id(state), state)).collect();
+    let mut rest: BTreeMap<_, _> = states(before).map(|state| (before.id(state), state)).collect();
     let may_stay = |n: XmlNode| {
         let Some(o) = rest.remove(&after.id(n)).filter(|&o| before.same_node(o, after, n)) else { return false };
         let (old, new) = ((before, o), (after, n));
@@ -79,7 +79,7 @@ fn is_configured(cib: &Document, (doc, state): State<'_>) -> bool {
 
 /// Whether the transient attributes differ only in standby, maintenance, and single ones that the cluster has not set.
 fn may_set_attributes(old: State<'_>, new: State<'_>, is_managed: &dyn Fn(&str, &str) -> bool) -> bool {
-    fn pairs(state @ (doc, _): State<'_>) -> SortedSet<(&str, Option<&str>)> {
+    fn pairs(state @ (doc, _): State<'_>) -> BTreeSet<(&str, Option<&str>)> {
         below(state, "nvpair").filter_map(|n| Some((doc.attr(n, "name")?, doc.attr(n, "value")))).collect()
     }
     let (was, is, node) = (pairs(old), pairs(new), old.0.attr(old.1, "uname").unwrap_or_default());
@@ -91,10 +91,10 @@ fn may_set_attributes(old: State<'_>, new: State<'_>, is_managed: &dyn Fn(&str, 
 
 /// The histories that have lost entries while their node's state is still there, by the ids of node and resource.
 pub(super) fn shortened_histories(before: &Document, after: &Document) -> Vec<(String, String)> {
-    fn lengths(state @ (doc, _): State<'_>) -> SortedMap<&str, usize> {
+    fn lengths(state @ (doc, _): State<'_>) -> BTreeMap<&str, usize> {
         below(state, "lrm_resource").filter_map(|n| Some((doc.id(n)?, doc.children(n).count()))).collect()
     }
-    let kept: SortedMap<_, _> = states(after).filter_map(|n| Some((after.id(n)?, lengths((after, n))))).collect();
+    let kept: BTreeMap<_, _> = states(after).filter_map(|n| Some((after.id(n)?, lengths((after, n))))).collect();
     let mut found = Vec::new();
     for state in states(before) {
         let Some((node, left)) = before.id(state).and_then(|id| Some((id, kept.get(&id)?))) else { continue };

@@ -1,6 +1,6 @@
 //! The fencing topology [SH-4.15].
 
-use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeMap;
 
 use super::cursor::{Fault, Parser};
 
@@ -49,11 +49,11 @@ pub(super) fn topology(p: &mut Parser<'_>) -> Result<(), Fault> {
     }
     if !devices.is_empty() {
         let mut nodes = p.dialect.nodes.clone();
-        nodes.arrange();
+        nodes.sort();
         let all = nodes.iter().flat_map(|node| devices.iter().map(|list| (Target::Node(node.clone()), list.clone())));
         levels.splice(0..0, all);
     }
-    let mut counters: SortedMap<String, usize> = SortedMap::new();
+    let mut counters: BTreeMap<String, usize> = BTreeMap::new();
     for (target, devices) in levels {
         let count = counters.entry(target.counter()).or_default();
         *count += 1;

@@ -1,7 +1,5 @@
 //! Primitives, templates, operations and `monitor` [SH-4.2, SH-4.3, SH-4.16].
 
-use sorted_runs::Arrange;
-
 use super::cursor::{Fault, IdSpec, Parser, id_spec};
 use super::resource_set::split_qualified;
 use super::set::Pair;
@@ -90,7 +88,7 @@ fn agent(p: &mut Parser<'_>) -> Result<(), Fault> {
 
 /// `heartbeat` if it is among them or there are none, else `pacemaker`, else the first by name.
 fn preferred_provider(mut providers: Vec<String>) -> String {
-    providers.arrange();
+    providers.sort();
     let has = |name: &str| providers.iter().any(|provider| provider == name);
     if providers.is_empty() || has("heartbeat") {
         "heartbeat".to_owned()

@@ -1,6 +1,6 @@
 //! Raw XML [SH-4.18].
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::cursor::{Fault, Parser};
 use super::{REFERENCE, Statement};
@@ -62,7 +62,7 @@ pub(super) fn refer_to_statements(statements: &mut [Statement]) {
     }
     let resources =
         statements.iter().filter(|statement| matches!(statement.keyword, Keyword::Primitive | Keyword::Group));
-    let ids: SortedSet<String> = resources.map(|statement| statement.id().to_owned()).collect();
+    let ids: BTreeSet<String> = resources.map(|statement| statement.id().to_owned()).collect();
     for Statement { element, .. } in statements.iter_mut().filter(|statement| is_whole(statement)) {
         let root = element.root();
         for member in element.children(root).collect::<Vec<_>>() {

@@ -1,7 +1,5 @@
 //! The fencing topology [SH-8.9].
 
-use sorted_runs::Arrange;
-
 use super::Printer;
 use crate::xml::XmlNode;
 
@@ -26,7 +24,7 @@ impl Printer<'_> {
         let lines: Vec<(String, String)> = targets
             .into_iter()
             .map(|(target, mut levels)| {
-                levels.arrange_by_key(|(index, _)| *index);
+                levels.sort_by_key(|(index, _)| *index);
                 let devices: Vec<String> = levels.into_iter().map(|(_, devices)| devices).collect();
                 (target, devices.join(" "))
             })

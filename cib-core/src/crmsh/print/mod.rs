@@ -10,7 +10,7 @@ mod value;
 
 pub(super) use value::{glob, quote};
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::comment::hyphens_together;
 use super::keyword::Keyword;
@@ -25,7 +25,7 @@ pub(super) const HIDDEN: &str = "******";
 pub(super) struct Printer<'a> {
     pub(super) doc: &'a Document,
     /// Ids of rules that other rules refer to.
-    pub(super) referred_rules: &'a SortedSet<String>,
+    pub(super) referred_rules: &'a BTreeSet<String>,
     /// How many nodes the cluster has.
     pub(super) node_count: usize,
     /// Patterns of names whose values are hidden.

@@ -1,6 +1,6 @@
 //! Applying a whole text [SH-7.4].
 
-use sorted_runs::{Arrange, SortedSet};
+use std::collections::BTreeSet;
 
 use super::create::Failed;
 use super::{Configuration, Object};
@@ -104,7 +104,7 @@ impl Configuration<'_> {
 
     /// Reports references that name nothing in the working copy yet, even if the text itself creates it [SH-6].
     fn check_references_of(&mut self, statements: &[Statement]) {
-        let mut known: Option<SortedSet<&str>> = None;
+        let mut known: Option<BTreeSet<&str>> = None;
         for statement in statements {
             let doc = &statement.element;
             for node in doc.descendants(doc.root()).filter(|node| doc.name(*node) != "nvpair") {
@@ -120,7 +120,7 @@ impl Configuration<'_> {
 
     /// Checks that no id occurs twice in a text. Nodes are counted separately.
     fn check_unique(&mut self, statements: &[Statement]) -> bool {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         let mut unique = true;
         for statement in statements.iter().filter(|statement| statement.keyword != Keyword::Monitor) {
             let node = statement.keyword == Keyword::Node;
@@ -136,7 +136,7 @@ impl Configuration<'_> {
 
     fn apply(&mut self, statements: Vec<Statement>, method: Method, existing: Vec<Object>) -> Result<(), Failed> {
         let removes = matches!(method, Method::Push | Method::Edit);
-        let selected: SortedSet<XmlNode> = existing.iter().map(|object| object.node).collect();
+        let selected: BTreeSet<XmlNode> = existing.iter().map(|object| object.node).collect();
         let (mut make, mut update) = (Vec::new(), Vec::new());
         let mut strangers = Vec::new();
         for statement in statements {
@@ -150,7 +150,7 @@ impl Configuration<'_> {
             self.error(format!("Elements {} already exist", strangers.join(", ")));
             return Err(Failed);
         }
-        let kept: SortedSet<XmlNode> = update.iter().map(|(_, object)| object.node).collect();
+        let kept: BTreeSet<XmlNode> = update.iter().map(|(_, object)| object.node).collect();
         let gone: Vec<Object> = existing.into_iter().filter(|object| removes && !kept.contains(&object.node)).collect();
         let ids: Vec<&str> = gone.iter().map(|object| self.object_id(*object)).collect();
         self.refuse_running(self.running_among(&ids))?;
@@ -169,7 +169,7 @@ impl Configuration<'_> {
         if !lost.is_empty() {
             return Err(Failed);
         }
-        make.arrange_by_key(|statement| statement.keyword.creation_rank());
+        make.sort_by_key(|statement| statement.keyword.creation_rank());
         let mut touched = Vec::new();
         for statement in make {
             let object = self.enter(&statement)?;

@@ -1,6 +1,6 @@
 //! The semantic check [SH-9.2].
 
-use sorted_runs::{Arrange, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Configuration, Object};
 use crate::crmsh::dialect::AgentMetaData;
@@ -87,7 +87,7 @@ impl Configuration<'_> {
             Strictness::Relaxed => Checked::Warnings,
         };
         let mut objects = objects.to_vec();
-        objects.arrange_by(|a, b| self.object_id(*a).cmp(self.object_id(*b)).then(a.cmp(b)));
+        objects.sort_by(|a, b| self.object_id(*a).cmp(self.object_id(*b)).then(a.cmp(b)));
         let mut findings = Findings::new(strict);
         self.check_uniqueness(&objects, &mut findings);
         for object in objects {
@@ -148,13 +148,13 @@ impl Configuration<'_> {
             |node: XmlNode| ["class", "provider", "type"].map(|name| self.doc.attr(node, name).map(str::to_owned));
         let all: Vec<Object> =
             self.objects().into_iter().filter(|object| object.keyword == Keyword::Primitive).collect();
-        let checked: SortedSet<XmlNode> = objects.iter().map(|object| object.node).collect();
+        let checked: BTreeSet<XmlNode> = objects.iter().map(|object| object.node).collect();
         let mut agents: Vec<_> = objects
             .iter()
             .filter(|object| object.keyword == Keyword::Primitive)
             .map(|object| agent(object.node))
             .collect();
-        agents.arrange();
+        agents.sort();
         agents.dedup();
         for kind in agents {
             let same: Vec<&Object> = all.iter().filter(|object| agent(object.node) == kind).collect();
@@ -164,7 +164,7 @@ impl Configuration<'_> {
                 continue;
             };
             for parameter in meta.parameters.iter().filter(|parameter| parameter.unique) {
-                let mut users: SortedMap<String, Vec<&Object>> = SortedMap::new();
+                let mut users: BTreeMap<String, Vec<&Object>> = BTreeMap::new();
                 for object in &same {
                     if let Some(value) = self.parameter(object.node, &parameter.name) {
                         users.entry(value.to_owned()).or_default().push(object);
@@ -173,7 +173,7 @@ impl Configuration<'_> {
                 for (value, users) in users {
                     if users.len() > 1 && users.iter().any(|object| checked.contains(&object.node)) {
                         let mut ids: Vec<&str> = users.iter().map(|object| self.object_id(**object)).collect();
-                        ids.arrange();
+                        ids.sort();
                         findings.add(
                             Level::Warning,
                             Checked::Errors,

@@ -1,6 +1,6 @@
 //! The semantic check of a resource's operations [SH-9.2].
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::Configuration;
 use super::check::Findings;
@@ -57,7 +57,7 @@ impl Configuration<'_> {
         offered: &[&AgentAction],
         findings: &mut Findings,
     ) {
-        let mut intervals = SortedSet::new();
+        let mut intervals = BTreeSet::new();
         for &(op, _) in monitors {
             let interval = milliseconds(self.doc.attr(op, "interval").unwrap_or("0"));
             let fault = match interval {

@@ -1,6 +1,6 @@
 //! Constraints that follow their resources [SH-7.5, SH-7.6].
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::{Configuration, Object};
 use crate::crmsh::keyword::Keyword;
@@ -65,7 +65,7 @@ impl Configuration<'_> {
         let id = self.object_id(container).to_owned();
         let members: Vec<String> =
             self.members(container.node).map(|member| self.object_id(member).to_owned()).collect();
-        let (mut touched, mut seen) = (Vec::new(), SortedSet::new());
+        let (mut touched, mut seen) = (Vec::new(), BTreeSet::new());
         for member in members {
             for constraint in self.constraints_on(&member) {
                 if self.replace_in_constraint(constraint, &member, &id) && seen.insert(constraint) {
@@ -88,7 +88,7 @@ impl Configuration<'_> {
 
     /// Keeps only the last of several references to one resource.
     fn drop_repetitions(&mut self, constraint: XmlNode) {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         for reference in self.references(constraint).into_iter().rev() {
             if !seen.insert(self.doc.id(reference).map(str::to_owned)) {
                 self.doc.remove(reference);

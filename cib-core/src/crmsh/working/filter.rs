@@ -1,6 +1,6 @@
 //! Selections of objects: the arguments of `show` [SH-8.14].
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::{Configuration, Object};
 use crate::crmsh::keyword::Keyword;
@@ -32,7 +32,7 @@ impl Configuration<'_> {
             selection.objects = self.objects();
             return selection;
         }
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         let mut words = filters.into_iter().peekable();
         while let Some(word) = words.next() {
             let mut found = self.select_one(word, &self.objects(), &mut selection.missing);
@@ -62,7 +62,7 @@ impl Configuration<'_> {
         }
         if let Some(tag) = word.strip_prefix("tag:") {
             let tag = self.named(tag).find(|object| object.keyword == Keyword::Tag);
-            let ids: SortedSet<&str> =
+            let ids: BTreeSet<&str> =
                 tag.into_iter().flat_map(|tag| self.doc.children(tag.node)).filter_map(|n| self.doc.id(n)).collect();
             return keep(&|object| ids.contains(&self.object_id(*object)));
         }
@@ -125,7 +125,7 @@ impl Configuration<'_> {
         for section in ["crm_config", "nodes", "resources", "constraints"] {
             doc.append(configuration, section);
         }
-        let selected: SortedSet<XmlNode> = selection.objects.iter().map(|object| self.top_of(*object).node).collect();
+        let selected: BTreeSet<XmlNode> = selection.objects.iter().map(|object| self.top_of(*object).node).collect();
         let Some(own) = self.doc.child(self.doc.root(), "configuration") else { return doc };
         for section in self.doc.children(own) {
             let name = self.doc.name(section);

@@ -1,6 +1,6 @@
 //! Objects of the working copy, and finding them by id.
 
-use sorted_runs::{Arrange, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Configuration, Object};
 use crate::crmsh::keyword::Keyword;
@@ -10,11 +10,11 @@ use crate::xml::{Document, XmlNode};
 /// Finds objects by id, nodes also by name, and the constraints and tags of a resource.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Index {
-    objects: SortedMap<String, smallvec::SmallVec<[Object; 1]>>,
+    objects: BTreeMap<String, smallvec::SmallVec<[Object; 1]>>,
     /// Constraints and tags by the resources in them, in the order of [`Configuration::objects`]. Some may not name the resource any more.
-    users: SortedMap<String, SortedSet<(Place, Object)>>,
+    users: BTreeMap<String, BTreeSet<(Place, Object)>>,
     /// The place of each constraint and tag in that order.
-    places: SortedMap<XmlNode, Place>,
+    places: BTreeMap<XmlNode, Place>,
     last: usize,
 }
 
@@ -113,7 +113,7 @@ impl Configuration<'_> {
                 }
             }
         }
-        objects.arrange_by_key(|object| object.keyword.creation_rank());
+        objects.sort_by_key(|object| object.keyword.creation_rank());
         objects
     }
 

@@ -23,7 +23,7 @@ pub use check::{Checked, Strictness};
 pub use edit::EditError;
 pub use filter::Selection;
 
-use sorted_runs::{Arrange, SortedSet};
+use std::collections::BTreeSet;
 
 use super::dialect::{Agents, Dialect, NoAgents};
 use super::keyword::Keyword;
@@ -71,17 +71,17 @@ pub struct Configuration<'a> {
     pub preferences: Preferences,
     agents: &'a dyn Agents,
     index: index::Index,
-    taken: SortedSet<String>,
+    taken: BTreeSet<String>,
     /// Objects that the language cannot express.
-    only_xml: SortedSet<XmlNode>,
+    only_xml: BTreeSet<XmlNode>,
     /// Created or changed since the copy was read, as (is a node, id).
-    changed: SortedSet<(bool, String)>,
+    changed: BTreeSet<(bool, String)>,
     messages: Vec<Message>,
     /// Whether a container was made or changed without a member that does not exist.
     incomplete: bool,
     running: Running,
     /// Ids that references in the present text name.
-    referred: SortedSet<String>,
+    referred: BTreeSet<String>,
 }
 
 impl Configuration<'static> {
@@ -101,13 +101,13 @@ impl<'a> Configuration<'a> {
             preferences,
             agents,
             index: index::Index::default(),
-            taken: SortedSet::new(),
-            only_xml: SortedSet::new(),
-            changed: SortedSet::new(),
+            taken: BTreeSet::new(),
+            only_xml: BTreeSet::new(),
+            changed: BTreeSet::new(),
             messages: Vec::new(),
             incomplete: false,
             running: Running::default(),
-            referred: SortedSet::new(),
+            referred: BTreeSet::new(),
         };
         copy.read(cib);
         copy
@@ -204,7 +204,7 @@ impl<'a> Configuration<'a> {
     /// `node_count` matters only for the fencing topology.
     fn printer<'p>(
         &'p self,
-        referred_rules: &'p SortedSet<String>,
+        referred_rules: &'p BTreeSet<String>,
         obscured: &'p [String],
         node_count: usize,
     ) -> Printer<'p> {
@@ -215,12 +215,12 @@ impl<'a> Configuration<'a> {
     #[must_use]
     pub fn in_print_order(&self, mut objects: Vec<Object>) -> Vec<Object> {
         if self.preferences.sort {
-            objects.arrange_by(|a, b| {
+            objects.sort_by(|a, b| {
                 let rank = a.keyword.print_rank().cmp(&b.keyword.print_rank());
                 rank.then_with(|| self.object_id(*a).cmp(self.object_id(*b)))
             });
         } else {
-            objects.arrange_by_key(|object| object.keyword.print_rank());
+            objects.sort_by_key(|object| object.keyword.print_rank());
         }
         objects
     }
@@ -259,7 +259,7 @@ impl<'a> Configuration<'a> {
     }
 
     /// Ids of rules that another rule refers to.
-    fn referred_rules(&self) -> SortedSet<String> {
+    fn referred_rules(&self) -> BTreeSet<String> {
         let all = self.doc.descendants(self.doc.root());
         let rules = all.filter(|node| self.doc.name(*node) == "rule");
         rules.filter_map(|rule| self.doc.attr(rule, "id-ref")).map(str::to_owned).collect()

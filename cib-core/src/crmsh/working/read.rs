@@ -1,6 +1,6 @@
 //! Reads a CIB into the working copy [SH-1.3].
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::Configuration;
 use crate::crmsh::comment;
@@ -20,8 +20,8 @@ const DEFAULTS: [(&str, &str, &str); 5] = [
 pub(super) fn stated_defaults(
     cib: &Document,
     below: XmlNode,
-) -> SortedMap<(String, String), Vec<(&'static str, &'static str)>> {
-    let mut stated: SortedMap<_, Vec<_>> = SortedMap::new();
+) -> BTreeMap<(String, String), Vec<(&'static str, &'static str)>> {
+    let mut stated: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for node in cib.descendants(below) {
         // The default type of an expression is not kept.
         for (element, attribute, value) in DEFAULTS.into_iter().filter(|(element, ..)| *element != "expression") {
@@ -40,7 +40,7 @@ pub(super) fn stated_defaults(
 pub(super) fn restate_defaults(
     cib: &mut Document,
     below: XmlNode,
-    stated: &SortedMap<(String, String), Vec<(&'static str, &'static str)>>,
+    stated: &BTreeMap<(String, String), Vec<(&'static str, &'static str)>>,
 ) {
     if stated.is_empty() {
         return;

@@ -1,7 +1,5 @@
 //! Deleting, erasing, renaming [SH-7.6, SH-7.8, SH-7.9].
 
-use sorted_runs::Arrange;
-
 use super::{Configuration, Object};
 use crate::crmsh::keyword::Keyword;
 use crate::crmsh::parse::is_object_id;
@@ -41,7 +39,7 @@ impl Configuration<'_> {
         if missing || !running.is_empty() {
             return false;
         }
-        objects.arrange();
+        objects.sort();
         objects.dedup();
         let users: Vec<Object> =
             objects.iter().copied().filter(|object| !ids.contains(&self.object_id(*object))).collect();

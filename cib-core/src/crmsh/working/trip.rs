@@ -1,6 +1,6 @@
 //! The round-trip test: can the language express an object? [SH-8.13]
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::{Configuration, Object};
 use crate::crmsh::equal::equal_object;
@@ -22,7 +22,7 @@ impl Configuration<'_> {
     }
 
     fn survives_round_trip(&mut self, object: Object) -> bool {
-        let rules = SortedSet::new();
+        let rules = BTreeSet::new();
         // Only a fencing topology depends on the nodes, of which there may be many.
         let nodes = if object.keyword == Keyword::FencingTopology { self.node_names() } else { Vec::new() };
         let text = self.printer(&rules, &[], nodes.len()).parts(object.keyword, object.node).join(" ");
@@ -53,7 +53,7 @@ impl Configuration<'_> {
     }
 
     /// Gives ids to a statement's element, and keeps those of the object that it replaces. Returns all its ids.
-    pub(super) fn complete(&self, statement: &mut Statement, old: Option<Object>) -> SortedSet<String> {
+    pub(super) fn complete(&self, statement: &mut Statement, old: Option<Object>) -> BTreeSet<String> {
         let mut taken = Taken::new(&self.taken);
         let old = old.map(|object| (&self.doc, object.node));
         assign(&mut statement.element, statement.keyword, old, &mut taken);

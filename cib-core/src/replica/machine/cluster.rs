@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::Replica;
 use crate::replica::identity::{self, Claim, Standing};
@@ -20,7 +20,7 @@ pub(super) struct Cluster {
     /// A client has changed the configuration since the start.
     pub(super) configured: bool,
     /// The claims of this round, and what follows from them once all offers are there.
-    pub(super) claims: SortedMap<MemberId, Claim>,
+    pub(super) claims: BTreeMap<MemberId, Claim>,
     pub(super) verdict: Option<Result<Option<ClusterId>, Conflict>>,
 }
 

@@ -1,7 +1,5 @@
 //! Requests that were delivered where nobody could decide on them. They wait for a membership with quorum.
 
-use sorted_runs::Arrange;
-
 use super::{Output, Replica, RequestId};
 use crate::cib::{Code, Request};
 use crate::replica::{MemberId, Message};
@@ -95,7 +93,7 @@ impl Replica {
     pub(super) fn pass_on(&mut self) {
         let mut held = core::mem::take(&mut self.held);
         held.retain(|h| self.applied.lacks(h.origin, h.number) || self.is_awaited(h));
-        held.arrange_by_key(|h| (h.origin, h.number));
+        held.sort_by_key(|h| (h.origin, h.number));
         for h in held.iter_mut() {
             if !h.passed_on && self.may_change(&h.request) {
                 h.passed_on = true;

@@ -4,7 +4,7 @@
 
 use core::time::Duration;
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Replica;
 use crate::cib::{Code, Holder, Operation, Request};
@@ -24,9 +24,9 @@ pub(super) struct Minority {
     /// Whether the configuration, the membership or quorum has changed since they were compared with the copy.
     pub(super) outdated: bool,
     /// Requests that are tried as usual first.
-    fallbacks: SortedMap<RequestId, Request>,
+    fallbacks: BTreeMap<RequestId, Request>,
     /// Those that were sent again without quorum, and are not applied yet.
-    sent: SortedSet<RequestId>,
+    sent: BTreeSet<RequestId>,
     /// The change that is being written again, and whether with quorum.
     replay: Option<(Tentative, bool)>,
 }

@@ -1,7 +1,5 @@
 //! 2.10 → 3.0 [CB-5.5].
 
-use sorted_runs::Arrange;
-
 use super::properties;
 use super::tree::{above, all, append, attr, children, move_pair, pair, plain_set, remove_if_empty};
 use crate::cib::pairs;
@@ -71,7 +69,7 @@ fn fold(doc: &mut Document) {
 fn alike(doc: &Document, a: XmlNode, b: XmlNode) -> bool {
     let attributes = |n: XmlNode| -> Vec<(&str, &str)> {
         let mut attributes: Vec<_> = doc.attrs(n).filter(|(name, _)| *name != "id").collect();
-        attributes.arrange();
+        attributes.sort();
         attributes
     };
     let (left, right): (Vec<_>, Vec<_>) = (doc.children(a).collect(), doc.children(b).collect());

@@ -2,7 +2,6 @@
 
 use core::cmp::Reverse;
 use hashbrown::{HashMap, HashSet};
-use sorted_runs::Arrange;
 
 use super::removals;
 use super::tree::{NVSETS, above, all, append, attr, children, configuration, is_one_of};
@@ -123,7 +122,7 @@ fn sort_sets(doc: &mut Document) {
         if sets.is_empty() {
             continue;
         }
-        sets.arrange_by_key(|&set| {
+        sets.sort_by_cached_key(|&set| {
             let first = doc.name(set) == "cluster_property_set" && doc.id(set) == Some("cib-bootstrap-options");
             let score = doc.attr(set, "score").map(crate::schema::types::trim);
             let score = score.and_then(crate::cib::score::parse_score).unwrap_or(0);

@@ -16,7 +16,6 @@ use harness_node::journal::sentence::Sentence;
 use harness_shell::history::day_and_time;
 use maud::{Markup, html};
 use policy_core::display::report::printable;
-use sorted_runs::Arrange;
 use std::io::Write;
 use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
@@ -284,7 +283,7 @@ pub(super) fn table(shifts: &[Shift], after: Markup) -> Markup {
         Some(nodes) => parts::list(nodes.iter().map(node)),
     };
     let mut shifts = Vec::from_iter(shifts);
-    shifts.arrange_by_key(|(_, _, is)| is.as_ref().is_some_and(|nodes| !nodes.is_empty()));
+    shifts.sort_by_key(|(_, _, is)| is.as_ref().is_some_and(|nodes| !nodes.is_empty()));
     html! {
         table {
             thead { tr { th scope="col" { (t!("field-resource")) } th scope="col" { (t!("before")) } th scope="col" { (after) } } }

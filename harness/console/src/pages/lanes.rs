@@ -11,7 +11,7 @@ use cib_core::xml::Document;
 use harness_node::journal::Entry;
 use jiff::Timestamp;
 use maud::{Markup, html};
-use sorted_runs::{Arrange, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// So many rows of resources are drawn in all, and at least so many for a node.
 const ROWS: usize = 120;
@@ -58,7 +58,7 @@ pub(super) fn pictures(look: &Look, snapshot: &Snapshot, known: Known<'_>) -> Ma
     let of_node = lanes.iter().any(|lane| lane.node == look.about);
     lanes.retain(|lane| !of_node || lane.node == look.about);
     let wanted = |id: &str| of_node || names.is_empty() || names.contains(&id);
-    let ids: SortedSet<&str> =
+    let ids: BTreeSet<&str> =
         lanes.iter().flat_map(|lane| lane.resources.keys().copied()).filter(|id| wanted(id)).collect();
     let ids = Vec::from_iter(ids);
     let rows = (ROWS / lanes.len().max(1)).max(LEAST);
@@ -166,7 +166,7 @@ fn resources(look: &Look, lane: &Lane<'_>, ids: &[&str], most: usize) -> Markup 
     let mut rows: Vec<_> = lane.resources.iter().filter(|(id, _)| ids.binary_search(id).is_ok()).collect();
     let more = rows.len().saturating_sub(most);
     if more > 0 {
-        rows.arrange_by_key(|(_, bars)| bars[0].from <= look.from && bars[0].to >= look.to);
+        rows.sort_by_key(|(_, bars)| bars[0].from <= look.from && bars[0].to >= look.to);
         rows.truncate(most);
     }
     let hue = |id: &str| ids.partition_point(|known| *known < id) % 8;
@@ -193,8 +193,8 @@ fn resources(look: &Look, lane: &Lane<'_>, ids: &[&str], most: usize) -> Markup 
 }
 
 /// For each kind of utilization, how much of it resources need or nodes have: by their ids, or names.
-fn utilization<'d>(cib: &'d Document, section: &str) -> SortedMap<&'d str, SortedMap<&'d str, i64>> {
-    let mut found: SortedMap<&str, SortedMap<&str, i64>> = SortedMap::new();
+fn utilization<'d>(cib: &'d Document, section: &str) -> BTreeMap<&'d str, BTreeMap<&'d str, i64>> {
+    let mut found: BTreeMap<&str, BTreeMap<&str, i64>> = BTreeMap::new();
     let all = cib.path(cib.root(), &["configuration", section]).into_iter().flat_map(|all| cib.descendants(all));
     for set in all.filter(|&set| cib.name(set) == "utilization") {
         let owner = cib.parent(set).and_then(|owner| cib.attr(owner, "uname").or(cib.id(owner))).unwrap_or_default();
@@ -210,7 +210,7 @@ fn utilization<'d>(cib: &'d Document, section: &str) -> SortedMap<&'d str, Sorte
 fn loads(look: &Look, cib: &Document, lanes: &[Lane<'_>]) -> Markup {
     let moments: Vec<i64> = (1..=POINTS).map(|point| look.from + (look.to - look.from) * point / POINTS).collect();
     let (needs, capacities) = (utilization(cib, "resources"), utilization(cib, "nodes"));
-    let kinds: SortedSet<&str> = needs.keys().copied().collect();
+    let kinds: BTreeSet<&str> = needs.keys().copied().collect();
     let noted = |lane: &Lane<'_>| {
         let at = |moment: &i64| {
             lane.loads[..lane.loads.partition_point(|(time, _)| time <= moment)].last().map_or(0, |it| it.1)

@@ -8,7 +8,7 @@ use crate::layout::{self, Graph};
 use crate::snapshot::{Resource, State};
 use crate::texts::t;
 use maud::{Markup, html};
-use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeMap;
 
 /// So many resources stand in one graph, and so many in the box of a node.
 const IN_GRAPH: usize = 40;
@@ -31,7 +31,7 @@ struct Picture<'a> {
     /// The outermost resources that are looked for, by their places in the list.
     wanted: Vec<usize>,
     /// The ties of each of those places to others, with their constraints.
-    ties: SortedMap<(usize, usize), Vec<(&'a Constraint, &'a Tie)>>,
+    ties: BTreeMap<(usize, usize), Vec<(&'a Constraint, &'a Tie)>>,
     /// While a constraint is being drawn, its resource; empty until that is chosen.
     drawn: Option<&'a str>,
 }
@@ -62,8 +62,8 @@ impl<'a> Picture<'a> {
         let mut wanted = Vec::from_iter((0..state.resources.len()).filter(|&at| search.admits(&state.resources[at])));
         // Trouble comes first, and a resource that is asked for by its whole name before that.
         let named = state.top(visit.word("q").trim());
-        wanted.arrange_by_key(|&at| (Some(at) != named, status::mark(&state.resources[at]) != Mark::Bad));
-        let mut ties = SortedMap::<_, Vec<_>>::new();
+        wanted.sort_by_cached_key(|&at| (Some(at) != named, status::mark(&state.resources[at]) != Mark::Bad));
+        let mut ties = BTreeMap::<_, Vec<_>>::new();
         for (constraint, tie) in state.constraints.iter().flat_map(|one| one.ties.iter().map(move |tie| (one, tie))) {
             if let Some(ends) = state.top(&tie.resource).zip(state.top(&tie.on)).filter(|(one, other)| one != other) {
                 ties.entry(ends).or_default().push((constraint, tie));
@@ -111,7 +111,7 @@ impl<'a> Picture<'a> {
 
     /// A box for each node with the resources on it, and one for those that run nowhere.
     fn places(&self) -> Markup {
-        let mut on: SortedMap<&str, Vec<&Resource>> = SortedMap::new();
+        let mut on: BTreeMap<&str, Vec<&Resource>> = BTreeMap::new();
         for resource in self.wanted.iter().map(|&at| &self.state.resources[at]) {
             let places = resource.places();
             let nowhere = places.is_empty().then_some("");
@@ -179,7 +179,7 @@ impl<'a> Picture<'a> {
         let is_circle = graph.places.iter().any(|(at, (column, _))| *column == 0 && self.needs(*at).next().is_some());
         let left = if is_circle { HANDLE + 12 } else { 2 };
         let corner = |(column, row): &(usize, usize)| (left + column * GRID.0, 2 + row * GRID.1);
-        let corners: SortedMap<usize, _> = graph.places.iter().map(|(at, place)| (*at, corner(place))).collect();
+        let corners: BTreeMap<usize, _> = graph.places.iter().map(|(at, place)| (*at, corner(place))).collect();
         let (width, height) = corners.values().fold((0, 0), |(width, height), &(x, y)| (x.max(width), y.max(height)));
         html! {
             div.graph {
@@ -197,7 +197,7 @@ impl<'a> Picture<'a> {
     /// The circle before a box, which leads to the constraints by which that resource depends on others.
     fn handle(&self, at: usize, (x, y): (usize, usize)) -> Markup {
         let mut found = Vec::from_iter(self.needs(at).flat_map(|(_, ties)| ties).map(|(constraint, _)| *constraint));
-        found.arrange_by_key(|one| &one.id);
+        found.sort_by_key(|one| &one.id);
         found.dedup_by_key(|one| &one.id);
         html! {
             @if !found.is_empty() {

@@ -10,7 +10,6 @@ use crate::snapshot::{Failure, Form, Resource, Snapshot, State};
 use crate::texts::{self, t};
 use harness_node::journal::sentence::Sentence;
 use maud::{Markup, html};
-use sorted_runs::Arrange;
 use std::time::Duration;
 
 /// So many rows stand in each of the lists beside the resources.
@@ -224,7 +223,7 @@ fn fencings(state: &State) -> Markup {
 /// Failures that are not cleaned up, each with what came of it where the journal knows that.
 fn failures(visit: &Visit<'_>, state: &State) -> Markup {
     let mut failures: Vec<&Failure> = state.failures.iter().collect();
-    failures.arrange_by_key(|failure| std::cmp::Reverse(failure.time));
+    failures.sort_by_key(|failure| std::cmp::Reverse(failure.time));
     failures.truncate(BESIDE);
     if failures.is_empty() {
         return Markup::default();

@@ -7,7 +7,7 @@ use crate::snapshot::{Failure, Form, Resource, Snapshot, State};
 use crate::texts::{self, t};
 use harness_node::journal::sentence::Sentence;
 use maud::{Markup, html};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// So many troubled resources are explained in the banner, each with so many reasons.
 const EXPLAINED: usize = 5;
@@ -17,7 +17,7 @@ const REASONS: usize = 3;
 pub(super) fn banner(visit: &Visit<'_>, snapshot: &Snapshot) -> Markup {
     let (state, young) = (&*snapshot.state, visit.view.is_young());
     let all: Vec<&Resource> = state.resources.iter().flat_map(Resource::all).collect();
-    let mut known = SortedSet::new();
+    let mut known = BTreeSet::new();
     let is_new_trouble =
         |one: &&Resource| one.form == Form::Primitive && one.is_trouble() && known.insert(one.id.clone());
     let troubled: Vec<&Resource> = all.iter().copied().filter(is_new_trouble).collect();
@@ -113,7 +113,7 @@ fn trouble(visit: &Visit<'_>, state: &State, resource: &Resource) -> Markup {
 
 /// Why a resource is stopped: the scheduler's first sentence, and its reasons with the nodes for which each holds.
 fn hindrances(state: &State, id: &str, reason: &str) -> Markup {
-    let mut reasons: SortedMap<&str, Vec<&str>> = SortedMap::new();
+    let mut reasons: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     let mut general = Vec::new();
     for line in reason.lines().map(str::trim) {
         match line.strip_prefix("not on ").and_then(|rest| rest.split_once(": ")) {

@@ -11,7 +11,7 @@ use agents::standard::{AgentName, Metadata, Standard};
 use harness_shell::history::is_secret;
 use harness_shell::resource_agents::metadata;
 use maud::{Markup, html};
-use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeMap;
 
 /// The names of fields for parameters begin so, which keeps them apart from the others.
 const PARAMETER: &str = "p.";
@@ -32,7 +32,7 @@ pub(crate) fn installed(places: &Places) -> Vec<String> {
     for class in ["stonith", "systemd", "lsb"] {
         names.extend(listing.agents(&Standard::parse(class), None).iter().map(|name| format!("{class}:{name}")));
     }
-    names.arrange();
+    names.sort();
     names.dedup();
     names
 }
@@ -89,7 +89,7 @@ fn field(agent: &Metadata, parameter: &Parameter, set: Option<&String>) -> Field
     }
 }
 
-fn fields(name: &str, agent: &Metadata, set: &SortedMap<String, String>) -> Vec<Field> {
+fn fields(name: &str, agent: &Metadata, set: &BTreeMap<String, String>) -> Vec<Field> {
     let fences = name.starts_with("stonith:");
     let is_asked = |parameter: &&Parameter| {
         set.contains_key(&parameter.name)
@@ -140,7 +140,7 @@ pub(super) fn create<'s>(places: &Places, name: &str) -> Option<Form<'s>> {
     let once: String = once.map(|action| format!(" op {action} interval=0s{}", timeout(action))).collect();
     let monitor = timeout("monitor");
     let mut all = vec![Field::new("id", t!("field-name"), Check::NewId)];
-    all.extend(fields(name, &agent, &SortedMap::new()));
+    all.extend(fields(name, &agent, &BTreeMap::new()));
     all.push(Field {
         value: advice("monitor", "interval").unwrap_or_else(|| "60s".to_owned()),
         help: t!("interval-help"),

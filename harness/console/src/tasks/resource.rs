@@ -6,14 +6,13 @@ use crate::pages::parts::resource_address;
 use crate::snapshot::{self, Resource, State};
 use crate::texts::t;
 use maud::{Markup, html};
-use sorted_runs::Arrange;
 
 /// Moves a resource to a node, or bans it from one.
 pub(super) fn place<'s>(state: &State, resource: &Resource, ban: bool) -> Option<Form<'s>> {
     let (id, here) = (quoted(&resource.id), state.places(&resource.id));
     let mut nodes: Vec<&str> = state.nodes.iter().map(|node| node.name.as_str()).collect();
     // The likeliest first.
-    nodes.arrange_by_key(|node| (here.contains(node) != ban, state.node(node).is_some_and(|node| !node.online)));
+    nodes.sort_by_cached_key(|node| (here.contains(node) != ban, state.node(node).is_some_and(|node| !node.online)));
     let label = |node: &str| {
         if here.contains(&node) {
             t!("runs-there", node = node)

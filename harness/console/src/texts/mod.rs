@@ -104,7 +104,7 @@ mod tests {
     use super::*;
     use std::path::Path;
 
-    use sorted_runs::SortedSet;
+    use std::collections::BTreeSet;
 
     #[test]
     fn the_browser_chooses() {
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn every_language_has_every_text_with_its_words() {
-        let words = |text| pieces(text).filter(|piece| matches!(piece, Piece::Word(_))).collect::<SortedSet<_>>();
+        let words = |text| pieces(text).filter(|piece| matches!(piece, Piece::Word(_))).collect::<BTreeSet<_>>();
         let [(_, english), others @ ..] = &*LANGUAGES;
         for (tag, texts) in others {
             for (key, text) in english.all() {

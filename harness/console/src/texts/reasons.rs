@@ -3,14 +3,13 @@
 use super::{LANGUAGES, SPOKEN, filled};
 use harness_node::journal::texts::{Piece, pieces};
 use maud::{Markup, html};
-use sorted_runs::Arrange;
 use std::cmp::Reverse;
 use std::sync::LazyLock;
 
 /// Keys and English texts, the most definite first.
 static KNOWN: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {
     let mut known: Vec<_> = LANGUAGES[0].1.all().filter(|(key, _)| key.starts_with("why.")).collect();
-    known.arrange_by_key(|(_, text)| Reverse(text.len()));
+    known.sort_by_key(|(_, text)| Reverse(text.len()));
     known
 });
 

@@ -1,7 +1,7 @@
 //! The fence devices of `cluster.conf`, and the nodes that each is for [OS-6.1].
 
 use cib_core::xml::{Document, XmlNode};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::super::model::{Cluster, Notes, Pairs, Primitive, Ring, pair};
 use super::{attributes, section};
@@ -29,7 +29,7 @@ fn devices(doc: &Document) -> impl Iterator<Item = XmlNode> {
 
 /// Adds the devices. Returns whether there are any.
 pub(super) fn add(doc: &Document, ring: &Ring, cluster: &mut Cluster, notes: &mut Notes) -> bool {
-    let mut uses: SortedMap<String, Vec<Use>> = SortedMap::new();
+    let mut uses: BTreeMap<String, Vec<Use>> = BTreeMap::new();
     let mut methods: Vec<(String, Vec<Vec<String>>)> = Vec::new();
     let all = section(doc, &["clusternodes"]);
     for element in all.into_iter().flat_map(|all| doc.children_named(all, "clusternode")) {
@@ -40,7 +40,7 @@ pub(super) fn add(doc: &Document, ring: &Ring, cluster: &mut Cluster, notes: &mu
     }
     let unfencing = unfencing(doc);
     // The resource for each device and node.
-    let mut resources: SortedMap<(String, String), String> = SortedMap::new();
+    let mut resources: BTreeMap<(String, String), String> = BTreeMap::new();
     for device in devices(doc) {
         let name = doc.attr(device, "name").unwrap_or_default();
         let Some(uses) = uses.get(name) else { continue };
@@ -77,7 +77,7 @@ fn levels(
     doc: &Document,
     element: XmlNode,
     node: &str,
-    uses: &mut SortedMap<String, Vec<Use>>,
+    uses: &mut BTreeMap<String, Vec<Use>>,
     notes: &mut Notes,
 ) -> Vec<Vec<String>> {
     let mut levels = Vec::new();

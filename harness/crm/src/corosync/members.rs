@@ -9,7 +9,6 @@ use harness_shell::difference::unified;
 use harness_shell::playground::inside::keep_out;
 use harness_shell::ring::{Members, conf_text};
 use harness_tool::reading;
-use sorted_runs::Arrange;
 
 type Outcome = Result<(), Box<dyn std::error::Error>>;
 
@@ -92,7 +91,7 @@ fn files(round: Round) -> (Vec<(String, Content)>, Outcome) {
             Err(why) => missing.push(format!("{node}: {why}")),
         }
     }
-    files.arrange_by_key(|(node, _)| *node != round.here);
+    files.sort_by_key(|(node, _)| *node != round.here);
     (files, if missing.is_empty() { Ok(()) } else { Err(missing.join("\n").into()) })
 }
 

@@ -6,7 +6,7 @@ use crate::cluster;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// Reads a line of either side and writes it again.
 fn again(golden: &str) -> String {
@@ -31,7 +31,7 @@ fn kind(golden: &str) -> String {
 
 #[test]
 fn every_request_and_answer_of_format_1_is_as_it_was_released() {
-    let mut kinds = SortedSet::new();
+    let mut kinds = BTreeSet::new();
     for golden in lines(include_str!("format1.txt")) {
         assert_eq!(again(golden), golden);
         kinds.insert(kind(golden));

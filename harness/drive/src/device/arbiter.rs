@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use super::gate::{ArbiterTls, Gate, Offer};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use socket2::{Domain, Protocol, Socket, Type};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use totem_core::quorum::arbiter::{Arbiter, ArbiterOutput, ClientId};
 
 /// Bytes that may wait for a client that does not read.
@@ -39,7 +39,7 @@ struct Connection {
 pub struct ArbiterServer {
     arbiter: Arbiter,
     listeners: Vec<TcpListener>,
-    clients: SortedMap<ClientId, Connection>,
+    clients: BTreeMap<ClientId, Connection>,
     offer: Option<Offer>,
     max_clients: usize,
     next: u64,
@@ -79,7 +79,7 @@ impl ArbiterServer {
         Ok(ArbiterServer {
             arbiter: Arbiter::new(),
             listeners,
-            clients: SortedMap::new(),
+            clients: BTreeMap::new(),
             max_clients: options.max_clients,
             offer: None,
             next: 0,

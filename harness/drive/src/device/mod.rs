@@ -29,7 +29,6 @@ use crate::priority;
 use agents::process::CheckRunner;
 use agents::transcript::{Level, LogFilter, Transcript};
 use bytes::Bytes;
-use sorted_runs::Arrange;
 use totem_core::config::{Config, CsError, DeviceModel, DeviceSettings, HeuristicsSettings, NetSettings};
 use totem_core::member::{Member, Output};
 use totem_core::quorum::arbiter::{ArbiterClient, ClientOptions};
@@ -439,7 +438,7 @@ fn settings(config: &Config) -> io::Result<Option<DeviceSettings>> {
 fn connect(net: &NetSettings) -> io::Result<TcpStream> {
     let mut all: Vec<SocketAddr> = (net.host.as_str(), net.port).to_socket_addrs()?.collect();
     all.retain(|a| net.ip_version == 0 || a.is_ipv6() == (net.ip_version == 6));
-    all.arrange_by_key(SocketAddr::is_ipv4);
+    all.sort_by_key(SocketAddr::is_ipv4);
     let mut last = io::Error::new(io::ErrorKind::NotFound, format!("{} has no address", net.host));
     for address in all {
         match TcpStream::connect_timeout(&address, net.connect_timeout) {

@@ -3,7 +3,7 @@
 use super::connection::{Connection, FOLDER, Rings};
 use super::files::Owner;
 use rustix::process::{Resource, getrlimit};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::linux::net::SocketAddrExt;
@@ -91,9 +91,9 @@ pub(super) struct Door {
     pub(super) place: Place,
     pub(super) listeners: Vec<(Service, UnixListener)>,
     pub(super) guests: Guests,
-    callers: SortedMap<ClientId, Caller>,
+    callers: BTreeMap<ClientId, Caller>,
     /// The user of each connection, until the server has forgotten it.
-    seats: SortedMap<ClientId, u32>,
+    seats: BTreeMap<ClientId, u32>,
 }
 
 impl Door {
@@ -101,7 +101,7 @@ impl Door {
         let open = |service| Ok((service, bind(&place.address(service)?)?));
         let listeners = services.map(open).collect::<io::Result<_>>()?;
         place.sweep();
-        Ok(Door { place, listeners, guests: Guests::default(), callers: SortedMap::new(), seats: SortedMap::new() })
+        Ok(Door { place, listeners, guests: Guests::default(), callers: BTreeMap::new(), seats: BTreeMap::new() })
     }
 
     /// Takes the next caller of a listener, under the name `id`. Returns its stream, to wait for.

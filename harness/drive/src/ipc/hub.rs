@@ -9,7 +9,7 @@ use rustix::event::Timespec;
 use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
 use rustix::io::Errno;
 use rustix::time::{Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, timerfd_create, timerfd_settime};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
@@ -53,15 +53,15 @@ pub(super) struct Hub {
     untaken: Arc<AtomicUsize>,
     news: Vec<News>,
     /// Each with the events that it is watched for.
-    connections: SortedMap<ClientId, (Connection, EventFlags)>,
+    connections: BTreeMap<ClientId, (Connection, EventFlags)>,
     last_id: u64,
     /// Connections for which something has changed in this turn, or still waits.
-    unflushed: SortedSet<ClientId>,
+    unflushed: BTreeSet<ClientId>,
     /// Connections whose requests gather until the timer runs out. The time limit of `epoll_wait` counts whole milliseconds.
     gathering: Vec<ClientId>,
     timer: OwnedFd,
     /// Listeners that may have more callers, and whether the system has refused to accept one.
-    knocking: SortedSet<usize>,
+    knocking: BTreeSet<usize>,
     exhausted: bool,
     ring_changes: bool,
     /// When a client has last taken something, and when a refusal was last logged.
@@ -92,12 +92,12 @@ impl Hub {
             tell,
             untaken,
             news: Vec::new(),
-            connections: SortedMap::new(),
+            connections: BTreeMap::new(),
             last_id: ORDERS,
-            unflushed: SortedSet::new(),
+            unflushed: BTreeSet::new(),
             gathering: Vec::new(),
             timer,
-            knocking: SortedSet::new(),
+            knocking: BTreeSet::new(),
             exhausted: false,
             ring_changes: false,
             moved: Instant::now(),

@@ -13,7 +13,7 @@ use harness_node::{
 };
 use policy_core::coordinator::attributes::{Request as Change, Update};
 use policy_core::coordinator::controller::State;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -32,7 +32,7 @@ pub(super) struct Parts<'d> {
 /// Answers tools, and keeps those that wait for a result.
 #[derive(Default)]
 pub(super) struct Answers {
-    waiting: SortedMap<u64, oneshot::Sender<control::Reply>>,
+    waiting: BTreeMap<u64, oneshot::Sender<control::Reply>>,
     last: u64,
 }
 

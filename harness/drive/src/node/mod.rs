@@ -71,7 +71,7 @@ use policy_core::coordinator::controller::Load;
 use records::Reading;
 use ring_loop::{Ring, Said};
 use runs::Running;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -287,10 +287,10 @@ struct Driver<'g> {
     on_reset: OnReset,
     runner: Runner,
     ends: UnboundedReceiver<(RunId, Exit)>,
-    running: SortedMap<RunId, Running>,
+    running: BTreeMap<RunId, Running>,
     transcripts: Receiver<Transcript>,
     /// Limits the transcripts of each remote host.
-    remote_limits: SortedMap<String, RateLimit>,
+    remote_limits: BTreeMap<String, RateLimit>,
     counter: Counter,
     clients: crate::pacemaker::Sockets,
     handshake: Handshake,
@@ -360,10 +360,10 @@ impl<'g> Driver<'g> {
             stop: Some(io.stop),
             on_reset: io.on_reset,
             transcripts: runner.report_transcripts(),
-            remote_limits: SortedMap::new(),
+            remote_limits: BTreeMap::new(),
             runner,
             ends,
-            running: SortedMap::new(),
+            running: BTreeMap::new(),
             remotes: Connections::new(io.remote_key, counter.asks()),
             counter,
             clients: Default::default(),

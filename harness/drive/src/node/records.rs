@@ -6,7 +6,6 @@ use bzip2::write::BzEncoder;
 use harness_node::journal::{Filter, Reader};
 use harness_node::{LARGEST_PART, RecordPart, RecordQuestion, Wanted};
 use serde::{Deserialize, Serialize};
-use sorted_runs::Arrange;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -113,7 +112,7 @@ fn inputs(folder: &Path, question: &RecordQuestion) -> io::Result<RecordPart> {
             rows.push(InputRow { name, time });
         }
     }
-    rows.arrange_by(|a, b| (a.time, &a.name).cmp(&(b.time, &b.name)));
+    rows.sort_by(|a, b| (a.time, &a.name).cmp(&(b.time, &b.name)));
     let line = |row: &InputRow| serde_json::to_string(row).expect("text and a number") + "\n";
     text(&rows.iter().map(line).collect::<String>(), question.after)
 }

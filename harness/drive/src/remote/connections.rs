@@ -8,8 +8,7 @@ use crate::control::{self, Question, Reply, line};
 use crate::node::Ask;
 use bytes::Bytes;
 use harness_node::{Asker, RemoteEvent, RemoteOutput};
-use sorted_runs::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -26,7 +25,7 @@ const QUESTIONS: usize = 16;
 pub(crate) struct Connections {
     key: Option<Key>,
     asks: mpsc::Sender<Ask>,
-    open: SortedMap<String, Open>,
+    open: BTreeMap<String, Open>,
     events: mpsc::Receiver<Report>,
     tell: mpsc::Sender<Report>,
     next: u64,
@@ -57,7 +56,7 @@ impl Connections {
         Connections {
             key,
             asks,
-            open: SortedMap::new(),
+            open: BTreeMap::new(),
             events,
             tell,
             next: 1,

@@ -11,7 +11,7 @@ use agents::standard::{Exit, RunId};
 use agents::transcript::Transcript;
 use harness_node::timeline::{Kind, Line};
 use harness_node::{Asker, ConnectionId, RemoteExecutor, RemoteHostOutput, transcript_message};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -94,8 +94,8 @@ struct Host {
     abandon: Pin<Box<dyn Future<Output = ()>>>,
     accepting: AbortHandle,
     heard: mpsc::Receiver<(ConnectionId, Heard)>,
-    connections: SortedMap<ConnectionId, mpsc::Sender<Frame>>,
-    asked: SortedMap<u64, oneshot::Sender<Reply>>,
+    connections: BTreeMap<ConnectionId, mpsc::Sender<Frame>>,
+    asked: BTreeMap<u64, oneshot::Sender<Reply>>,
     next: u64,
     /// Whether the host is moving its resources away.
     leaving: bool,
@@ -118,8 +118,8 @@ impl Host {
             abandon: io.abandon,
             accepting,
             heard,
-            connections: SortedMap::new(),
-            asked: SortedMap::new(),
+            connections: BTreeMap::new(),
+            asked: BTreeMap::new(),
             next: 1,
             leaving: false,
         })

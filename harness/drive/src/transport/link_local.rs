@@ -4,7 +4,7 @@
 use super::addresses;
 use crate::ring::RingError;
 use nix::net::if_::if_nametoindex;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 use totem_core::config::{Config, Link};
@@ -14,7 +14,7 @@ const LOOPBACK: u32 = 1;
 
 /// The names of the interfaces of links with such an address.
 #[derive(Default)]
-pub(super) struct Zones(SortedMap<u8, String>);
+pub(super) struct Zones(BTreeMap<u8, String>);
 
 fn index(zone: &str) -> Option<u32> {
     if_nametoindex(zone).ok().or_else(|| zone.parse().ok())

@@ -6,8 +6,7 @@ use super::tracking::shows_inactive;
 use super::{Farewell, Message, NodeState, Notice};
 use agents::executor::{self, Executor, KillScope, Operation, Report};
 use agents::standard::{Call, Exit, RunId};
-use sorted_runs::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 /// How long to wait before the first restart or notice. If everything on the machine is being ended, the guardian is,
@@ -75,7 +74,7 @@ pub struct Guardian {
     attempts: u32,
     given_up: bool,
     /// Agents of a node that has ended, by process id, with their deadlines.
-    orphans: SortedMap<u32, Duration>,
+    orphans: BTreeMap<u32, Duration>,
     executor: Executor,
     /// How many stops and demotions, and how many probes, have not ended.
     changes: usize,
@@ -98,7 +97,7 @@ impl Guardian {
             start_at: None,
             attempts: 0,
             given_up: false,
-            orphans: SortedMap::new(),
+            orphans: BTreeMap::new(),
             executor: Executor::new(executor::Options::default()),
             changes: 0,
             probes: 0,
@@ -335,7 +334,7 @@ impl Guardian {
     fn send(&mut self, active: bool) {
         let Some(configuration) = self.node.configuration.as_ref().filter(|it| !it.beside_pacemaker) else { return };
         (self.announced, self.sequence) = (active, self.sequence + 1);
-        let resources = if active { &self.node.resources } else { &SortedMap::new() };
+        let resources = if active { &self.node.resources } else { &BTreeMap::new() };
         let mut notice = Notice::new(configuration.id, self.id, self.sequence, resources);
         notice.busy = self.is_busy();
         self.outputs.push_back(Output::Send(notice));

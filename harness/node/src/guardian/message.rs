@@ -3,7 +3,7 @@
 
 use agents::standard::{AgentName, Parameters, RunId};
 use serde::{Deserialize, Serialize};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// A resource that may be active on this machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,9 +84,9 @@ pub struct NodeState {
     pub(super) joined: bool,
     pub(super) watchdog_fencing: bool,
     pub(super) configuration: Option<Configuration>,
-    pub(super) resources: SortedMap<String, Resource>,
+    pub(super) resources: BTreeMap<String, Resource>,
     /// Process id and timeout of each agent.
-    pub(super) agents: SortedMap<RunId, (u32, u64)>,
+    pub(super) agents: BTreeMap<RunId, (u32, u64)>,
     pub(super) farewell: Option<Farewell>,
 }
 

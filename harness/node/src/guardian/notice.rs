@@ -8,7 +8,7 @@ use crate::timeline::ATTENTION;
 use crate::{Event, Services};
 use policy_core::scheduler::graph::{Action, CompactGraph};
 use serde::{Deserialize, Serialize};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How often a guardian repeats its notice.
@@ -42,12 +42,12 @@ fn hash(name: &str) -> u32 {
 }
 
 impl Notice {
-    pub(super) fn new(node: u32, sender: u64, sequence: u64, resources: &SortedMap<String, Resource>) -> Notice {
+    pub(super) fn new(node: u32, sender: u64, sequence: u64, resources: &BTreeMap<String, Resource>) -> Notice {
         let resources = (resources.len() <= NAMED).then(|| resources.keys().map(|name| hash(name)).collect());
         Notice { node, sender: sender.max(NODE + 1), sequence, busy: false, resources }
     }
 
-    pub(super) fn of_node(node: u32, life: u32, resources: &SortedMap<String, Resource>) -> Notice {
+    pub(super) fn of_node(node: u32, life: u32, resources: &BTreeMap<String, Resource>) -> Notice {
         Notice { sender: NODE, ..Notice::new(node, NODE, life.into(), resources) }
     }
 
@@ -71,11 +71,11 @@ impl Notice {
 #[derive(Debug, Default)]
 pub(crate) struct Notices {
     /// With the end of the lease, by node and sender.
-    valid: SortedMap<(u32, u64), (Notice, Duration)>,
+    valid: BTreeMap<(u32, u64), (Notice, Duration)>,
     /// The last sequence of each sender, against replays.
-    seen: SortedMap<(u32, u64), u64>,
+    seen: BTreeMap<(u32, u64), u64>,
     /// The nodes for which the last plan has left something out.
-    awaited: SortedSet<u32>,
+    awaited: BTreeSet<u32>,
 }
 
 impl Notices {
@@ -152,11 +152,11 @@ impl Services {
 }
 
 fn remove_with_dependents(graph: &mut CompactGraph, mut actions: Vec<u32>) {
-    let mut dependents: SortedMap<u32, Vec<u32>> = SortedMap::new();
+    let mut dependents: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for step in &graph.steps {
         step.inputs.iter().for_each(|input| dependents.entry(*input).or_default().push(step.action.element.id));
     }
-    let mut removed = SortedSet::new();
+    let mut removed = BTreeSet::new();
     while let Some(action) = actions.pop() {
         removed.insert(action);
         actions.extend(dependents.remove(&action).unwrap_or_default());

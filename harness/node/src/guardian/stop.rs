@@ -11,7 +11,7 @@ use cib_core::xml::{Document, Limits, XmlNode};
 use policy_core::Options;
 use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::scheduler::graph::{Action, ElementKind, Step};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -23,14 +23,14 @@ const DEFAULT_TIMEOUT_MS: u64 = 20_000;
 #[derive(Debug, Default)]
 pub(super) struct StopPlan {
     waiting: Vec<Step>,
-    done: SortedSet<u32>,
+    done: BTreeSet<u32>,
 }
 
 impl StopPlan {
     /// `None` if the scheduler cannot use the configuration. `calendar` is the time since 1970.
     pub(super) fn new(
         configuration: &Configuration,
-        resources: &SortedMap<String, Resource>,
+        resources: &BTreeMap<String, Resource>,
         calendar: Duration,
     ) -> Option<StopPlan> {
         let cib = with_status(configuration, resources)?;
@@ -48,11 +48,11 @@ impl StopPlan {
         let options = Options { now, utc_offset, clock, ..Options::default() };
         // A bug in the scheduler must not end the guardian, whose notices protect the resources then.
         let plan = catch_unwind(AssertUnwindSafe(|| plan(cib, &request, &[], &options))).ok()?.ok()?;
-        Some(StopPlan { waiting: plan.graph.steps, done: SortedSet::new() })
+        Some(StopPlan { waiting: plan.graph.steps, done: BTreeSet::new() })
     }
 
     /// The operations that can begin. All actions but stops and demotions count as done at once.
-    pub(super) fn ready(&mut self, resources: &SortedMap<String, Resource>) -> Vec<Operation> {
+    pub(super) fn ready(&mut self, resources: &BTreeMap<String, Resource>) -> Vec<Operation> {
         let mut operations = Vec::new();
         loop {
             let before = self.waiting.len();
@@ -83,7 +83,7 @@ impl StopPlan {
 }
 
 /// A resource is stopped with the parameters of its start, even if the configuration has others by now.
-fn operation(action: &Action, resources: &SortedMap<String, Resource>) -> Option<Operation> {
+fn operation(action: &Action, resources: &BTreeMap<String, Resource>) -> Option<Operation> {
     let element = &action.element;
     if element.kind != ElementKind::Resource || !matches!(&*element.operation, "stop" | "demote") {
         return None;
@@ -105,7 +105,7 @@ impl Resource {
 }
 
 /// The CIB of a cluster whose only node runs these resources.
-fn with_status(configuration: &Configuration, resources: &SortedMap<String, Resource>) -> Option<Document> {
+fn with_status(configuration: &Configuration, resources: &BTreeMap<String, Resource>) -> Option<Document> {
     let mut cib = Document::parse_with(&configuration.cib, &Limits::file()).ok()?;
     let (root, id) = (cib.root(), configuration.id.to_string());
     let identity = [("id", &*id), ("uname", &*configuration.name)];
@@ -138,7 +138,7 @@ fn with_status(configuration: &Configuration, resources: &SortedMap<String, Reso
 /// Without its ticket, a resource would be frozen or wait for fencing instead of being stopped.
 fn grant_tickets(cib: &mut Document, status: XmlNode) {
     let constraints = cib.descendants(cib.root()).filter(|&element| cib.name(element) == "rsc_ticket");
-    let names: SortedSet<String> = constraints.filter_map(|it| Some(cib.attr(it, "ticket")?.to_owned())).collect();
+    let names: BTreeSet<String> = constraints.filter_map(|it| Some(cib.attr(it, "ticket")?.to_owned())).collect();
     let tickets = cib.append(status, "tickets");
     for name in names {
         append(cib, tickets, "ticket_state", &[("id", &name), ("granted", "true")]);

@@ -9,8 +9,7 @@ use agents::executor::Report;
 use agents::standard::{Call, ExecutionStatus, ExitStatus, Standard};
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::State;
-use sorted_runs::{SortedMap, SortedSet};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Whether a run may change the role of a resource.
 pub fn changes_resource(call: &Call) -> bool {
@@ -33,9 +32,9 @@ pub(super) fn shows_inactive(report: &Report) -> bool {
 
 #[derive(Debug, Default)]
 pub(crate) struct Tracking {
-    resources: SortedMap<String, Resource>,
+    resources: BTreeMap<String, Resource>,
     /// Those that an earlier process has left, and of which no agent has reported since.
-    unprobed: SortedSet<String>,
+    unprobed: BTreeSet<String>,
     /// An earlier process may have left others.
     incomplete: bool,
     /// Set if the driver wants messages.

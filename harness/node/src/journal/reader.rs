@@ -6,8 +6,6 @@ use std::io::{self, BufRead, BufReader, Seek, SeekFrom};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use sorted_runs::Arrange;
-
 /// The longest line that can be an entry, in bytes.
 const LONGEST: u64 = 1024 * 1024;
 
@@ -34,7 +32,7 @@ pub(super) fn files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
             .and_then(|name| name.strip_prefix("events-")?.strip_suffix(".jsonl")?.parse().ok());
         files.extend(number.map(|number| (number, path)));
     }
-    files.arrange();
+    files.sort();
     Ok(files)
 }
 

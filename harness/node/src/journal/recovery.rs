@@ -1,6 +1,6 @@
 //! Finds out from a journal how long the cluster needed to recover from faults.
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::{Entry, Kind, Severity, Step};
 
@@ -29,7 +29,7 @@ pub struct Recoveries {
     /// Whether fencing has failed in this transition, which still counts that action as completed.
     unfenced: bool,
     /// Resources that have failed and were not started since.
-    failed: SortedMap<String, Failure>,
+    failed: BTreeMap<String, Failure>,
 }
 
 /// The last failure of a resource.

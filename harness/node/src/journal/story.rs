@@ -1,6 +1,6 @@
 //! Tells entries of journals as a person would: a failure and its recovery are one sentence, and the engine's own steps are left out.
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::sentence::{Sentence, Word};
 use super::{Entry, Kind, Outcome, Severity};
@@ -95,12 +95,12 @@ pub(super) struct Teller {
     count: usize,
     /// The resource that was started last, until something else is told.
     started: Option<String>,
-    down: SortedMap<String, Down>,
+    down: BTreeMap<String, Down>,
     /// The resources that are known to run on each node.
-    places: SortedMap<String, SortedSet<String>>,
-    leaving: SortedSet<String>,
+    places: BTreeMap<String, BTreeSet<String>>,
+    leaving: BTreeSet<String>,
     /// Nodes that have said that they have no quorum.
-    inquorate: SortedSet<String>,
+    inquorate: BTreeSet<String>,
     /// The last event that makes resources stop and start: when it was, and a sentence that lacks the word `what`.
     cause: Option<(i64, Sentence)>,
 }

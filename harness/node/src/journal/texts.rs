@@ -1,10 +1,10 @@
 //! Texts for people, kept apart from the code so that they can be translated.
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// The texts of one language by their keys. They are read from lines `KEY = TEXT`, in which `{name}` stands for a word.
 #[derive(Clone, Debug, Default)]
-pub struct Texts(SortedMap<&'static str, &'static str>);
+pub struct Texts(BTreeMap<&'static str, &'static str>);
 
 /// A piece of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -19,7 +19,6 @@ use crate::wire::Envelope;
 use crate::{Event, Services, Wish};
 use policy_core::coordinator::attributes::{self, Attributes};
 use policy_core::coordinator::controller::{self, Controller, FeatureSet, NodeId, Receiver};
-use sorted_runs::Arrange;
 use std::time::Duration;
 use totem_core::groups::Address;
 
@@ -79,8 +78,8 @@ impl Services {
         self.writing.retain(|_, writer| matches!(writer, Writer::Client(_) | Writer::Tool { .. }));
         let leaving = self.controller.status().shutting_down;
         self.syncing = None;
-        *self.controller = Controller::new(self.config.identity(), now);
-        *self.attributes = Attributes::new(self.config.id, &self.config.name, Duration::ZERO, now);
+        self.controller = Controller::new(self.config.identity(), now);
+        self.attributes = Attributes::new(self.config.id, &self.config.name, Duration::ZERO, now);
         self.controller.set_nodes(self.config.whole_cluster());
         self.controller.set_calendar(now, self.config.epoch + now, self.planning.utc_offset);
         self.speak_pacemaker();
@@ -145,7 +144,7 @@ impl Services {
     /// Takes a change of Metronome's own group while this node speaks Pacemaker's tongue.
     pub(crate) fn neighbours_changed(&mut self, members: Vec<NodeId>, joined: &[NodeId]) {
         self.neighbours.own = members;
-        self.neighbours.own.arrange();
+        self.neighbours.own.sort();
         if !joined.is_empty() {
             self.introduce(joined);
         }

@@ -20,7 +20,6 @@ use super::{Asker, Event, Services, Wish};
 use bytes::Bytes;
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, CibWrite, FeatureSet, NodeId, Receiver};
-use sorted_runs::Arrange;
 use std::time::Duration;
 use tongue::{Asked, Codec, Group, Heard, Scene, Tool};
 use totem_core::groups::Address;
@@ -42,7 +41,7 @@ pub(crate) struct Peers {
 impl Peers {
     fn nodes(&self, group: Group) -> Vec<NodeId> {
         let mut nodes: Vec<NodeId> = self.processes[group as usize].iter().map(|process| process.node.0).collect();
-        nodes.arrange();
+        nodes.sort();
         nodes.dedup();
         nodes
     }

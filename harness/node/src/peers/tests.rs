@@ -5,7 +5,7 @@ use crate::ring::Parcel;
 use crate::{Event, Node, NodeConfig, Output, Persist, Services, Stored, Wish};
 use bytes::Bytes;
 use cib_core::xml::{Document, Limits};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use totem_core::groups::{Address, ConnectionId, GroupName, Reason};
 use totem_core::member::{self, GroupChange, QuorumChange};
@@ -23,7 +23,7 @@ const NOW: Duration = Duration::from_secs(1);
 
 struct Ash {
     services: Services,
-    files: SortedMap<String, String>,
+    files: BTreeMap<String, String>,
     /// What it has said in Pacemaker's groups.
     said: Vec<Document>,
     warnings: Vec<String>,
@@ -43,7 +43,7 @@ fn sample(part: &str) -> (Group, &'static str) {
 
 impl Ash {
     /// It starts from these files, or with a document of its own, and is in a ring with quorum.
-    fn start(files: SortedMap<String, String>) -> Ash {
+    fn start(files: BTreeMap<String, String>) -> Ash {
         let mut config = NodeConfig::new("ash", &["10.0.0.1".parse().unwrap()], CONF, Duration::ZERO).unwrap();
         config.initial_cib = Some(OWN.to_owned());
         let stored = Stored::read(|name| Some(files[name].clone().into()), files.keys().map(|name| (name.as_str(), 1)));
@@ -64,7 +64,7 @@ impl Ash {
 
     /// It has joined birch's cluster.
     fn joined() -> Ash {
-        let mut ash = Ash::start(SortedMap::new());
+        let mut ash = Ash::start(BTreeMap::new());
         ash.meet();
         ["join_offer", "<copy", "join_ack_nack"].into_iter().for_each(|part| ash.hear(sample(part)));
         ash
@@ -149,7 +149,7 @@ impl Ash {
 
 #[test]
 fn a_newcomer_brings_no_document_of_its_own() {
-    let mut ash = Ash::start(SortedMap::new());
+    let mut ash = Ash::start(BTreeMap::new());
     ash.meet();
     ash.hear(sample("cib_modify"));
     ash.hear(sample("join_offer"));
@@ -268,7 +268,7 @@ fn without_a_watchdog_it_leaves_a_cluster_that_relies_on_one() {
 
 #[test]
 fn a_cluster_in_service_does_not_follow_a_stray_pacemaker() {
-    let mut ash = Ash::start(SortedMap::new());
+    let mut ash = Ash::start(BTreeMap::new());
     ash.group(GroupName::new("metronome").unwrap(), &[1, 2], &[1, 2]);
     ash.group(Group::Controllers.name(), &[3], &[]);
     assert!(!ash.services.is_beside_pacemaker() && ash.exit.is_none());
@@ -282,7 +282,7 @@ fn a_cluster_in_service_does_not_follow_a_stray_pacemaker() {
 
 #[test]
 fn a_node_of_a_confirmed_cluster_stays_out_of_pacemakers() {
-    let mut ash = Ash::start(SortedMap::from([("format".to_owned(), "2\n".to_owned())]));
+    let mut ash = Ash::start(BTreeMap::from([("format".to_owned(), "2\n".to_owned())]));
     ash.group(GroupName::new("metronome").unwrap(), &[1], &[1]);
     ash.meet();
     assert_eq!(ash.exit, Some(100));
@@ -292,7 +292,7 @@ fn a_node_of_a_confirmed_cluster_stays_out_of_pacemakers() {
 #[test]
 fn it_claims_the_coordinators_feature_set_if_it_can_keep_to_it() {
     let offered = |feature_set: &str| {
-        let mut ash = Ash::start(SortedMap::new());
+        let mut ash = Ash::start(BTreeMap::new());
         ash.meet();
         ash.hear((Group::Controllers, &sample("join_offer").1.replace("3.16.1", feature_set)));
         (ash.has_said("/*[@crm_task='join_request']/@crm_feature_set"), ash.exit)

@@ -17,9 +17,8 @@ use agents::standard::{Call, Exit, RunId};
 use agents::transcript::Transcript;
 use bytes::Bytes;
 use policy_core::coordinator::controller::Operation;
-use sorted_runs::map::Entry;
-use sorted_runs::{SortedMap, SortedSet};
-use std::collections::VecDeque;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
 
@@ -152,14 +151,14 @@ pub struct RemoteExecutor {
     standby: Option<bool>,
     serving: Option<ConnectionId>,
     next_call: u32,
-    operations: SortedMap<u32, Operation>,
+    operations: BTreeMap<u32, Operation>,
     instances: surplus::Instances,
     outputs: VecDeque<RemoteHostOutput>,
     /// The introduction of the node that is served.
     node: Option<Introduction>,
     notices: VecDeque<RemoteHostNotice>,
     /// Kinds of unreadable messages from that node, to report each once.
-    passed_over: SortedSet<Unread>,
+    passed_over: BTreeSet<Unread>,
 }
 
 impl RemoteExecutor {
@@ -173,12 +172,12 @@ impl RemoteExecutor {
             standby: None,
             serving: None,
             next_call: 1,
-            operations: SortedMap::new(),
+            operations: BTreeMap::new(),
             instances: surplus::Instances::default(),
             outputs: VecDeque::new(),
             node: None,
             notices: VecDeque::new(),
-            passed_over: SortedSet::new(),
+            passed_over: BTreeSet::new(),
         }
     }
 

@@ -4,11 +4,11 @@
 //! stopped, so the host reports them when one of their clone is probed.
 
 use policy_core::coordinator::controller::{Operation, Report};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// The start of each numbered instance that has not been stopped since, by primitive and number.
 #[derive(Debug, Default)]
-pub(super) struct Instances(SortedMap<String, SortedMap<u32, (Operation, Report)>>);
+pub(super) struct Instances(BTreeMap<String, BTreeMap<u32, (Operation, Report)>>);
 
 fn numbered(operation: &Operation) -> Option<(&str, u32)> {
     let (primitive, number) = operation.resource.split_once(':')?;

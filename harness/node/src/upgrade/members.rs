@@ -4,8 +4,7 @@ use super::super::wire::Unread;
 use super::status::{Release, Status};
 use policy_core::coordinator::controller::Formats;
 use serde::{Deserialize, Serialize};
-use sorted_runs::{SortedMap, SortedSet};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 /// The most kinds of unreadable messages that are logged for one sender.
@@ -59,11 +58,11 @@ pub(crate) struct Members {
     release: String,
     features: Vec<String>,
     formats: Formats,
-    known: SortedMap<u32, Known>,
+    known: BTreeMap<u32, Known>,
     /// Kinds of unreadable messages that were logged, by sender.
-    unread: SortedMap<u32, SortedSet<Unread>>,
+    unread: BTreeMap<u32, BTreeSet<Unread>>,
     /// Nodes that cannot be members and were logged as such, with their start.
-    refused: SortedSet<(u32, u32)>,
+    refused: BTreeSet<(u32, u32)>,
 }
 
 impl Members {
@@ -79,9 +78,9 @@ impl Members {
             release: release.to_owned(),
             features: features.to_vec(),
             formats: Formats::new(*formats.start(), *formats.end()).confirmed(confirmed),
-            known: SortedMap::new(),
-            unread: SortedMap::new(),
-            refused: SortedSet::new(),
+            known: BTreeMap::new(),
+            unread: BTreeMap::new(),
+            refused: BTreeSet::new(),
         }
     }
 

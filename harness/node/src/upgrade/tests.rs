@@ -1,4 +1,4 @@
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::*;
 use crate::{Node, NodeConfig, NodeError, Output, Persist, Stored};
@@ -98,7 +98,7 @@ fn what_was_passed_over_is_told_once_for_each_sender_and_kind() {
 fn a_confirmation_is_kept_on_disk_and_known_after_a_start() {
     let mut node = node(config());
     node.services.read(Duration::ZERO, 2, stamp(1), Ok(Message::Introduction(introduction(2, 2))));
-    let mut files = SortedMap::new();
+    let mut files = BTreeMap::new();
     while let Some(output) = node.poll_output() {
         match output {
             Output::Persist(Persist::Write { name, content }) => drop(files.insert(name, content)),

@@ -5,7 +5,6 @@ use benches::PEER_CLIENT;
 use bytes::Bytes;
 use clap::Parser;
 use harness_drive::ring::{RingDriver, host};
-use sorted_runs::Arrange;
 use std::error::Error;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -206,7 +205,7 @@ fn send(
         }
         each.push(begin.elapsed());
     }
-    each.arrange();
+    each.sort();
     Ok(Figures { messages, seconds, latency_us: each[ROUNDS / 2].as_secs_f64() * 1e6 })
 }
 

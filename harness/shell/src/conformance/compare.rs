@@ -1,7 +1,5 @@
 //! Normal forms of the outputs, and readable differences between them [OR-12] [SM-14].
 
-use sorted_runs::Arrange;
-
 /// Without the attributes that differ between versions.
 pub(super) fn normal_graph(text: &str) -> String {
     let without_set = remove_attribute(text, "crm_feature_set", |_| true);
@@ -31,7 +29,7 @@ pub(super) fn normal_dot(text: &str) -> String {
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let [first, middle @ .., last] = &lines[..] else { return String::new() };
     let mut middle = middle.to_vec();
-    middle.arrange();
+    middle.sort();
     middle.dedup();
     std::iter::once(*first).chain(middle).chain(std::iter::once(*last)).collect()
 }
@@ -39,7 +37,7 @@ pub(super) fn normal_dot(text: &str) -> String {
 /// Sorted by line.
 pub(super) fn normal_scores(text: &str) -> String {
     let mut lines: Vec<&str> = text.split_inclusive('\n').collect();
-    lines.arrange();
+    lines.sort();
     lines.concat()
 }
 

@@ -4,7 +4,7 @@ use super::transitions::BEFORE;
 use super::{History, Period, Transition, triggers};
 use cib_core::xml::{Document, Limits};
 use harness_node::journal::{Entry, Kind};
-use sorted_runs::{Arrange, SortedSet};
+use std::collections::BTreeSet;
 
 /// What a coordinator gives as its reason when a node was lost.
 const LOST: &str = "Node failure";
@@ -32,7 +32,7 @@ pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
         found = earlier.find_map(with_reasons).unwrap_or_default();
     }
     found.extend(causes);
-    let mut said = SortedSet::new();
+    let mut said = BTreeSet::new();
     found.retain(|reason| said.insert(reason.clone()));
     policy_core::display::report::printable(&found.join(", ")).into_owned()
 }
@@ -88,7 +88,7 @@ fn about<'e>(entry: &'e Entry, what: &str) -> Option<&'e str> {
 }
 
 /// The nodes that the writer of a loss has lost at once.
-fn lost_with<'h>(history: &'h History, loss: &Entry) -> SortedSet<&'h str> {
+fn lost_with<'h>(history: &'h History, loss: &Entry) -> BTreeSet<&'h str> {
     let together = |entry: &&Entry| entry.ring == loss.ring && (entry.time - loss.time).abs() < BEFORE;
     journal(history, &loss.node).iter().filter(together).filter_map(|entry| about(entry, "lost")).collect()
 }
@@ -106,7 +106,7 @@ fn sides(history: &History, loss: &Entry) -> Option<String> {
     let mut answers = near.filter(|entry| about(entry, "lost") == Some(&loss.node));
     let answer = answers.find(|answer| !met(loss, answer) && !met(answer, loss))?;
     let mut sides = [loss, answer].map(|loss| Vec::from_iter(lost_with(history, loss)).join(" "));
-    sides.arrange();
+    sides.sort();
     Some(format!("[ {} ] and [ {} ]", sides[0], sides[1]))
 }
 

@@ -7,7 +7,7 @@ use harness_node::RecordQuestion;
 use harness_node::journal::Entry;
 use harness_node::journal::story::{Story, stories};
 use policy_core::display::report::printable;
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 /// These sentences are an addition, for which `crm status` does not wait long.
@@ -22,7 +22,7 @@ const DAY: i64 = 24 * 60 * 60 * 1000;
 pub fn of_failures(live: &Live, cib: &Document) -> String {
     let status = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.descendants(status));
     let counts = status.filter_map(|pair| cib.attr(pair, "name")?.strip_prefix("fail-count-")?.split('#').next());
-    let failed: SortedSet<&str> = counts.collect();
+    let failed: BTreeSet<&str> = counts.collect();
     if failed.is_empty() {
         return String::new();
     }
@@ -36,7 +36,7 @@ pub(crate) fn of_resource(live: &Live, cib: &Document, id: &str) -> String {
     let found = cib.path(cib.root(), &["configuration", "resources"]).and_then(|all| cib.find_id(all, id));
     let parts =
         found.into_iter().flat_map(|found| cib.descendants(found)).filter(|&part| cib.name(part) == "primitive");
-    let ids: SortedSet<&str> = parts.filter_map(|part| cib.id(part)).chain([id]).collect();
+    let ids: BTreeSet<&str> = parts.filter_map(|part| cib.id(part)).chain([id]).collect();
     let is_its =
         |resource: &str| ids.contains(resource) || resource.split(':').next().is_some_and(|id| ids.contains(id));
     section(live, true, |story| story.entry.resource.as_deref().is_some_and(is_its))
@@ -52,7 +52,7 @@ fn section(live: &Live, with_output: bool, wanted: impl Fn(&Story<'_>) -> bool) 
         let entries = nodes::entries(live, &node, question.clone(), patience).unwrap_or_default();
         Part { node, entries, inputs: Vec::new() }
     };
-    let asked: SortedSet<String> = report.dc.into_iter().chain([report.name]).collect();
+    let asked: BTreeSet<String> = report.dc.into_iter().chain([report.name]).collect();
     let mut history = History { parts: asked.into_iter().map(part).collect(), ..History::default() };
     let more = transcripts(live, &report.online, &history, &last_stories(&history, &wanted), patience);
     history.parts.push(Part { entries: more, ..Part::default() });

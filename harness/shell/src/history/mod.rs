@@ -38,7 +38,6 @@ pub use transitions::{Transition, during, transitions, triggers};
 
 use crate::cluster::Live;
 use harness_node::journal::{Entry, Kind, Severity};
-use sorted_runs::Arrange;
 use std::collections::HashMap;
 use std::path::PathBuf;
 
@@ -149,7 +148,7 @@ impl History {
     pub fn entries(&self, period: Period) -> Vec<&Entry> {
         let all = self.parts.iter().flat_map(|part| &part.entries);
         let mut entries: Vec<&Entry> = all.filter(|entry| period.has(entry.time)).collect();
-        entries.arrange_by(|a, b| a.place().cmp(&b.place()));
+        entries.sort_by(|a, b| a.place().cmp(&b.place()));
         let mut first = first_tellings(entries.iter().copied()).into_iter();
         entries.retain(|_| first.next() == Some(true));
         entries

@@ -12,7 +12,7 @@ use harness_node::journal::{Entry, Kind, Severity, Step};
 use harness_tool::reading;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
@@ -164,7 +164,7 @@ fn collected(arguments: &Arguments, args: &[String]) -> Result<String, String> {
 
 /// The files of a report, by their path in it.
 #[derive(Default)]
-struct Files(SortedMap<PathBuf, Vec<u8>>);
+struct Files(BTreeMap<PathBuf, Vec<u8>>);
 
 impl Files {
     fn add(&mut self, path: impl AsRef<Path>, content: impl Into<Vec<u8>>) {
@@ -222,7 +222,7 @@ fn archive(files: &Files, top: &Path, to: &mut fs::File) -> io::Result<()> {
     let mut archive = tar::Builder::new(BzEncoder::new(to, Compression::best()));
     let time = u64::try_from(Timestamp::now().as_second()).unwrap_or(0);
     // The released shell takes the first name in the archive for that of its folder.
-    let folders: SortedSet<&Path> = files.0.keys().filter_map(|path| path.parent()).collect();
+    let folders: BTreeSet<&Path> = files.0.keys().filter_map(|path| path.parent()).collect();
     for folder in folders {
         let mut header = tar::Header::new_gnu();
         header.set_entry_type(tar::EntryType::Directory);
@@ -261,7 +261,7 @@ fn files(history: &History, wish: &Wish, secrets: &mut Secrets) -> Files {
     let parsed = cib.as_ref().and_then(|cib| Document::parse(cib).ok());
     let status = parsed.as_ref().map(|cib| status_text(cib).unwrap_or_else(|error| error + "\n"));
     let configuration = parsed.as_ref().map(configuration_text);
-    let mut confs = SortedMap::new();
+    let mut confs = BTreeMap::new();
     for part in &history.parts {
         let folder = PathBuf::from(&part.node);
         let mut add = |name: &str, text: Option<&String>| {
@@ -332,7 +332,7 @@ fn description(history: &History, wish: &Wish) -> String {
     )
 }
 
-fn analysis(history: &History, wish: &Wish, confs: &SortedMap<String, String>) -> String {
+fn analysis(history: &History, wish: &Wish, confs: &BTreeMap<String, String>) -> String {
     let mut text = String::new();
     let mut others = confs.iter();
     if let Some((first, conf)) = others.next() {

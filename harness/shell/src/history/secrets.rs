@@ -4,7 +4,7 @@ use super::regex;
 use agents::process::SECRET_NAMES;
 use cib_core::xml::{Document, Limits};
 use regex::{Captures, Regex};
-use sorted_runs::{Arrange, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 const MASK: &str = "****";
@@ -32,9 +32,9 @@ pub fn is_secret(name: &str) -> bool {
 pub(super) struct Secrets {
     names: Regex,
     pairs: Regex,
-    values: SortedSet<String>,
+    values: BTreeSet<String>,
     /// How often each secret was hidden, by name.
-    pub(super) hidden: SortedMap<String, usize>,
+    pub(super) hidden: BTreeMap<String, usize>,
 }
 
 impl Secrets {
@@ -54,8 +54,8 @@ impl Secrets {
         Ok(Secrets {
             names: build(&format!("(?i:{names})"))?,
             pairs: build(&format!(r"([\w.-]+)(\s*=\s*|:[ \t]+)({value})"))?,
-            values: SortedSet::new(),
-            hidden: SortedMap::new(),
+            values: BTreeSet::new(),
+            hidden: BTreeMap::new(),
         })
     }
 
@@ -119,7 +119,7 @@ impl Secrets {
     /// Replaces remembered values, the longest first, because one may be part of another.
     fn replaced(&mut self, mut text: String) -> String {
         let mut values: Vec<String> = self.values.iter().cloned().collect();
-        values.arrange_by_key(|value| std::cmp::Reverse(value.len()));
+        values.sort_by_key(|value| std::cmp::Reverse(value.len()));
         for value in values {
             let escaped = value.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;");
             for form in [value, escaped] {

@@ -4,7 +4,6 @@ use super::{History, Input, Part, Place, logs};
 use harness_node::journal::{Entry, Filter, Reader};
 use harness_tool::packing::Packing;
 use harness_tool::reading;
-use sorted_runs::Arrange;
 use std::fs;
 use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
@@ -32,7 +31,7 @@ pub fn read(path: &str) -> Result<History, String> {
     let mut folders: Vec<PathBuf> =
         fs::read_dir(&folder).map_err(failed)?.flatten().map(|entry| entry.path()).collect();
     folders.retain(|path| MARKS.iter().any(|mark| path.join(mark).exists()));
-    folders.arrange();
+    folders.sort();
     for path in folders {
         let Some(node) = path.file_name().and_then(|name| name.to_str()) else { continue };
         let entries = match Reader::open(&path.join("journal")).read(&Filter::default()) {
@@ -62,7 +61,7 @@ fn foreign(folder: &Path, node: &str) -> Vec<Entry> {
         let text = reading::bytes(file.path()).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         entries.extend(logs::read(&text.unwrap_or_default(), node, changed));
     }
-    entries.arrange_by(|a: &Entry, b| (a.time, &a.text).cmp(&(b.time, &b.text)));
+    entries.sort_by(|a: &Entry, b| (a.time, &a.text).cmp(&(b.time, &b.text)));
     // Several logs may have the same line.
     entries.dedup_by(|a, b| a.time / 1000 == b.time / 1000 && a.text == b.text);
     (1..).zip(&mut entries).for_each(|(number, entry)| entry.number = number);
@@ -82,7 +81,7 @@ pub fn inputs(folder: &Path) -> Vec<Input> {
         let Some(time) = time_of(&path) else { continue };
         inputs.push(Input { name, time, place: Place::File(path) });
     }
-    inputs.arrange_by(|a, b| (a.time, &a.name).cmp(&(b.time, &b.name)));
+    inputs.sort_by(|a, b| (a.time, &a.name).cmp(&(b.time, &b.name)));
     inputs
 }
 

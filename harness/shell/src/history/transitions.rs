@@ -2,7 +2,6 @@
 
 use super::{History, Input, Period};
 use harness_node::journal::{Entry, Kind, Severity, Step};
-use sorted_runs::Arrange;
 
 /// An input and an entry belong together if there are at most this many milliseconds between them.
 const NEAR: i64 = 5_000;
@@ -129,7 +128,7 @@ pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
         all.extend(own.into_iter().map(|(_, transition)| transition));
     }
     all.retain(|transition| period.has(transition.start));
-    all.arrange_by(|a, b| (a.start, &a.node, a.number).cmp(&(b.start, &b.node, b.number)));
+    all.sort_by(|a, b| (a.start, &a.node, a.number).cmp(&(b.start, &b.node, b.number)));
     let entries = history.entries(period);
     for index in (0..all.len()).filter(|&index| !all[index].is_empty()).collect::<Vec<_>>() {
         let next = all.get(index + 1).map_or(i64::MAX, |next| next.start);

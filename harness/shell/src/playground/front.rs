@@ -4,7 +4,6 @@ use super::place::{MACHINES, Place};
 use super::words::{self, Sight, Word};
 use super::{OpenConsole, Page};
 use crate::cluster::Live;
-use sorted_runs::Arrange;
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::process::{Child, Command, ExitCode, Stdio};
@@ -261,7 +260,7 @@ pub(super) fn switch(place: &Place, action: &str, machine: &str) -> Result<ExitC
 /// A machine whose node answers; those of the larger part come first.
 fn speaker(sight: &Sight) -> Result<&words::Machine, String> {
     let mut there: Vec<&words::Machine> = sight.machines.iter().filter(|machine| machine.node.is_some()).collect();
-    there.arrange_by_key(|machine| (machine.paused, !machine.connected));
+    there.sort_by_key(|machine| (machine.paused, !machine.connected));
     there.first().copied().ok_or_else(|| "no node runs: `start n1` starts one".to_owned())
 }
 

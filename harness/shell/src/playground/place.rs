@@ -10,7 +10,6 @@
 
 use agents::process::Places;
 use serde::{Deserialize, Serialize};
-use sorted_runs::Arrange;
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
@@ -170,7 +169,7 @@ impl Place {
         };
         let entries = fs::read_dir(std::env::temp_dir()).into_iter().flatten().flatten();
         let mut found: Vec<Place> = entries.filter_map(|entry| Place::at(&entry.path())).filter(own).collect();
-        found.arrange_by(|one, other| one.0.cmp(&other.0));
+        found.sort_by(|one, other| one.0.cmp(&other.0));
         found
     }
 

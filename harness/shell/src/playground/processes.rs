@@ -1,7 +1,7 @@
 //! Processes and what they have started.
 
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// One that waits for a disk cannot be ended before that answers.
@@ -15,7 +15,7 @@ struct Stat {
     ended: bool,
 }
 
-fn all() -> SortedMap<i32, Stat> {
+fn all() -> BTreeMap<i32, Stat> {
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let numbers = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
     numbers.filter_map(|pid| Some((pid, stat(pid)?))).collect()

@@ -7,7 +7,7 @@ use super::words::{Machine, Pace, Service, Sight, Word};
 use crate::cluster::Live;
 use harness_drive::cluster::Request;
 use rustix::process::{Signal, set_child_subreaper};
-use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -374,8 +374,8 @@ impl Site {
     }
 
     /// The services that run, with their machines and processes.
-    fn services(&self) -> SortedMap<String, (&'static str, i32)> {
-        let mut found = SortedMap::new();
+    fn services(&self) -> BTreeMap<String, (&'static str, i32)> {
+        let mut found = BTreeMap::new();
         for machine in MACHINES {
             for entry in fs::read_dir(self.place.run(machine)).into_iter().flatten().flatten() {
                 let path = entry.path();
@@ -416,7 +416,7 @@ impl Site {
     /// Tells which services come and go, and lets go of machines that have ended by themselves.
     fn watch_services(&self) {
         let mut before = self.services();
-        let mut lost: SortedMap<String, Instant> = SortedMap::new();
+        let mut lost: BTreeMap<String, Instant> = BTreeMap::new();
         loop {
             std::thread::sleep(LOOK);
             let now = self.services();
@@ -469,7 +469,7 @@ impl Site {
                 live.status().ok().filter(|report| report.quorate && report.dc.is_some())
             });
             let Some(mut now) = reports.map(|report| report.online).next() else { continue };
-            now.arrange();
+            now.sort();
             if now != before {
                 self.tell(&format!("the cluster has {}", now.join(", ")));
                 before = now;

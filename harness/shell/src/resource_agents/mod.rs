@@ -5,7 +5,6 @@ mod system;
 use agents::process::{Found, Listing, Places};
 use agents::standard::document::Element;
 use agents::standard::{AgentName, Metadata, Standard, info, templates};
-use sorted_runs::Arrange;
 use std::process::{ExitCode, Stdio};
 use std::time::Instant;
 
@@ -120,7 +119,7 @@ async fn plugin(places: &Places, name: &str) -> Option<String> {
 pub fn classes(places: &Places) -> String {
     let listing = Listing::new(places);
     let mut standards = listing.standards();
-    standards.arrange();
+    standards.sort();
     let mut text = String::new();
     for standard in standards {
         if standard != "ocf" {
@@ -128,7 +127,7 @@ pub fn classes(places: &Places) -> String {
             continue;
         }
         let mut providers = listing.providers();
-        providers.arrange();
+        providers.sort();
         providers.dedup();
         if !providers.is_empty() {
             text.push_str(&format!("ocf / {}\n", providers.join(" ")));
@@ -143,7 +142,7 @@ pub fn providers(places: &Places, type_name: &str, class: &str) -> String {
         return "\n".to_owned();
     }
     let mut providers = Listing::new(places).providers_of(type_name);
-    providers.arrange();
+    providers.sort();
     providers.dedup();
     providers.join(" ") + "\n"
 }
@@ -160,7 +159,7 @@ pub fn list(places: &Places, class: &str, provider: Option<&str>) -> Result<Stri
         return Err(format!("ra.list: there is no provider {provider} for class {class}"));
     }
     let mut names = listing.agents(&Standard::parse(class), provider);
-    names.arrange();
+    names.sort();
     names.dedup();
     Ok(info::columns(&names, screen_width()))
 }
@@ -168,7 +167,7 @@ pub fn list(places: &Places, class: &str, provider: Option<&str>) -> Result<Stri
 /// All OCF agents by provider, and the fence agents. Init scripts and units are too many, and only mentioned.
 fn all(places: &Places) -> String {
     let mut providers = Listing::new(places).providers();
-    providers.arrange();
+    providers.sort();
     providers.dedup();
     let mut text = String::new();
     for (class, provider) in

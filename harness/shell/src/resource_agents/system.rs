@@ -6,7 +6,7 @@ use agents::process::{Listing, Places};
 use agents::standard::{AgentName, Standard};
 use cib_core::crmsh::{AgentAction, AgentMetaData, AgentParameter, Agents};
 use cib_core::xml::{Document, XmlNode};
-use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeMap;
 
 use super::{Lacking, metadata, places};
 
@@ -14,7 +14,7 @@ use super::{Lacking, metadata, places};
 #[derive(Debug)]
 pub struct SystemAgents {
     places: Places,
-    known: RefCell<SortedMap<String, Option<AgentMetaData>>>,
+    known: RefCell<BTreeMap<String, Option<AgentMetaData>>>,
 }
 
 impl Default for SystemAgents {
@@ -58,7 +58,7 @@ impl SystemAgents {
 }
 
 fn sorted(mut names: Vec<String>) -> Vec<String> {
-    names.arrange();
+    names.sort();
     names.dedup();
     names
 }

@@ -11,7 +11,6 @@ use crate::source::Source;
 use agents::process::Places;
 use cib_core::patch::digest::md5_hex;
 use harness_tool::file;
-use sorted_runs::Arrange;
 use std::fs::{self, DirBuilder};
 use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
@@ -286,7 +285,7 @@ impl Secrets<'_> {
         let folders = fs::read_dir(&self.folder).into_iter().flatten().flatten();
         let files = folders.filter_map(|folder| fs::read_dir(folder.path()).ok()).flatten().flatten();
         let mut files: Vec<PathBuf> = files.map(|file| file.path()).collect();
-        files.arrange();
+        files.sort();
         self.copy(&peers, &files)
     }
 

@@ -5,7 +5,7 @@ use harness_drive::names::{resolve, with_accounts};
 use harness_drive::node::{ConfFile, Reader, Rereading};
 use harness_drive::transport::{self, host, host_called};
 use harness_tool::reading;
-use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -88,7 +88,7 @@ fn check_votes(config: &Config) -> Result<Option<String>, String> {
 
 /// Refuses two nodes at one address, as after a section was copied and only half changed.
 fn check_addresses(config: &Config) -> Result<(), String> {
-    let mut owners = SortedMap::new();
+    let mut owners = BTreeMap::new();
     for node in &config.nodes {
         for (link, address) in &node.addresses {
             if let Some(other) = owners.insert((link, address), node.id) {
@@ -185,7 +185,7 @@ fn accounts_beside(path: &Path) -> Result<Vec<PathBuf>, Refused> {
         Err(error) => return Err(unreadable(&folder, &error)),
     };
     let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).filter(|path| path.is_file()).collect();
-    files.arrange();
+    files.sort();
     Ok(files)
 }
 

@@ -4,7 +4,7 @@ use crate::cluster::Printer;
 use harness_drive::node::kind_of;
 use harness_node::timeline::{Kind, Line};
 use nix::syslog::{Facility, LogFlags, Priority, Severity};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::ffi::CStr;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -38,8 +38,8 @@ pub(crate) struct Logbook {
     host: String,
     terminal: Option<Printer>,
     syslog: Option<Printer>,
-    files: SortedMap<String, Printer>,
-    destinations: SortedMap<String, Destinations>,
+    files: BTreeMap<String, Printer>,
+    destinations: BTreeMap<String, Destinations>,
 }
 
 impl Logbook {
@@ -53,8 +53,8 @@ impl Logbook {
             host,
             terminal: None,
             syslog: None,
-            files: SortedMap::new(),
-            destinations: SortedMap::new(),
+            files: BTreeMap::new(),
+            destinations: BTreeMap::new(),
         };
         let main = book.destinations_of("MAIN");
         let trouble = main.file.and_then(|(path, _)| match LogFile::at(&path).open() {

@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
-use sorted_runs::Arrange;
 use totem_core::config::CsError;
 
 use super::getopt::{self, Word};
@@ -108,8 +107,8 @@ pub(super) fn membership(report: &QuorumReport, display: Display) -> String {
     let mut rows: Vec<&QuorumRow> = report.members.iter().collect();
     match display.order {
         Order::View => {}
-        Order::Node => rows.arrange_by_key(|row| row.node),
-        Order::Name => rows.arrange_by_key(|row| name(row, display)),
+        Order::Node => rows.sort_by_key(|row| row.node),
+        Order::Name => rows.sort_by_cached_key(|row| name(row, display)),
     }
     for row in rows {
         write!(out, "{}{:>10} ", id(row.node), row.votes).expect("text");

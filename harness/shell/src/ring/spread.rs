@@ -3,7 +3,7 @@
 use harness_drive::control::errand::{Content, Errand, File, Finding, LARGEST_FILE, Round, Step, TRIAL};
 use harness_drive::control::{Client, Question, Reply, Unanswered};
 use harness_drive::transport::random;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{fmt, io, thread};
@@ -65,7 +65,7 @@ impl fmt::Display for Spread {
 
 /// Failures of members, and what `of` takes from their findings, as lines. Members that say the same share one.
 fn lines(round: &Round, of: impl Fn(&str, &Finding) -> Vec<String>) -> Vec<String> {
-    let mut said: SortedMap<String, Vec<&str>> = SortedMap::new();
+    let mut said: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (name, found) in &round.findings {
         for text in found.as_ref().map_or_else(|why| vec![why.clone()], |finding| of(name, finding)) {
             said.entry(text).or_default().push(name);

@@ -11,7 +11,6 @@ use crate::source::Source;
 use harness_drive::calendar::utc_offset;
 use policy_core::display::report::Chunk;
 use run::exit;
-use sorted_runs::Arrange;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 #[doc(hidden)]
@@ -122,7 +121,7 @@ fn profile(folder: &str, repeat: u32) -> ExitCode {
         .filter_map(|entry| entry.file_name().into_string().ok())
         .filter(|name| name.ends_with(".xml") && !name.starts_with('.'))
         .collect();
-    names.arrange();
+    names.sort();
     if names.is_empty() {
         return ExitCode::SUCCESS;
     }

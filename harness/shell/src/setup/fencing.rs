@@ -9,7 +9,6 @@ use crate::resource_agents::places;
 use agents::process::run_once;
 use agents::standard::{AgentName, Call, Exit, Parameters, RunId, Standard};
 use cib_core::xml::{Document, XmlNode};
-use sorted_runs::Arrange;
 use std::process::Command;
 use std::time::Duration;
 
@@ -187,7 +186,7 @@ pub(super) fn set_up(cluster: &Cluster, kind: Kind, named: &[String]) -> Result<
     let cib = Live::at(None).read()?;
     let remote = hosts::all(&cib).into_iter().filter(|host| hosts::connection(&cib, &host.name).is_some());
     let mut all: Vec<String> = cluster.nodes.iter().cloned().chain(remote).map(|machine| machine.name).collect();
-    all.arrange();
+    all.sort();
     if let Some(unknown) = named.iter().find(|name| !all.contains(name)) {
         return Err(format!("{unknown} is not a machine of this cluster").into());
     }

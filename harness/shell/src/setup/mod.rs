@@ -26,7 +26,6 @@ use harness_drive::transport::{addresses, host};
 use machines::{Located, Machine, is_name, locate, own_address_towards};
 use place::{Bundle, Place, check, new_key};
 use present::{Cluster, within};
-use sorted_runs::Arrange;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -240,7 +239,7 @@ fn name_of(node: &totem_core::config::Node) -> String {
 fn machines_of(config: &Config) -> Vec<Located> {
     let own = config.local_node().id;
     let mut nodes: Vec<_> = config.nodes.iter().collect();
-    nodes.arrange_by_key(|node| node.id != own);
+    nodes.sort_by_key(|node| node.id != own);
     nodes
         .iter()
         .map(|node| Located { name: name_of(node), addresses: node.addresses.values().copied().collect() })
@@ -348,7 +347,7 @@ pub fn this_machine(interfaces: &[String]) -> Result<String, String> {
     let address = |wanted: &String| {
         let own = |(name, own): &&(String, HostAddress)| name == wanted || own.address.to_string() == *wanted;
         let mut found: Vec<IpAddr> = all.iter().filter(own).map(|(_, own)| own.address).collect();
-        found.arrange();
+        found.sort();
         found
             .first()
             .map(ToString::to_string)

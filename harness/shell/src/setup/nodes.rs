@@ -8,7 +8,6 @@ use super::{Arguments, Problem, arrived, cib, conclude, look_up, machines_of, te
 use crate::cluster::Live;
 use cib_core::xml::Document;
 use harness_drive::transport::host;
-use sorted_runs::Arrange;
 use std::io::IsTerminal;
 use std::time::Duration;
 
@@ -96,7 +95,7 @@ pub(super) fn remove(machines: &[Machine], cluster: &mut Cluster) -> Result<(), 
         }
         gone.push(node.clone());
     }
-    gone.arrange_by_key(runs);
+    gone.sort_by_cached_key(runs);
     for node in gone {
         let (name, left) = (&node.name, cluster.nodes.len() - 1);
         let text = text::without_node(&cluster.text, name, left);

@@ -7,7 +7,6 @@ use harness_drive::names::{resolve, with_accounts};
 use harness_drive::transport::{host, random};
 use harness_tool::file;
 use serde::{Deserialize, Serialize};
-use sorted_runs::Arrange;
 use std::fs::{self, DirBuilder, Permissions};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -126,7 +125,7 @@ pub(super) fn new_key() -> Result<Vec<u8>, String> {
 fn nodes(config: &Config) -> Vec<(Option<&str>, Vec<String>)> {
     let addresses = |node: &totem_core::config::Node| node.addresses.values().map(ToString::to_string).collect();
     let mut nodes: Vec<_> = config.nodes.iter().map(|node| (node.name.as_deref(), addresses(node))).collect();
-    nodes.arrange();
+    nodes.sort();
     nodes
 }
 

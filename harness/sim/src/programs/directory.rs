@@ -93,7 +93,7 @@ impl Directory {
 mod tests {
     use super::*;
     use rand::SeedableRng;
-    use sorted_runs::SortedSet;
+    use std::collections::BTreeSet;
 
     #[test]
     fn only_what_was_synchronised_is_sure_to_survive() {
@@ -107,6 +107,6 @@ mod tests {
             assert_eq!(directory.commit(), Some("1".into()));
             directory.open()
         };
-        assert_eq!((0..40).map(left).collect::<SortedSet<_>>(), ["a", "ab", "abc"].map(Bytes::from).into());
+        assert_eq!((0..40).map(left).collect::<BTreeSet<_>>(), ["a", "ab", "abc"].map(Bytes::from).into());
     }
 }

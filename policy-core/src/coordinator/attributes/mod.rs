@@ -17,10 +17,8 @@ pub use values::{Attribute, Value};
 
 use crate::coordinator::FEW_MEMBERS;
 use crate::coordinator::controller::{Answers, Ballot, CibWrite, ElectionState, Elector, FeatureSet, NodeId};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
-
-use sorted_runs::{SortedMap, SortedSet};
 
 /// The protocol of the specification, as the released managers number it ([CT-8.3]).
 const PROTOCOL: &str = "7";
@@ -75,8 +73,8 @@ pub struct Attributes {
     age: Duration,
     started: Duration,
     table: BTreeMap<String, Attribute>,
-    nodes: SortedMap<NodeId, Node>,
-    removed: SortedSet<String>,
+    nodes: BTreeMap<NodeId, Node>,
+    removed: BTreeSet<String>,
     elector: Elector,
     answers: Answers,
     /// The values of its own node that it has sent again because a writer lacked them, until they come back.
@@ -87,11 +85,11 @@ pub struct Attributes {
     calls: u64,
     /// The latest write that has ended.
     completed: u64,
-    writing: SortedMap<u64, Vec<String>>,
+    writing: BTreeMap<u64, Vec<String>>,
     /// The writes under way that erase the attributes of a node.
-    erasing: SortedMap<u64, write::Erasure>,
-    timers: SortedMap<String, Duration>,
-    waiting: SortedMap<u64, waiting::Waiting>,
+    erasing: BTreeMap<u64, write::Erasure>,
+    timers: BTreeMap<String, Duration>,
+    waiting: BTreeMap<u64, waiting::Waiting>,
     outputs: VecDeque<Output>,
 }
 
@@ -111,8 +109,8 @@ impl Attributes {
             age,
             started: now,
             table: BTreeMap::new(),
-            nodes: SortedMap::from([(me, Node { name: name.to_owned(), active: false })]),
-            removed: SortedSet::new(),
+            nodes: BTreeMap::from([(me, Node { name: name.to_owned(), active: false })]),
+            removed: BTreeSet::new(),
             elector: Elector::new(Duration::from_secs(120)),
             answers: Answers::default(),
             repeated: Vec::new(),
@@ -121,10 +119,10 @@ impl Attributes {
             has_taken_copy: false,
             calls: 0,
             completed: 0,
-            writing: SortedMap::new(),
-            erasing: SortedMap::new(),
-            timers: SortedMap::new(),
-            waiting: SortedMap::new(),
+            writing: BTreeMap::new(),
+            erasing: BTreeMap::new(),
+            timers: BTreeMap::new(),
+            waiting: BTreeMap::new(),
             outputs: VecDeque::new(),
         };
         manager.erase_from_cib(name);

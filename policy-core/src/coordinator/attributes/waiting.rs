@@ -4,7 +4,7 @@ use super::{Attributes, Output, SyncPoint};
 use crate::coordinator::controller::NodeId;
 use std::time::Duration;
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// How long a client waits at most.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -14,13 +14,13 @@ const PATIENCE: Duration = Duration::from_secs(15);
 pub(super) struct Waiting {
     pub(super) until: Duration,
     /// Nodes whose confirmation is missing.
-    missing: SortedSet<NodeId>,
+    missing: BTreeSet<NodeId>,
 }
 
 impl Attributes {
     pub(super) fn await_answer(&mut self, now: Duration, ticket: u64, until: SyncPoint) {
         let missing = match until {
-            SyncPoint::Local => SortedSet::new(),
+            SyncPoint::Local => BTreeSet::new(),
             SyncPoint::Cluster => self.nodes.iter().filter(|(_, n)| n.active).map(|(id, _)| *id).collect(),
         };
         self.waiting.insert(ticket, Waiting { until: now + PATIENCE, missing });

@@ -1,6 +1,6 @@
 //! The part of an agent's meta-data that a controller needs: how it reloads, and which parameters are secret ([CT-6.6a]).
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::FeatureSet;
 use crate::scheduler::graph::Primitive;
@@ -107,7 +107,7 @@ pub(super) fn agent_of(primitive: &Primitive, task: &str) -> Option<AgentKey> {
 }
 
 /// The meta-data of agents; `None`: the agent has none.
-pub(super) type Known = SortedMap<AgentKey, Option<std::sync::Arc<AgentMeta>>>;
+pub(super) type Known = BTreeMap<AgentKey, Option<std::sync::Arc<AgentMeta>>>;
 
 #[cfg(test)]
 mod tests {

@@ -8,7 +8,7 @@ use crate::coordinator::FEW_MEMBERS;
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// How long a candidate keeps those waiting that are worse.
 const WAIT: Duration = Duration::from_secs(1);
@@ -21,7 +21,7 @@ type Standing = (FeatureSet, Reverse<Option<Duration>>, String);
 pub(crate) struct Answers {
     /// The best candidate that was answered lately, and until when it counts.
     favourite: Option<(Standing, Duration)>,
-    waiting: SortedMap<NodeId, Ballot>,
+    waiting: BTreeMap<NodeId, Ballot>,
     due: Option<Duration>,
 }
 
@@ -71,7 +71,7 @@ impl Answers {
     }
 
     /// The answers that have waited long enough, by their receivers.
-    pub(crate) fn take_due(&mut self, now: Duration) -> SortedMap<NodeId, Ballot> {
+    pub(crate) fn take_due(&mut self, now: Duration) -> BTreeMap<NodeId, Ballot> {
         self.due.take_if(|due| *due <= now).map(|_| std::mem::take(&mut self.waiting)).unwrap_or_default()
     }
 }

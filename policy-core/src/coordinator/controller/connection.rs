@@ -5,7 +5,7 @@ use super::record::op_status;
 use super::{Controller, Operation, Output, Report, WriteEnd, status};
 use std::time::Duration;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// The time limit of one attempt to connect.
 const TRY: Duration = Duration::from_secs(10);
@@ -97,7 +97,7 @@ pub(super) struct Connection {
     /// When to give up the present attempt; or, after it, when to make the next one.
     attempt: Option<Duration>,
     trying: bool,
-    pub(super) monitors: SortedMap<u32, Monitor>,
+    pub(super) monitors: BTreeMap<u32, Monitor>,
     /// Whether another node is to take it over, and whether it has.
     expected: bool,
     taken: bool,

@@ -3,16 +3,16 @@
 use super::connection::Connection;
 use std::time::Duration;
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Connections by the names of their nodes.
 #[derive(Debug, Default)]
 pub(super) struct Connections {
     /// Each with the time under which it is in `by_time`.
-    by_name: SortedMap<String, (Connection, Option<Duration>)>,
-    by_time: SortedSet<(Duration, String)>,
+    by_name: BTreeMap<String, (Connection, Option<Duration>)>,
+    by_time: BTreeSet<(Duration, String)>,
     /// Those that may have changed since their time was noted. They are not in `by_time`.
-    changed: SortedSet<String>,
+    changed: BTreeSet<String>,
 }
 
 impl Connections {
@@ -60,7 +60,7 @@ impl Connections {
     }
 
     /// The names of those that have a timer due, in order.
-    pub(super) fn due(&mut self, now: Duration) -> SortedSet<String> {
+    pub(super) fn due(&mut self, now: Duration) -> BTreeSet<String> {
         self.note_times();
         self.by_time.iter().take_while(|(at, _)| *at <= now).map(|(_, name)| name.clone()).collect()
     }

@@ -5,7 +5,7 @@
 
 use super::{CibChange, Controller, Timer};
 use cib_core::xml::Document;
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The longest wait. An attribute that keeps its value is never written.
@@ -14,7 +14,7 @@ const PATIENCE: Duration = Duration::from_millis(500);
 /// The attributes that count the latest failures, as far as they are not in the CIB yet.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
-    awaited: SortedSet<String>,
+    awaited: BTreeSet<String>,
     /// Whether one of the failures is that of a connection.
     hold_plans: bool,
 }

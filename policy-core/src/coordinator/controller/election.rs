@@ -13,7 +13,7 @@ use super::NodeId;
 use crate::coordinator::controller::feature::FeatureSet;
 use std::time::Duration;
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// For this long after a loss, wins do not count; and storms are counted in windows of this length.
 const WINDOW: Duration = Duration::from_secs(2);
@@ -61,7 +61,7 @@ pub struct Candidate<'a> {
 pub struct Elector {
     state: ElectionState,
     round: u32,
-    votes: SortedSet<NodeId>,
+    votes: BTreeSet<NodeId>,
     /// Its latest vote has not come back, so nobody has received it yet.
     on_its_way: bool,
     deadline: Option<Duration>,
@@ -83,7 +83,7 @@ impl Elector {
         Elector {
             state: ElectionState::Start,
             round: 0,
-            votes: SortedSet::new(),
+            votes: BTreeSet::new(),
             on_its_way: false,
             deadline: None,
             timeout,

@@ -9,7 +9,7 @@ use crate::coordinator::transition::{Completion, INFINITY};
 use crate::scheduler::graph::Action;
 use std::time::Duration;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// Ask the fencer to fence a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub struct FencingOutcome {
 #[derive(Clone, Debug, Default)]
 pub(super) struct FencingBook {
     /// Failures by target.
-    pub(super) failures: SortedMap<String, u32>,
+    pub(super) failures: BTreeMap<String, u32>,
     /// Fenced coordinators, whose state the next coordinator has to write.
     pub(super) cleanup: Vec<(NodeId, String)>,
 }

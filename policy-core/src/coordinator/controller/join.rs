@@ -10,7 +10,7 @@ use super::{
 use crate::coordinator::FEW_MEMBERS;
 use crate::coordinator::attributes;
 use cib_core::xml::Document;
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// One round of offers.
@@ -26,7 +26,7 @@ pub(super) struct Round {
     /// Nodes whose CIB could not be distributed.
     pub(super) failed_sync: Vec<NodeId>,
     /// The nodes that have acted as coordinator since they came.
-    pub(super) led: SortedSet<NodeId>,
+    pub(super) led: BTreeSet<NodeId>,
     /// The coordinator and round of this node's last request to join, and of its last confirmation.
     pub(super) asked: Option<(NodeId, u32)>,
     pub(super) confirmed: Option<(NodeId, u32)>,

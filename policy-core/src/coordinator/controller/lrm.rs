@@ -5,7 +5,7 @@ use super::{Controller, Operation, Output, Report, op_status, operation_key};
 use crate::scheduler::graph::{Place, Primitive};
 use std::time::Duration;
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// The active operations and the history of one executor.
 #[derive(Clone, Debug)]
@@ -13,18 +13,18 @@ pub(super) struct Lrm {
     /// The node, by its names in the CIB.
     pub(super) place: Place,
     /// Active operations by call.
-    pub(super) operations: SortedMap<u32, Record>,
+    pub(super) operations: BTreeMap<u32, Record>,
     pub(super) next_call: u32,
-    pub(super) remembered: SortedMap<String, Remembered>,
+    pub(super) remembered: BTreeMap<String, Remembered>,
 }
 
 impl Lrm {
     pub(super) fn new(name: &str, uuid: &str) -> Self {
         Lrm {
             place: Place { name: name.to_owned(), uuid: uuid.to_owned() },
-            operations: SortedMap::new(),
+            operations: BTreeMap::new(),
             next_call: 1,
-            remembered: SortedMap::new(),
+            remembered: BTreeMap::new(),
         }
     }
 

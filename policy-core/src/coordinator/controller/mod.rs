@@ -99,11 +99,9 @@ use crate::coordinator::transition::{Limits, Transition};
 use fsa::{Act, Acts, Input};
 use peers::Peers as PeerTable;
 use queue::Entry;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-
-use sorted_runs::{SortedMap, SortedSet};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
@@ -171,14 +169,14 @@ pub struct Controller {
     /// Ids in `nodes` that an earlier node of a known name had.
     stale_nodes: Vec<String>,
     /// Nodes for which the CIB has an expected state.
-    expectations: SortedSet<NodeId>,
+    expectations: BTreeSet<NodeId>,
     sequence: u64,
     seen_view: bool,
     migrations: migration::Migrations,
     /// Nodes that have joined since this partition last had quorum.
-    joined_inquorate: SortedSet<NodeId>,
+    joined_inquorate: BTreeSet<NodeId>,
     /// Nodes whose controller has ever been in the group.
-    arrived: SortedSet<NodeId>,
+    arrived: BTreeSet<NodeId>,
     quorate: bool,
     had_quorum: bool,
     last_quorum: rejoin::LastQuorum,
@@ -187,16 +185,16 @@ pub struct Controller {
     joined_before: bool,
     since_confirmed: confirmed::SinceConfirmed,
     calls: CallId,
-    writing: SortedMap<CallId, WriteEnd>,
+    writing: BTreeMap<CallId, WriteEnd>,
     syncing: Option<CallId>,
     transition: Transition,
     schedule: coordinate::Scheduling,
     repetitions: repetition::Repetitions,
     limits: Limits,
-    throttle: SortedMap<NodeId, crate::coordinator::transition::NodeLimit>,
+    throttle: BTreeMap<NodeId, crate::coordinator::transition::NodeLimit>,
     /// The load that this node announced last.
     load_mode: Option<crate::coordinator::transition::LoadMode>,
-    handled_outside: SortedSet<i64>,
+    handled_outside: BTreeSet<i64>,
     fencing: fencing::FencingBook,
     /// This node's executor.
     own: lrm::Lrm,
@@ -207,15 +205,15 @@ pub struct Controller {
     sends_ahead: bool,
     counts: counts::Counts,
     /// Executors of remote nodes that are connected here, by name.
-    remote_lrms: SortedMap<String, lrm::Lrm>,
+    remote_lrms: BTreeMap<String, lrm::Lrm>,
     connections: connections::Connections,
     /// All remote nodes that were ever known, by name.
-    remotes: SortedMap<String, RemoteNode>,
+    remotes: BTreeMap<String, RemoteNode>,
     agents: agent::Known,
     /// Operations that wait for the meta-data of their agent.
-    waiting: SortedMap<AgentKey, Vec<Operation>>,
+    waiting: BTreeMap<AgentKey, Vec<Operation>>,
     /// As coordinator: the nodes that want to leave, with the epoch second of their request.
-    leaving: SortedMap<NodeId, u64>,
+    leaving: BTreeMap<NodeId, u64>,
     roll_call: roll_call::RollCall,
     /// Deletions of histories that wait for an operation, with the node that requested them.
     deleting: Vec<(NodeId, Deletion)>,
@@ -256,12 +254,12 @@ impl Controller {
             cluster_name_known: false,
             options_from: None,
             stale_nodes: Vec::new(),
-            expectations: SortedSet::new(),
+            expectations: BTreeSet::new(),
             sequence: 0,
             seen_view: false,
             migrations: migration::Migrations::default(),
-            joined_inquorate: SortedSet::new(),
-            arrived: SortedSet::new(),
+            joined_inquorate: BTreeSet::new(),
+            arrived: BTreeSet::new(),
             quorate: false,
             had_quorum: false,
             last_quorum: rejoin::LastQuorum::default(),
@@ -270,27 +268,27 @@ impl Controller {
             joined_before: false,
             since_confirmed: confirmed::SinceConfirmed::default(),
             calls: 0,
-            writing: SortedMap::new(),
+            writing: BTreeMap::new(),
             syncing: None,
             transition: Transition::blank(),
             schedule: coordinate::Scheduling::default(),
             repetitions: repetition::Repetitions::default(),
             limits: Limits { default_max: me.max_jobs, ..Limits::default() },
-            throttle: SortedMap::new(),
+            throttle: BTreeMap::new(),
             load_mode: None,
-            handled_outside: SortedSet::new(),
+            handled_outside: BTreeSet::new(),
             fencing: fencing::FencingBook::default(),
             own: lrm::Lrm::new(&me.name, &me.id.to_string()),
             probes: probes::Probes::default(),
             ahead: VecDeque::new(),
             sends_ahead: false,
             counts: counts::Counts::default(),
-            remote_lrms: SortedMap::new(),
+            remote_lrms: BTreeMap::new(),
             connections: connections::Connections::default(),
-            remotes: SortedMap::new(),
-            agents: SortedMap::new(),
-            waiting: SortedMap::new(),
-            leaving: SortedMap::new(),
+            remotes: BTreeMap::new(),
+            agents: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+            leaving: BTreeMap::new(),
             roll_call: roll_call::RollCall::default(),
             deleting: Vec::new(),
             unfit: unfit::Unfit::default(),

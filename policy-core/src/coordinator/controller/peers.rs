@@ -1,6 +1,6 @@
 //! A controller's data about the nodes ([CT-1.6], [CT-4.2]).
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::message::NodeId;
 
@@ -96,7 +96,7 @@ impl Peer {
 
 /// All known nodes, by id.
 #[derive(Clone, Debug, Default)]
-pub struct Peers(SortedMap<NodeId, Peer>);
+pub struct Peers(BTreeMap<NodeId, Peer>);
 
 impl Peers {
     /// The record of a node, which is created if it is new. A new id with a known name replaces the inactive node of that name ([CT-1.6]).

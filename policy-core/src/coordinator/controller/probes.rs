@@ -10,7 +10,7 @@ use crate::coordinator::FEW_MEMBERS;
 use crate::scheduler::graph::Place;
 use std::time::Duration;
 
-use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeMap;
 
 /// So many probes of a series are recorded one by one, among [`FEW_MEMBERS`].
 const SINGLY: usize = 8;
@@ -34,7 +34,7 @@ pub(super) struct Probes {
     /// When the last of them began.
     last: Duration,
     /// Those that run without a pending entry, each since when.
-    unrecorded: SortedMap<Call, Duration>,
+    unrecorded: BTreeMap<Call, Duration>,
     /// Results that wait to be written.
     results: Vec<(Place, Record)>,
 }
@@ -59,7 +59,7 @@ impl Controller {
     /// Writes the pending entries of probes that take long.
     pub(super) fn record_long_probes(&mut self, now: Duration) {
         let all = std::mem::take(&mut self.probes.unrecorded);
-        let (long, short): (SortedMap<_, _>, _) = all.into_iter().partition(|(_, began)| *began + LONG <= now);
+        let (long, short): (BTreeMap<_, _>, _) = all.into_iter().partition(|(_, began)| *began + LONG <= now);
         if let Some(&first) = short.values().min() {
             self.timers.insert(Timer::LongProbes, first + LONG);
         }
@@ -107,7 +107,7 @@ impl Controller {
         for (place, record) in &results {
             self.keep_result(record, place);
         }
-        results.arrange_by(|(a, _), (b, _)| a.uuid.cmp(&b.uuid));
+        results.sort_by(|(a, _), (b, _)| a.uuid.cmp(&b.uuid));
         let write = self.history_write(results.iter().map(|(place, record)| (place, record)));
         self.write(vec![write], super::WriteEnd::Nothing);
     }

@@ -5,7 +5,7 @@ use super::agent::{AgentMeta, name_list};
 use crate::coordinator::transition::{TransitionKey, TransitionMagic};
 use crate::scheduler::graph::Primitive;
 use cib_core::xml::{Document, XmlNode};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Operation status: how the execution itself went ([CT-6.3]).
@@ -304,7 +304,7 @@ pub fn op_digest(parameters: &[(String, String)], interval_ms: u64) -> String {
 }
 
 /// The parameters in a digest, of those for which `wanted` returns true.
-fn digested(parameters: &[(String, String)], interval_ms: u64, wanted: impl Fn(&str) -> bool) -> SortedMap<&str, &str> {
+fn digested(parameters: &[(String, String)], interval_ms: u64, wanted: impl Fn(&str) -> bool) -> BTreeMap<&str, &str> {
     const LEFT_OUT: &[&str] = &["id", "crm_feature_set", "op-digest", "on_node", "on_node_uuid", "pcmk_external_ip"];
     parameters
         .iter()
@@ -316,7 +316,7 @@ fn digested(parameters: &[(String, String)], interval_ms: u64, wanted: impl Fn(&
         .collect()
 }
 
-fn digest_of(parameters: &SortedMap<&str, &str>) -> String {
+fn digest_of(parameters: &BTreeMap<&str, &str>) -> String {
     cib_core::patch::digest::operation("parameters", parameters.iter().map(|(name, value)| (*name, *value)))
 }
 

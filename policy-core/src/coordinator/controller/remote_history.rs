@@ -8,7 +8,7 @@ use super::lrm::Lrm;
 use super::record::Remembered;
 use super::{CibWrite, Controller, WriteEnd};
 use cib_core::xml::{Document, XmlNode};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// Whether a history in the CIB has the last result, or a later one.
 fn is_current(cib: &Document, history: XmlNode, remembered: &Remembered) -> bool {
@@ -24,7 +24,7 @@ impl Controller {
         for state in cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status)) {
             let Some(lrm) = cib.id(state).and_then(|id| self.remote_lrms.get(id)) else { continue };
             let all = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
-            let histories: SortedMap<&str, XmlNode> = all.filter_map(|one| Some((cib.id(one)?, one))).collect();
+            let histories: BTreeMap<&str, XmlNode> = all.filter_map(|one| Some((cib.id(one)?, one))).collect();
             for (resource, remembered) in &lrm.remembered {
                 // Without a history, it is probed.
                 if histories.get(resource.as_str()).is_some_and(|&history| !is_current(cib, history, remembered)) {

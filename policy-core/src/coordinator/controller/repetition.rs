@@ -6,7 +6,7 @@
 
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use rustc_hash::FxHasher;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
@@ -51,7 +51,7 @@ impl fmt::Display for Repetition {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Repetitions {
     /// How often each was made.
-    plans: SortedMap<u64, u32>,
+    plans: BTreeMap<u64, u32>,
     /// How often the present one was made.
     times: u32,
     /// The end of the last transition.

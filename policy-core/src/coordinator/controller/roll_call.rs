@@ -6,13 +6,13 @@
 use super::{Controller, Message, NodeId, Peer, State, Timer};
 use std::time::Duration;
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// The expected nodes, and those that have announced that they are not coordinator.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RollCall {
-    listed: SortedSet<NodeId>,
-    free: SortedSet<NodeId>,
+    listed: BTreeSet<NodeId>,
+    free: BTreeSet<NodeId>,
 }
 
 impl Controller {

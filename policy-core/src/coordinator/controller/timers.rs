@@ -3,13 +3,13 @@
 use super::Timer;
 use std::time::Duration;
 
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Timers that run, each with the time at which it is due.
 #[derive(Debug, Default)]
 pub(super) struct Timers {
-    by_name: SortedMap<Timer, Duration>,
-    by_time: SortedSet<(Duration, Timer)>,
+    by_name: BTreeMap<Timer, Duration>,
+    by_time: BTreeSet<(Duration, Timer)>,
 }
 
 impl Timers {

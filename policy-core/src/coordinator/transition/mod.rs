@@ -31,7 +31,7 @@ pub use load::{Limits, LoadMode, NodeLimit};
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind, Graph, Step, Steps};
 use cib_core::rules::parse_milliseconds;
 use queue::Queue;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The priority of bookkeeping actions, which nothing may hold back, and of aborts that hold back everything else.
 pub const INFINITY: i32 = 1_000_000;
@@ -142,17 +142,17 @@ pub struct Transition {
     /// The actions and their priorities; `states` counts their inputs.
     synapses: Vec<Step>,
     states: Vec<Progressed>,
-    by_action: SortedMap<u32, usize>,
+    by_action: BTreeMap<u32, usize>,
     /// For each synapse those that wait for it.
     followers: Vec<Vec<u32>>,
     queue: Queue,
-    in_flight: SortedSet<usize>,
+    in_flight: BTreeSet<usize>,
     routes: routes::Routes,
     counts: Counts,
     /// The synapses that take a node down, by its id.
-    downing: SortedMap<String, Vec<usize>>,
+    downing: BTreeMap<String, Vec<usize>>,
     /// The synapses that cancel an operation, by its key.
-    cancelling: SortedMap<String, Vec<usize>>,
+    cancelling: BTreeMap<String, Vec<usize>>,
     abort_priority: i32,
     /// The same for actions that connect remote nodes.
     connection_priority: i32,
@@ -180,7 +180,7 @@ impl Transition {
 
     /// The same from a graph that contains each action only once.
     pub fn of(graph: CompactGraph) -> Self {
-        let by_action: SortedMap<u32, usize> = (0..graph.count()).map(|i| (graph.step(i).0.element.id, i)).collect();
+        let by_action: BTreeMap<u32, usize> = (0..graph.count()).map(|i| (graph.step(i).0.element.id, i)).collect();
         let mut followers = vec![Vec::new(); graph.count()];
         let mut states =
             vec![Progressed { stage: Stage::Waiting, executed: false, succeeded: false, waiting: 0 }; graph.count()];
@@ -194,7 +194,7 @@ impl Transition {
             }
         }
         let CompactGraph { header, steps: mut synapses, .. } = graph;
-        let (mut downing, mut cancelling) = (SortedMap::<_, Vec<_>>::new(), SortedMap::<_, Vec<_>>::new());
+        let (mut downing, mut cancelling) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
         for (i, synapse) in synapses.iter_mut().enumerate() {
             synapse.inputs = Vec::new();
             for node in &synapse.action.downed {
@@ -216,7 +216,7 @@ impl Transition {
             by_action,
             followers,
             queue,
-            in_flight: SortedSet::new(),
+            in_flight: BTreeSet::new(),
             routes: routes::Routes::default(),
             counts: Counts::default(),
             downing,

@@ -2,7 +2,7 @@
 
 use super::{Stage, Transition};
 use crate::scheduler::graph::{Action, ElementKind};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether an ordering is one that the scheduler adds by itself, and that safety does not need.
 fn is_dispensable(first: &Action, then: &Action) -> bool {
@@ -63,7 +63,7 @@ impl Transition {
         is_then: impl Fn(&Action) -> bool,
     ) -> Vec<(Vec<usize>, usize)> {
         let actions = || self.synapses.iter().map(|step| &step.action).enumerate();
-        let mut firsts = SortedMap::<K, Vec<usize>>::new();
+        let mut firsts = BTreeMap::<K, Vec<usize>>::new();
         for (at, key) in actions().filter(|(_, a)| is_first(a)).filter_map(|(at, a)| Some((at, key(a)?))) {
             firsts.entry(key).or_default().push(at);
         }
@@ -88,8 +88,8 @@ impl Transition {
     }
 
     /// All synapses that wait for this one, directly or not.
-    fn waiting_for(&self, first: usize) -> SortedSet<usize> {
-        let (mut found, mut open) = (SortedSet::new(), vec![first]);
+    fn waiting_for(&self, first: usize) -> BTreeSet<usize> {
+        let (mut found, mut open) = (BTreeSet::new(), vec![first]);
         while let Some(at) = open.pop() {
             open.extend(self.followers[at].iter().map(|&next| next as usize).filter(|&next| found.insert(next)));
         }

@@ -3,12 +3,11 @@
 //! Nothing here searches the graph. A step whose inputs are done, but whose node has no room, waits at that node, and is looked at again when something
 //! ends there.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::load::{Limits, NodeLimit};
 use crate::scheduler::graph::{Action, ElementKind, Step};
 use smallvec::SmallVec;
-use sorted_runs::{SortedMap, SortedSet};
 
 /// The most probes in flight on a node, if they are sent ahead.
 const WINDOW: usize = 64;
@@ -53,11 +52,11 @@ struct Node {
     given_back: usize,
     /// Jobs that run there or could start.
     open: usize,
-    for_job: SortedSet<usize>,
-    for_migration: SortedSet<usize>,
-    for_rest: SortedSet<usize>,
+    for_job: BTreeSet<usize>,
+    for_migration: BTreeSet<usize>,
+    for_rest: BTreeSet<usize>,
     /// Probes that wait while they may be sent ahead. Otherwise they wait for a job.
-    for_probe: SortedSet<usize>,
+    for_probe: BTreeSet<usize>,
 }
 
 impl Node {
@@ -74,7 +73,7 @@ pub(super) struct Queue {
     demands: Vec<Demand>,
     nodes: Vec<Node>,
     /// The steps to look at in the next pass; the others wait at nodes.
-    next: SortedSet<usize>,
+    next: BTreeSet<usize>,
     /// How many migrations a node takes.
     migration_limit: usize,
     /// The limits of nodes as of the last pass.
@@ -87,7 +86,7 @@ impl Queue {
     /// An empty queue for the steps of a graph.
     pub(super) fn new(steps: &[Step], migration_limit: usize) -> Self {
         // A node has as much room again for connections to remote nodes, which run no agent. So hundreds of them keep none of its services waiting.
-        let mut rooms = SortedMap::new();
+        let mut rooms = BTreeMap::new();
         let mut number = |name, for_connections: bool| {
             let next = rooms.len();
             *rooms.entry((name, for_connections)).or_insert(next)
@@ -105,7 +104,7 @@ impl Queue {
         for ((name, _), at) in rooms {
             name.clone_into(&mut nodes[at].name);
         }
-        Queue { demands, nodes, next: SortedSet::new(), migration_limit, limits: None, ahead: false }
+        Queue { demands, nodes, next: BTreeSet::new(), migration_limit, limits: None, ahead: false }
     }
 
     /// The inputs of a step are done.

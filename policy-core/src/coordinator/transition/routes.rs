@@ -2,15 +2,15 @@
 
 use super::Transition;
 use crate::scheduler::graph::Action;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a transition has done to connections so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Routes {
     /// By remote node: the last action that was sent to open its connection, and the member that got it.
-    opened: SortedMap<String, (u32, String)>,
+    opened: BTreeMap<String, (u32, String)>,
     /// Actions that count as in flight, but have not been sent.
-    deferred: SortedSet<u32>,
+    deferred: BTreeSet<u32>,
 }
 
 impl Action {

@@ -6,7 +6,6 @@ use super::text::Report;
 use crate::scheduler::config;
 use crate::scheduler::model::{Model, NodeIx, Symbol};
 use cib_core::rules::parse_integer;
-use sorted_runs::Arrange;
 
 /// Writes the attributes of each online node.
 pub(super) fn section(m: &mut Model, view: View<'_>, printed: &mut bool, report: &mut Report) {
@@ -20,7 +19,7 @@ pub(super) fn section(m: &mut Model, view: View<'_>, printed: &mut bool, report:
         if shown.is_empty() {
             continue;
         }
-        shown.arrange_by(|a, b| m.text(a.0).cmp(m.text(b.0)));
+        shown.sort_by(|a, b| m.text(a.0).cmp(m.text(b.0)));
         if !opened {
             if *printed {
                 report.blank();

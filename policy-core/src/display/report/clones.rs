@@ -1,6 +1,6 @@
 //! Clones in the resource list [SM-9.5].
 
-use sorted_runs::{Arrange, SortedMap};
+use std::collections::BTreeMap;
 
 use super::resources::{description, in_parentheses, is_disabled, masked_probe_failure, resource, unmanaged_word};
 use super::text::{Report, bracketed};
@@ -107,7 +107,7 @@ fn is_full(m: &Model, clone: ResourceIx, i: ResourceIx, view: View<'_>, lists: &
 }
 
 fn sort(m: &Model, nodes: &mut [NodeIx]) {
-    nodes.arrange_by(|&a, &b| cib_core::rules::compare_names(m.node_name(a), m.node_name(b)));
+    nodes.sort_by(|&a, &b| cib_core::rules::compare_names(m.node_name(a), m.node_name(b)));
 }
 
 /// The configured target role: the clone's, else the first instance's.
@@ -145,7 +145,7 @@ fn stopped_lists(m: &Model, r: ResourceIx, view: View<'_>, lists: &Lists, title:
     };
     nodes.retain(|&n| !m[r].active.contains(&n) && view.has_node(m, n));
     sort(m, &mut nodes);
-    let mut by_text: SortedMap<String, Vec<NodeIx>> = SortedMap::new();
+    let mut by_text: BTreeMap<String, Vec<NodeIx>> = BTreeMap::new();
     for node in nodes {
         let text = if let Some(rc) = masked_probe_failure(m, r, Some(node)) {
             format!("Stopped ({})", result_text(rc))

@@ -1,6 +1,6 @@
 //! Nodes that were configured differently.
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::scope::View;
 use super::text::Report;
@@ -12,8 +12,7 @@ pub const CONFIGURATION_DIFFERS: &str = "configuration-differs";
 /// Writes a line for each difference, whoever says it.
 pub(super) fn section(m: &Model, view: View<'_>, printed: &mut bool, report: &mut Report) {
     let said = |n| m.attribute(n, CONFIGURATION_DIFFERS).filter(|_| m[n].online());
-    let differences: SortedSet<_> =
-        view.nodes(m).into_iter().filter_map(said).flat_map(|all| all.split("; ")).collect();
+    let differences: BTreeSet<_> = view.nodes(m).into_iter().filter_map(said).flat_map(|all| all.split("; ")).collect();
     if differences.is_empty() || report.elements().is_some() {
         return;
     }

@@ -5,8 +5,6 @@ use crate::scheduler::Schedule;
 use crate::scheduler::model::{ActionFlags, ActionKey, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role};
 use std::fmt::Write;
 
-use sorted_runs::Arrange;
-
 /// How many nodes are listed with their scores.
 const NODES: usize = 8;
 /// How many recorded decisions are listed.
@@ -84,7 +82,7 @@ fn scores(m: &Model, r: ResourceIx, text: &mut String) {
         let _ = writeln!(text, "  scores: no node is allowed");
         return;
     }
-    rows.arrange_by_key(|&(_, score)| std::cmp::Reverse(score));
+    rows.sort_by_key(|&(_, score)| std::cmp::Reverse(score));
     let shown: Vec<String> = rows
         .iter()
         .take(NODES)

@@ -1,6 +1,6 @@
 //! Resources grouped by node, or only their numbers [SM-12.4].
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::nodes::line;
 use super::resources::{agent, displayed_id, primitive};
@@ -46,7 +46,7 @@ pub(super) fn brief(
     totals: bool,
     report: &mut Report,
 ) {
-    let mut agents: SortedMap<String, (usize, SortedMap<&str, usize>)> = SortedMap::new();
+    let mut agents: BTreeMap<String, (usize, BTreeMap<&str, usize>)> = BTreeMap::new();
     for &r in primitives.iter().filter(|&&r| is_counted(m, r, view)) {
         let (all, places) = agents.entry(agent(m, r)).or_default();
         *all += 1;

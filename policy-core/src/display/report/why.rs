@@ -6,8 +6,6 @@ use crate::scheduler::model::{
 };
 use std::fmt::Write;
 
-use sorted_runs::Arrange;
-
 /// Explains why a resource runs where it does, why not on the other nodes, or why it is stopped. For a collective it explains the primitives.
 /// If a node is given, it covers only that one. The schedule must have been made with [`crate::scheduler::model::Wants::trace`].
 #[must_use]
@@ -137,7 +135,7 @@ fn places(m: &Model, r: ResourceIx, only: Option<NodeIx>, text: &mut String) {
     let chosen = m[r].assigned_node();
     let mut nodes: Vec<NodeIx> =
         m.node_order.iter().copied().filter(|&node| only.is_none_or(|one| one == node)).collect();
-    nodes.arrange_by_key(|&node| Some(node) != chosen);
+    nodes.sort_by_key(|&node| Some(node) != chosen);
     let best = chosen.and_then(|node| m[r].table.score(node));
     for node in nodes {
         let name = m.node_name(node);

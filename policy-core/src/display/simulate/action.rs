@@ -9,7 +9,6 @@ use crate::scheduler::graph::{Action, ElementKind, Header};
 use crate::scheduler::model::Model;
 use crate::scheduler::status::digest;
 use cib_core::rules::parse_integer;
-use sorted_runs::Arrange;
 
 /// Carries out one action.
 pub(super) fn perform(
@@ -180,6 +179,6 @@ fn digest_of(action: &Action, interval_ms: u32) -> String {
         .map(|(name, value)| (name.as_str(), value.as_str()))
         .filter(|(name, _)| !digest::is_excluded(name) || (interval_ms > 0 && *name == "CRM_meta_timeout"))
         .collect();
-    pairs.arrange();
+    pairs.sort();
     digest::hash_text(pairs.into_iter())
 }

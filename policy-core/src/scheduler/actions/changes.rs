@@ -1,7 +1,5 @@
 //! Finds changes of the configuration since operations were carried out `[AC-6]` `[AC-7.2]` `[AC-7.3]` `[ST-16.6]`.
 
-use sorted_runs::Arrange;
-
 use super::create::{create, create_op, reason_softly};
 use super::fence::clear_failcount;
 use super::operation::{find_enabled, readable_interval};
@@ -35,7 +33,7 @@ pub fn changes(m: &mut Model) {
 fn resources_of(m: &Model, id: Symbol) -> Vec<ResourceIx> {
     let mut found: Vec<ResourceIx> = m.named(id).iter().copied().filter(|&r| m[r].is_primitive()).collect();
     if found.len() > 1 {
-        found.arrange_by_key(|&r| m.position(r));
+        found.sort_by_cached_key(|&r| m.position(r));
         found.dedup();
         found.reverse();
     }

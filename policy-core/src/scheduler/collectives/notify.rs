@@ -1,7 +1,5 @@
 //! The notifications themselves: their content and their receivers [CL-14.4] to [CL-14.6].
 
-use sorted_runs::Arrange;
-
 use super::actions::notify_key;
 use super::notifications::Around;
 use crate::scheduler::actions::{create, first};
@@ -157,7 +155,7 @@ impl Keys {
 /// Sorted by resource, then node, with each resource once.
 fn sorted(m: &Model, mut list: List) -> List {
     let node_id = |node: Option<NodeIx>| node.map(|node| m.text(m[node].id));
-    list.arrange_by(|a, b| {
+    list.sort_by(|a, b| {
         m.id(a.0).cmp(m.id(b.0)).then_with(|| match (node_id(a.1), node_id(b.1)) {
             (Some(x), Some(y)) => x.cmp(y),
             (x, y) => y.is_some().cmp(&x.is_some()),

@@ -7,7 +7,6 @@ use crate::scheduler::model::{
     Score, Symbol, Task, TextMap, Variant, sym,
 };
 use cib_core::rules::{parse_boolean, parse_interval, parse_milliseconds};
-use sorted_runs::Arrange;
 
 /// Reads all resources, and links launchers and connections.
 pub(super) fn unpack(m: &mut Model) {
@@ -25,7 +24,7 @@ pub(super) fn unpack(m: &mut Model) {
     }
     link(m);
     let mut top = std::mem::take(&mut m.top);
-    top.arrange_by_key(|&r| std::cmp::Reverse(m[r].priority));
+    top.sort_by_key(|&r| std::cmp::Reverse(m[r].priority));
     m.top = top;
     if m.options.fencing_enabled && !m.has_fence_device {
         m.config_error(

@@ -1,6 +1,6 @@
 //! The content of an action's element besides its name `[OR-10.3]` to `[OR-10.5]`.
 
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::element::{element, meta_text};
 use super::{Action, ElementKind, Primitive};
@@ -60,7 +60,7 @@ fn primitive(m: &Model, r: ResourceIx) -> Primitive {
 /// Attributes under construction: "add" keeps what is there, "set" replaces it.
 #[derive(Default)]
 struct Attributes {
-    pairs: SortedMap<String, String>,
+    pairs: BTreeMap<String, String>,
     params: Vec<(String, String)>,
 }
 

@@ -2,7 +2,7 @@
 
 use super::{Action, Element, Graph, Header, Synapse};
 use rustc_hash::FxHashMap;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 /// The transition graph `[OR-8]` with each action written once. The inputs of a step are action numbers.
 ///
@@ -81,7 +81,7 @@ impl From<Graph> for CompactGraph {
     fn from(graph: Graph) -> Self {
         let mut steps = Vec::with_capacity(graph.synapses.len());
         let known: rustc_hash::FxHashSet<u32> = graph.synapses.iter().map(|s| s.action.element.id).collect();
-        let mut others = SortedMap::new();
+        let mut others = BTreeMap::new();
         for synapse in graph.synapses {
             let inputs = synapse.inputs.iter().map(|input| input.id).collect();
             for input in synapse.inputs {

@@ -2,7 +2,7 @@
 
 use super::{Graph, Synapse};
 use petgraph::graph::DiGraph;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 impl Graph {
     /// A node for each step, and an edge from each to those that wait for it.
@@ -48,7 +48,7 @@ impl Graph {
     #[must_use]
     pub fn to_petgraph(&self) -> DiGraph<&Synapse, ()> {
         let mut steps = DiGraph::with_capacity(self.synapses.len(), self.synapses.len());
-        let places: SortedMap<u32, _> =
+        let places: BTreeMap<u32, _> =
             self.synapses.iter().map(|synapse| (synapse.action.element.id, steps.add_node(synapse))).collect();
         for synapse in &self.synapses {
             let then = places[&synapse.action.element.id];

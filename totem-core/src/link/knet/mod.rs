@@ -19,7 +19,6 @@ use std::time::Duration;
 
 use rand::rngs::ChaCha12Rng;
 use rand::{Rng, SeedableRng};
-use sorted_runs::SortedMap;
 
 use self::black_hole::Detection;
 use self::ending::Doubt;
@@ -105,7 +104,7 @@ impl Path {
 /// One remote host.
 struct Host {
     /// By the number of their link; those of an earlier configuration from [`FORMER`] on.
-    paths: SortedMap<u8, Path>,
+    paths: BTreeMap<u8, Path>,
     /// Since when the latter are not needed.
     relieved: Option<Duration>,
     window: Window,
@@ -133,7 +132,7 @@ impl Host {
     /// A host without links.
     fn new() -> Self {
         Host {
-            paths: SortedMap::new(),
+            paths: BTreeMap::new(),
             relieved: None,
             window: Window::new(),
             reachable: false,
@@ -240,12 +239,12 @@ pub struct Knet {
     /// Until when keys are accepted that were expected and have not come into use.
     expected_until: Option<Duration>,
     /// Names of keys that others have announced before this node loaded any, and when.
-    announced_early: SortedMap<NodeId, (u32, Duration)>,
+    announced_early: BTreeMap<NodeId, (u32, Duration)>,
     /// This node's addresses, by the number of their socket.
     sockets: BTreeMap<u8, SocketAddr>,
     /// Whether paths of an earlier configuration stay until the new ones work.
     hands_over: bool,
-    hosts: SortedMap<NodeId, Host>,
+    hosts: BTreeMap<NodeId, Host>,
     /// Ports of hosts that do not use the link's port.
     ports: BTreeMap<(NodeId, u8), u16>,
     /// Largest packet that the interface of each link takes, where it is known.
@@ -303,10 +302,10 @@ impl Knet {
             slots,
             rekeying: None,
             expected_until: None,
-            announced_early: SortedMap::new(),
+            announced_early: BTreeMap::new(),
             sockets: BTreeMap::new(),
             hands_over: false,
-            hosts: SortedMap::new(),
+            hosts: BTreeMap::new(),
             ports,
             interface_mtu,
             sequence: 0,

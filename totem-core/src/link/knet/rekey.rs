@@ -15,7 +15,7 @@ use crate::quorum::Level;
 use crate::wire::NodeId;
 use std::time::Duration;
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// How long a change of keys may take in the own mode, and how long the old ones are accepted after it.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -25,13 +25,13 @@ const PATIENCE: Duration = Duration::from_secs(10);
 pub(super) struct Rekeying {
     slot: usize,
     /// Hosts that have sent with the new keys.
-    heard: SortedSet<NodeId>,
+    heard: BTreeSet<NodeId>,
     /// Whether this node's phase 2 has come back.
     finishing: bool,
     /// Name of the new key in the own mode.
     name: Option<u32>,
     /// Nodes that have announced it.
-    announced: SortedSet<NodeId>,
+    announced: BTreeSet<NodeId>,
     /// Whether this node's phase 2 was requested.
     requested: bool,
     /// When to give up, or to forget the old keys even if they are still used. Only in the own mode.
@@ -57,7 +57,7 @@ impl Knet {
         let early = early.filter(|(_, (theirs, at))| Some(*theirs) == name && now < *at + PATIENCE / 2);
         self.rekeying = Some(Rekeying {
             slot,
-            heard: SortedSet::new(),
+            heard: BTreeSet::new(),
             finishing: false,
             name,
             announced: early.map(|(by, _)| by).collect(),

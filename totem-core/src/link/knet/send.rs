@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use rand::Rng;
 use smallvec::SmallVec;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 
 use super::listing::number_of;
 use super::{FORCED_PING, Knet, Output, STAMPS, TARGET};
@@ -45,7 +45,7 @@ impl Knet {
         }
         let packets = self.fragments(&message, to.is_none());
         // With Corosync's encryption, all hosts and links get the same bytes. In the own mode, they differ for each link and version.
-        let mut sealed: SortedMap<(u8, Option<u8>), Vec<Bytes>> = SortedMap::new();
+        let mut sealed: BTreeMap<(u8, Option<u8>), Vec<Bytes>> = BTreeMap::new();
         let own = matches!(self.slots.sending(), Some(Guard::Own(_)));
         let plain = self.slots.sending().is_none();
         for id in targets {

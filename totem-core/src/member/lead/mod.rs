@@ -18,7 +18,7 @@ use crate::ring::Guarantee;
 use crate::wire::NodeId;
 use bytes::Bytes;
 use note::Note;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use term::{Bounds, Step, Term};
@@ -67,14 +67,14 @@ enum Stage {
 pub(super) struct Lead {
     /// The services' group, and its members with their process ids.
     group: (ConnectionId, GroupName),
-    members: SortedMap<NodeId, u32>,
+    members: BTreeMap<NodeId, u32>,
     /// The group of those who know the short way, and its members.
     signals: ConnectionId,
-    knowing: SortedSet<NodeId>,
+    knowing: BTreeSet<NodeId>,
     /// Whether a leader that sends alone may let the others wait for a moment.
     leisurely: bool,
     /// The term for which each member is ready.
-    begun: SortedMap<NodeId, u64>,
+    begun: BTreeMap<NodeId, u64>,
     term: Option<(Term, Stage)>,
     /// The services' present term, if its messages go through the ring.
     through_ring: Option<u64>,
@@ -112,13 +112,13 @@ impl Member {
         // First, so that whoever sees this member in the services' group knows what it can do. [SV-18.1] rule 1
         let signals = self.join(GroupName::new([group.as_bytes(), b".lead"].concat())?)?;
         let connection = self.join(group.clone())?;
-        *self.lead = Some(Box::new(Lead {
+        self.lead = Some(Box::new(Lead {
             group: (connection, group),
-            members: SortedMap::new(),
+            members: BTreeMap::new(),
             signals,
-            knowing: SortedSet::new(),
+            knowing: BTreeSet::new(),
             leisurely,
-            begun: SortedMap::new(),
+            begun: BTreeMap::new(),
             term: None,
             through_ring: None,
             quit: None,
@@ -181,7 +181,7 @@ impl Member {
 
     /// Looks at an output of the groups before the services do. Returns it, unless it is only for the short way.
     pub(super) fn screen(&mut self, output: Output) -> Option<Output> {
-        let Some(lead) = &mut *self.lead else { return Some(output) };
+        let Some(lead) = &mut self.lead else { return Some(output) };
         match &output {
             Output::Group(GroupChange { to, members, .. }) if *to == lead.signals => {
                 lead.knowing = members.iter().map(|member| member.node).collect();
@@ -193,7 +193,7 @@ impl Member {
             }
             Output::GroupRing { to, .. } if *to == lead.signals => return None,
             Output::Group(GroupChange { to, members, .. }) if *to == lead.group.0 => {
-                let members: SortedMap<_, _> = members.iter().map(|member| (member.node, member.pid)).collect();
+                let members: BTreeMap<_, _> = members.iter().map(|member| (member.node, member.pid)).collect();
                 lead.begun.retain(|node, _| members.contains_key(node));
                 self.end_term();
                 self.lead.as_mut()?.members = members;
@@ -232,12 +232,12 @@ impl Member {
 
     /// The services' view ends here. They get all that this member has confirmed, and it confirms nothing more. [SV-18.3]
     pub(super) fn end_term(&mut self) {
-        let Some(lead) = &mut *self.lead else { return };
+        let Some(lead) = &mut self.lead else { return };
         let open = lead.open().is_some();
         let Some((term, _)) = lead.term.take().filter(|_| open) else { return };
         self.tell_services(self.node(), Signal::Cut(term.name).encoded());
         for step in term.end() {
-            if let (Step::Deliver(from, message), Some(lead)) = (step, &mut *self.lead) {
+            if let (Step::Deliver(from, message), Some(lead)) = (step, &mut self.lead) {
                 lead.counts.unsettled += 1;
                 self.tell_services(from, message);
             }
@@ -245,7 +245,7 @@ impl Member {
     }
 
     fn tell_services(&mut self, from: NodeId, payload: Bytes) {
-        let Some(lead) = &*self.lead else { return };
+        let Some(lead) = &self.lead else { return };
         let ((to, group), (ring, seq)) = (lead.group.clone(), self.place);
         let pid = lead.members.get(&from).copied().unwrap_or_default();
         self.outputs.push_back(Output::Message { to, group, from, pid, ring, seq, payload });

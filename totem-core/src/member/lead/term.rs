@@ -6,8 +6,7 @@ use crate::deadlines::earliest;
 use crate::wire::NodeId;
 use bytes::Bytes;
 use smallvec::SmallVec;
-use sorted_runs::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -57,7 +56,7 @@ struct Peer {
     /// How many of its parts are in the order.
     ordered: u64,
     /// Further ones that it has handed in, by their numbers.
-    waiting: SortedMap<u64, Entry>,
+    waiting: BTreeMap<u64, Entry>,
     /// The delivered parts of its next message; `None` if they have become too many.
     begun: Option<Vec<u8>>,
     /// It has confirmed the order up to here.
@@ -85,10 +84,10 @@ pub(super) struct Term {
     pub(super) name: u64,
     me: NodeId,
     leader: NodeId,
-    peers: SortedMap<NodeId, Peer>,
+    peers: BTreeMap<NodeId, Peer>,
     log: Log,
     /// Entries that came before their time.
-    ahead: SortedMap<u64, Entry>,
+    ahead: BTreeMap<u64, Entry>,
     /// Own parts that are not in the order yet, and how many of them the leader was sent.
     own: VecDeque<Entry>,
     offered: usize,
@@ -118,14 +117,14 @@ impl Term {
     /// A term of this member and the `others`.
     pub(super) fn new(name: u64, me: NodeId, others: impl Iterator<Item = NodeId>, leisurely: bool) -> Self {
         let peer = |node| (node, Peer { begun: Some(Vec::new()), ..Peer::default() });
-        let peers: SortedMap<_, _> = others.chain([me]).map(peer).collect();
+        let peers: BTreeMap<_, _> = others.chain([me]).map(peer).collect();
         Self {
             name,
             me,
             leader: peers.keys().copied().fold(me, NodeId::min),
             peers,
             log: Log::default(),
-            ahead: SortedMap::new(),
+            ahead: BTreeMap::new(),
             own: VecDeque::new(),
             offered: 0,
             owes_report: false,

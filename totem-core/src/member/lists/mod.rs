@@ -24,7 +24,6 @@ use crate::ring::State;
 use crate::wire::{Body, Datagram, Header, Kind, MAX_NODES, MergeDetect, NodeId};
 use bytes::Bytes;
 use list::{Nodes, Own, Word};
-use sorted_runs::{SortedMap, SortedSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -130,12 +129,12 @@ pub struct Lists {
     fresh: Duration,
     /// How often it is still to be sent to each of them: of a ring at rest only one member announces anything.
     retell: u8,
-    others: SortedMap<NodeId, Other>,
+    others: BTreeMap<NodeId, Other>,
     /// All lists of this member and the others, by digest. Nearly always, there is one.
-    known: SortedMap<u128, Known>,
+    known: BTreeMap<u128, Known>,
     /// When to ask those of the ring again that were never heard.
     unheard: Duration,
-    strange: SortedMap<SocketAddr, Stranger>,
+    strange: BTreeMap<SocketAddr, Stranger>,
     outages: Outages,
     /// Counts what users may want to know, and how far they and the log do.
     news: u64,
@@ -175,7 +174,7 @@ impl Lists {
     /// Forgets the lists that nobody has any more.
     fn tidy(&mut self) {
         let words = self.others.values().filter_map(|other| other.word.as_ref()).map(|word| word.digest);
-        let used: SortedSet<u128> = words.chain(self.own.as_ref().map(|own| own.digest)).collect();
+        let used: BTreeSet<u128> = words.chain(self.own.as_ref().map(|own| own.digest)).collect();
         self.known.retain(|digest, _| used.contains(digest));
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Difference, Lists, STRANGE};
 use crate::member::Member;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -73,7 +73,7 @@ struct Outage {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outages {
     enabled: bool,
-    by_address: SortedMap<SocketAddr, Outage>,
+    by_address: BTreeMap<SocketAddr, Outage>,
     lasting: Vec<Unreachable>,
 }
 

@@ -1,8 +1,6 @@
 //! Decides which partition gets the arbiter's vote: two algorithms as pure functions of the clients' reports [QG-4.6,
 //! QG-4.7].
 
-use sorted_runs::Arrange;
-
 use super::{Heuristics, Preference, Vote};
 use crate::wire::{NodeId, RingId};
 
@@ -36,7 +34,7 @@ pub fn is_stable(reports: &[Report]) -> bool {
     let sorted = |list: &Option<Vec<NodeId>>| {
         list.as_ref().map(|l| {
             let mut l = l.clone();
-            l.arrange();
+            l.sort();
             l
         })
     };
@@ -150,7 +148,7 @@ pub fn lms(reports: &[Report], stored: &[Option<Vote>], asking: usize, preferenc
         return wait;
     }
     let mut rings: Vec<RingId> = reports.iter().filter_map(Report::ring).filter(|ring| ring.seq != 0).collect();
-    rings.arrange();
+    rings.sort();
     rings.dedup();
     match rings.len() {
         0 => return wait,

@@ -1,10 +1,9 @@
 //! The arbiter, which can serve many clusters. It only knows the reports of its clients [QG-4.4 to QG-4.7].
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use sorted_runs::SortedMap;
 
 use super::{Algorithm, ArbiterError, Framing, Heuristics, Kind, ListType, Message, Preference, Report, Vote};
 use crate::wire::{NodeId, RingId};
@@ -67,7 +66,7 @@ pub(super) struct Split {
 pub struct Arbiter {
     /// In the order in which they connected.
     pub(super) clients: Vec<(ClientId, Client)>,
-    pub(super) splits: SortedMap<String, Split>,
+    pub(super) splits: BTreeMap<String, Split>,
     pub(super) outputs: VecDeque<ArbiterOutput>,
 }
 

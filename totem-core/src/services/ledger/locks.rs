@@ -3,9 +3,7 @@
 use super::{Claim, Effect, Seat, bounds};
 use crate::services::codec::wire;
 use crate::services::{Limits, Position, Refusal, Session, Token};
-use std::collections::VecDeque;
-
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A request for locks: waiting without, held with a token.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -21,7 +19,7 @@ wire!(struct Hold { names, shared, token, poisoned });
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Lock {
-    holders: SortedSet<Claim>,
+    holders: BTreeSet<Claim>,
     queue: VecDeque<Claim>,
     poisoned: Option<Token>,
 }
@@ -32,13 +30,13 @@ wire!(struct Lock { holders, queue, poisoned });
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Locks {
     grants: u64,
-    locks: SortedMap<String, Lock>,
-    holds: SortedMap<Claim, Hold>,
+    locks: BTreeMap<String, Lock>,
+    holds: BTreeMap<Claim, Hold>,
 }
 
 wire!(struct Locks { grants, locks, holds });
 
-type Seats = SortedMap<Session, Seat>;
+type Seats = BTreeMap<Session, Seat>;
 
 impl Locks {
     pub(in crate::services) fn hold(&self, claim: Claim) -> Option<&Hold> {
@@ -152,7 +150,7 @@ impl Locks {
     /// Tells the holders that a request waits for them.
     pub(super) fn tell_wanted(&self, names: &[String], claim: Claim, effects: &mut Vec<Effect>) {
         if self.holds.get(&claim).is_some_and(|hold| hold.token.is_none()) {
-            let holders: SortedSet<_> =
+            let holders: BTreeSet<_> =
                 names.iter().flat_map(|name| self.holders(name)).map(|(claim, _)| claim).collect();
             effects.extend(holders.into_iter().map(Effect::Wanted));
         }

@@ -5,7 +5,7 @@ use crate::services::codec::{Malformed, Wire, wire};
 use crate::services::request::{Batch, Expected};
 use crate::services::{Entry, Limits, Position, Refusal, Session};
 use bytes::Bytes;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 wire!(struct Entry { value, version, owner, lifetime });
@@ -13,10 +13,10 @@ wire!(struct Entry { value, version, owner, lifetime });
 /// Entries by key.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Map {
-    entries: SortedMap<Bytes, Entry>,
+    entries: BTreeMap<Bytes, Entry>,
     /// Of keys and values.
     bytes: u64,
-    owned: SortedMap<Session, SortedSet<Bytes>>,
+    owned: BTreeMap<Session, BTreeSet<Bytes>>,
 }
 
 /// Only the entries: the rest follows from them.
@@ -26,13 +26,13 @@ impl Wire for Map {
     }
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
         let mut map = Self::default();
-        map.extend(SortedMap::take(from)?);
+        map.extend(BTreeMap::take(from)?);
         Ok(map)
     }
 }
 
 impl Map {
-    pub(in crate::services) fn entries(&self) -> &SortedMap<Bytes, Entry> {
+    pub(in crate::services) fn entries(&self) -> &BTreeMap<Bytes, Entry> {
         &self.entries
     }
 
@@ -40,7 +40,7 @@ impl Map {
         self.bytes
     }
 
-    pub(in crate::services) fn into_entries(self) -> SortedMap<Bytes, Entry> {
+    pub(in crate::services) fn into_entries(self) -> BTreeMap<Bytes, Entry> {
         self.entries
     }
 
@@ -117,7 +117,7 @@ impl Map {
         let more: u64 = written().map(|(key, content)| size(key, &content.value)).sum();
         let (mut entries, mut bytes) = (self.entries.len() as u64 + written().count() as u64, self.bytes + more);
         if entries > limits.entries || bytes > limits.bytes {
-            let keys: SortedSet<_> = batch.changes.iter().map(|(key, _)| key).collect();
+            let keys: BTreeSet<_> = batch.changes.iter().map(|(key, _)| key).collect();
             let replaced = keys.iter().filter_map(|key| Some(size(key, &self.entries.get(*key)?.value)));
             entries -= replaced.clone().count() as u64;
             bytes -= replaced.sum::<u64>();

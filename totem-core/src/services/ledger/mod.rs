@@ -25,7 +25,7 @@ use super::request::Operation;
 use super::{Context, Limits, Position, Refusal, Session, Token};
 use crate::wire::{NodeId, RingId};
 use bytes::Bytes;
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A request of a session, by its number: what locks and taken messages belong to.
@@ -45,7 +45,7 @@ pub(super) enum Change {
         ring: RingId,
         members: Vec<Arrival>,
         /// Who has the state.
-        ready: SortedSet<NodeId>,
+        ready: BTreeSet<NodeId>,
         /// Members that have run since they last took part in a primary view are a majority by themselves. [SV-12.6] rule 3
         unbroken: bool,
         founding: Option<Box<Founding>>,
@@ -82,7 +82,7 @@ wire!(struct Command { session, number, settled, guard, operation });
 /// A state that begins, or goes on although not enough members remember.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Founding {
-    pub(super) voters: SortedSet<NodeId>,
+    pub(super) voters: BTreeSet<NodeId>,
     pub(super) limits: Limits,
     /// How long forgotten holders may act on.
     pub(super) wait: Duration,
@@ -188,14 +188,14 @@ pub(super) struct Ledger {
     /// Ring of the last activation, and how many there were.
     pub(super) ring: RingId,
     pub(super) era: u64,
-    pub(super) voters: SortedSet<NodeId>,
+    pub(super) voters: BTreeSet<NodeId>,
     pub(super) voters_changed: Position,
     /// Who has the state in this era.
-    pub(super) ready: SortedSet<NodeId>,
+    pub(super) ready: BTreeSet<NodeId>,
     pub(super) limits: Limits,
     /// Holders that nobody remembers: until they cannot act any more, nothing is granted. [SV-12.6] rule 5
     pub(super) past: Option<Ending>,
-    pub(super) sessions: SortedMap<Session, Seat>,
+    pub(super) sessions: BTreeMap<Session, Seat>,
     pub(super) locks: Locks,
     pub(super) queues: Queues,
     pub(super) timers: Timers,
@@ -395,8 +395,8 @@ fn own(content: &Bytes) -> Bytes {
 }
 
 /// Whether these nodes are more than half of the voters.
-pub(super) fn majority<'a>(voters: &SortedSet<NodeId>, nodes: impl IntoIterator<Item = &'a NodeId>) -> bool {
-    let present: SortedSet<_> = nodes.into_iter().filter(|node| voters.contains(node)).collect();
+pub(super) fn majority<'a>(voters: &BTreeSet<NodeId>, nodes: impl IntoIterator<Item = &'a NodeId>) -> bool {
+    let present: BTreeSet<_> = nodes.into_iter().filter(|node| voters.contains(node)).collect();
     present.len() * 2 > voters.len()
 }
 

@@ -4,8 +4,7 @@ use super::{Claim, Effect, Seat, bounds};
 use crate::services::codec::wire;
 use crate::services::{Limits, Position, Refusal, Session};
 use bytes::Bytes;
-use sorted_runs::SortedMap;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// Set in the number of a message that is settled: its receiver has not seen it, so the attempt does not count.
 /// Releases up to 0.3.0 find no such message, and go on counting it.
@@ -24,7 +23,7 @@ wire!(struct Letter { payload, attempts, taken });
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Queue {
     /// By place in the order: what is given back stands where it stood.
-    letters: SortedMap<Position, Letter>,
+    letters: BTreeMap<Position, Letter>,
     receivers: VecDeque<Claim>,
 }
 
@@ -33,13 +32,13 @@ wire!(struct Queue { letters, receivers });
 /// All queues. One without messages and receivers is forgotten.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Queues {
-    queues: SortedMap<String, Queue>,
+    queues: BTreeMap<String, Queue>,
     bytes: u64,
 }
 
 wire!(struct Queues { queues, bytes });
 
-type Seats = SortedMap<Session, Seat>;
+type Seats = BTreeMap<Session, Seat>;
 
 impl Queues {
     /// Messages in a queue, those included that are being worked on.

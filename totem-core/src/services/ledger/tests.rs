@@ -1,6 +1,6 @@
 //! The state alone: what each kind of request does to it.
 
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 use super::*;
 use crate::services::request::What;
@@ -16,7 +16,7 @@ struct Table {
 impl Table {
     fn new(limits: Limits) -> Self {
         let mut table = Self { ledger: Ledger::default(), copies: Copies::default(), number: 0 };
-        let voters: SortedSet<_> = (1..=3).map(NodeId).collect();
+        let voters: BTreeSet<_> = (1..=3).map(NodeId).collect();
         let founding = Founding { voters, limits, wait: Duration::from_secs(1) };
         table.view(5, &[1, 2, 3], Some(founding));
         table.over(None);

@@ -5,7 +5,7 @@ use crate::services::codec::wire;
 use crate::services::request::Alarm;
 use crate::services::{Limits, Position, Refusal};
 use bytes::Bytes;
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Something whose time comes, as it was when the time began: delivered after a change of it, this does nothing.
@@ -20,7 +20,7 @@ wire!(enum Due, "due thing" { 0 = Entry { key, version }, 1 = Timer { name, vers
 /// Timers by name, with the place where each began.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Timers {
-    timers: SortedMap<String, (Position, Alarm)>,
+    timers: BTreeMap<String, (Position, Alarm)>,
 }
 
 wire!(struct Timers { timers });

@@ -13,7 +13,7 @@ use cib_core::cib::Version;
 use cib_core::xml::{Document, Limits};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Cursor, Read, Write};
 use std::os::unix::fs::MetadataExt;
@@ -127,7 +127,7 @@ struct Found {
 }
 
 /// Tells whether files have changed: a node replaces them by renaming new ones.
-type Look = SortedMap<String, (u64, u64, i64, i64)>;
+type Look = BTreeMap<String, (u64, u64, i64, i64)>;
 
 fn look(directory: &Path) -> io::Result<Look> {
     let mut look = Look::new();

@@ -17,7 +17,6 @@ use harness_node::{Persist, Stored};
 use mirror::Mirror;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
-use sorted_runs::Arrange;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
@@ -269,7 +268,7 @@ impl Disk {
         if self.format.0 > 1 {
             names.push((FORMAT.to_owned(), 0));
         }
-        names.arrange();
+        names.sort();
         let read = |name: &str| fs::read(self.place(name).ok()?).ok();
         Ok(Stored::read(read, names.iter().map(|(name, changed)| (name.as_str(), *changed))))
     }

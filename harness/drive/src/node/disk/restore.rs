@@ -8,7 +8,6 @@ use super::backup::{ABOUT, About, Digested, LAYOUT, STATE, SUMS, version};
 use super::format::{FORMAT, Format, NEWEST, remove};
 use super::{Disk, DiskError, LIVES, LOCK, first_life};
 use harness_node::Persist;
-use sorted_runs::Arrange;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -349,7 +348,7 @@ fn steps(present: &BTreeSet<String>, new: &BTreeSet<String>) -> Vec<Persist> {
         _ => 3,
     };
     let mut ordered: Vec<&String> = new.iter().collect();
-    ordered.arrange_by_key(place);
+    ordered.sort_by_cached_key(place);
     let into_place = |name: &String| Persist::Rename { from: format!("{UNPACKED}/{name}"), to: name.clone() };
     let mut steps: Vec<Persist> = Vec::new();
     for name in ordered {

@@ -21,7 +21,7 @@ use crate::threads;
 use bytes::Bytes;
 use runner::Runner;
 use serde::{Deserialize, Serialize};
-use sorted_runs::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -79,7 +79,7 @@ impl Driver<'_> {
         // Late findings for an earlier life of this node must fit no errand of this one.
         let last = crate::transport::random()?.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
         ring.join();
-        let office = Office { me, runner: Runner::new(conf, ring, node), open: SortedMap::new(), last };
+        let office = Office { me, runner: Runner::new(conf, ring, node), open: BTreeMap::new(), last };
         threads::spawn("errands", move || office.run(&inputs))?;
         self.errands = Some(Errands(give));
         Ok(())
@@ -113,7 +113,7 @@ impl Driver<'_> {
 struct Open {
     round: Round,
     /// Members that have not answered, with their names.
-    awaited: SortedMap<u32, String>,
+    awaited: BTreeMap<u32, String>,
     until: Instant,
     tool: oneshot::Sender<Reply>,
 }
@@ -121,7 +121,7 @@ struct Open {
 struct Office {
     me: u32,
     runner: Runner,
-    open: SortedMap<u64, Open>,
+    open: BTreeMap<u64, Open>,
     last: u64,
 }
 
@@ -149,13 +149,12 @@ impl Office {
 
     fn ask(&mut self, nodes: &[String], errand: Errand, tool: oneshot::Sender<Reply>) {
         let Ok(survey) = self.runner.ring.survey() else { return };
-        let all: SortedSet<u32> =
-            survey.config.nodes.iter().map(|node| node.id).chain(survey.members.clone()).collect();
+        let all: BTreeSet<u32> = survey.config.nodes.iter().map(|node| node.id).chain(survey.members.clone()).collect();
         let find = |name: &String| {
             let found = all.iter().find(|id| survey.name(**id).eq_ignore_ascii_case(name) || id.to_string() == *name);
             found.copied().ok_or_else(|| format!("{name} is not a node of this cluster"))
         };
-        let wanted = match nodes.iter().map(find).collect::<Result<SortedSet<u32>, String>>() {
+        let wanted = match nodes.iter().map(find).collect::<Result<BTreeSet<u32>, String>>() {
             Ok(named) if named.is_empty() => all,
             Ok(named) => named,
             Err(reason) => return drop(tool.send(Reply::Refused { reason })),
@@ -163,7 +162,7 @@ impl Office {
         let conf = self.runner.conf.path.to_string_lossy().into_owned().into();
         let mut round =
             Round { here: survey.name(self.me), conf, encrypted: survey.is_encrypted(), ..Round::default() };
-        let mut awaited = SortedMap::new();
+        let mut awaited = BTreeMap::new();
         for id in wanted {
             match (id == self.me || survey.runners.contains(&id), survey.members.contains(&id)) {
                 (true, _) => drop(awaited.insert(id, survey.name(id))),

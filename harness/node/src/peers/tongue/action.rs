@@ -3,7 +3,6 @@
 use super::Unreadable;
 use super::element::{Draft, Element};
 use policy_core::scheduler::graph::{Action, ElementKind, Place, Primitive};
-use sorted_runs::Arrange;
 
 /// The element of an action. Its attributes name `feature_set`, whatever the scheduler's own is.
 pub(super) fn write(action: &Action, key: Option<&str>, feature_set: &str) -> Draft {
@@ -66,7 +65,7 @@ pub(super) fn read(element: Element<'_>) -> Result<Action, Unreadable> {
     if let Some(attributes) = element.child("attributes") {
         let pairs = attributes.doc.attrs(attributes.node);
         action.attributes = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        action.attributes.arrange();
+        action.attributes.sort();
         action.params = attributes.children().filter_map(|p| Some((p.owned("name")?, p.owned("value")?))).collect();
     }
     let nodes = |list| element.child(list).into_iter().flat_map(Element::children);

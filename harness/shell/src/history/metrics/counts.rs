@@ -7,12 +7,12 @@ use crate::history::nodes;
 use harness_drive::control::{Answer, MapName, Question, Reply, Request};
 use harness_node::RecordQuestion;
 use harness_node::journal::{Entry, Kind, Recoveries, Severity, Step};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Instant;
 
 /// A metric's labels and its value.
-type Rows = SortedMap<String, f64>;
+type Rows = BTreeMap<String, f64>;
 
 /// The metrics so far.
 pub(super) struct Counts {
@@ -21,7 +21,7 @@ pub(super) struct Counts {
     is_catching_up: bool,
     /// Number and time of the last entry that was counted.
     seen: (u64, i64),
-    totals: SortedMap<&'static str, Rows>,
+    totals: BTreeMap<&'static str, Rows>,
     recoveries: Recoveries,
     without_quorum: Option<Inquorate>,
     /// Tokens that were received at a moment.
@@ -72,7 +72,7 @@ impl Counts {
             live,
             is_catching_up: is_served,
             seen: (0, 0),
-            totals: SortedMap::new(),
+            totals: BTreeMap::new(),
             recoveries: Recoveries::default(),
             without_quorum: None,
             tokens: None,

@@ -9,7 +9,7 @@ use harness_drive::cluster::Request;
 use policy_core::scheduler::model::{
     Kind, Model, NodeFlags, NodeIx, ProbeMode, ResourceFlags, ResourceIx, Score, base_name,
 };
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 const NO_CLUSTER: u8 = 102;
 const SOFTWARE: u8 = 70;
@@ -153,7 +153,7 @@ fn of_resource(call: &mut Call<'_>, subject: &Subject, refresh: bool) -> Result<
     let only = if refresh { None } else { call.only() };
     let (mut requests, mut lines, mut well) = (Vec::new(), Vec::new(), true);
     // The instances of an anonymous clone share their history on a node.
-    let mut done = SortedSet::new();
+    let mut done = BTreeSet::new();
     for r in m.leaves(whole) {
         let nodes = subject.node.map_or_else(|| nodes_of(m, r, call.force()), |node| vec![node]);
         for node in nodes {

@@ -5,7 +5,7 @@ use super::{Call, Subject};
 use policy_core::display::report::Report;
 use policy_core::scheduler::config::constraints;
 use policy_core::scheduler::model::{Colocation, Model, ResourceIx, Role, sym};
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 /// The role of the listed resource in a colocation.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(super) fn show(call: &mut Call<'_>, subject: &mut Subject, recursive: bool) 
     locations(m, r, &mut report);
     // Each direction is followed separately.
     for side in [Side::Primary, Side::Dependent] {
-        colocations(m, r, side, recursive, &mut SortedSet::new(), &mut report);
+        colocations(m, r, side, recursive, &mut BTreeSet::new(), &mut report);
     }
     let list = call.output.element("constraints", &[]);
     call.output.report(Some(list), &report);
@@ -60,7 +60,7 @@ fn colocations(
     r: ResourceIx,
     side: Side,
     recursive: bool,
-    begun: &mut SortedSet<usize>,
+    begun: &mut BTreeSet<usize>,
     report: &mut Report,
 ) {
     if !begun.insert(r.index()) {

@@ -6,7 +6,6 @@ use crate::cib_tools::local_now;
 use cib_core::cib::moves::{self, Order};
 use cib_core::rules::{DateStyle, IsoDuration};
 use policy_core::scheduler::model::{Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role};
-use sorted_runs::Arrange;
 
 const MULTIPLE: u8 = 109;
 const EXISTS: u8 = 108;
@@ -143,7 +142,7 @@ pub(super) fn clear(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failur
         let elsewhere = moves::given(cib).filter(|order| call.force() && !order.ban && order.resource == call.name());
         elsewhere.map(|order| order.id()).chain(moves::to_clear(cib, call.name(), node)).collect()
     };
-    ids.arrange();
+    ids.sort();
     ids.dedup();
     call.forget(&ids)?;
     ids.iter().for_each(|id| call.output.info(&format!("Removing constraint: {id}")));

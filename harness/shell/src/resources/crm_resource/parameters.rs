@@ -6,7 +6,7 @@ use cib_core::cib::{CallOptions, Operation, Request, pairs};
 use cib_core::xml::{Document, XmlNode as Element, check_text};
 use policy_core::scheduler::config::{constraints, parameters};
 use policy_core::scheduler::model::{Kind, Model, ResourceIx, Score, base_name};
-use sorted_runs::SortedSet;
+use std::collections::BTreeSet;
 
 const NO_SUCH: u8 = super::NO_SUCH;
 const MULTIPLE: u8 = 109;
@@ -103,7 +103,7 @@ struct Change<'a, 'c> {
     /// The new value; `None` to delete it.
     value: Option<&'a str>,
     changed: Vec<Changed>,
-    visited: SortedSet<usize>,
+    visited: BTreeSet<usize>,
 }
 
 impl Change<'_, '_> {
@@ -278,7 +278,7 @@ pub(super) fn alter(
     let (given, args) = (call.name().to_owned(), call.args);
     let wanted = Wanted { name, kind, set: args.value("set-name"), pair: args.value("nvpair") };
     let (cib, m) = (&subject.reading.stored, &subject.reading.model);
-    let mut change = Change { call, cib, m, value, changed: Vec::new(), visited: SortedSet::new() };
+    let mut change = Change { call, cib, m, value, changed: Vec::new(), visited: BTreeSet::new() };
     change.warn_of_several(r, wanted);
     if value.is_some() && kind == "instance_attributes" && !change.call.force() {
         change.refuse_meta(r, wanted)?;

@@ -9,7 +9,7 @@ use policy_core::display::report::Report;
 use policy_core::display::simulate::{Copy, execute};
 use policy_core::scheduler::actions::{find_op, op_meta};
 use policy_core::scheduler::model::{Kind, Model, NodeIx, ResourceFlags, ResourceIx, Task, sym};
-use sorted_runs::SortedMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const TOO_LATE: u8 = 124;
@@ -99,7 +99,7 @@ struct Restart<'a, 'c> {
     call: &'a mut Call<'c>,
     means: Means,
     /// How many primitives ran in each resource before.
-    ran: SortedMap<String, usize>,
+    ran: BTreeMap<String, usize>,
     /// The node, if only one is concerned.
     node: Option<String>,
 }

@@ -2,7 +2,6 @@
 
 use crate::display::report::text::Report;
 use cib_core::rules::DateTime;
-use sorted_runs::Arrange;
 use std::cmp::Reverse;
 
 /// The state of a fencing action.
@@ -135,7 +134,7 @@ fn date((seconds, nanoseconds): (i64, u32), utc_offset: i32) -> String {
 
 /// Puts pending actions first, in their present order, and then the completed ones, the latest first.
 pub fn sort(history: &mut [Fencing]) {
-    history.arrange_by_key(|f| (f.is_over(), Reverse(f.completed)));
+    history.sort_by_key(|f| (f.is_over(), Reverse(f.completed)));
 }
 
 /// The latest of each kind: the same action on the same target with the same outcome. `history` is sorted.

@@ -1,7 +1,5 @@
 //! The history of operations [SM-10.2].
 
-use sorted_runs::Arrange;
-
 use crate::display::report::failures::{c_time, has_history, nodes_with_status};
 use crate::display::report::names::{node_label, result_text};
 use crate::display::report::resources::displayed_id;
@@ -61,7 +59,7 @@ fn shown(m: &Model, history: HistoryIx) -> Vec<EntryIx> {
             entry.task.is_some_and(|task| task != Task::Notify) && !(probe && entry.rc == Some(7))
         })
         .collect();
-    entries.arrange_by_key(|&e| (m[e].call_id < 0, m[e].call_id, m[e].last_change));
+    entries.sort_by_key(|&e| (m[e].call_id < 0, m[e].call_id, m[e].last_change));
     entries
 }
 
