@@ -1,4 +1,5 @@
-//! Starts, checks and stops a service with its OCF agent: `cargo run -p agents --features process --example run_agent [AGENT]`.
+//! Starts, checks and stops a service with its OCF agent:
+//! `cargo run -p agents --features process --example run_agent [AGENT]`.
 
 use agents::{Local, Operation};
 use std::time::Duration;

@@ -9,12 +9,13 @@ use std::sync::Arc;
 
 /// The agents of one machine, for a program with an event loop of its own. It does no I/O and reads no clock.
 ///
-/// It queues, repeats and times operations, and runs the [agents in Rust](Self::agent) itself. For any other agent it asks you to start a process
-/// ([`Output::Spawn`], with the arguments and environment of [`invocation`](crate::standard::invocation::invocation)) and, at a timeout, to kill it.
+/// It queues, repeats and times operations, and runs the [agents in Rust](Self::agent) itself. For any other agent it
+/// asks you to start a process ([`Output::Spawn`], with the arguments and environment of
+/// [`invocation`](crate::standard::invocation::invocation)) and, at a timeout, to kill it.
 ///
-/// After [`request`](Self::request), [`handle_exit`](Self::handle_exit) or [`handle_timeout`](Self::handle_timeout), call
-/// [`poll_output`](Self::poll_output) until it returns `None`. Then wait, at most until [`poll_timeout`](Self::poll_timeout). `now` is the time since any
-/// origin that you choose.
+/// After [`request`](Self::request), [`handle_exit`](Self::handle_exit) or [`handle_timeout`](Self::handle_timeout),
+/// call [`poll_output`](Self::poll_output) until it returns `None`. Then wait, at most until
+/// [`poll_timeout`](Self::poll_timeout). `now` is the time since any origin that you choose.
 ///
 /// ```
 /// use agents::{Exit, Host, Operation, Output};
@@ -80,7 +81,8 @@ impl Host {
 
     /// Accepts an operation. Its result follows as [`Output::Finished`], with the returned number.
     ///
-    /// As in a cluster, an OCF agent finds the interval and timeout among its parameters, as `CRM_meta_interval` and `CRM_meta_timeout`.
+    /// As in a cluster, an OCF agent finds the interval and timeout among its parameters, as `CRM_meta_interval` and
+    /// `CRM_meta_timeout`.
     ///
     /// # Errors
     /// See [`RequestError`]. Nothing has changed then.

@@ -1,4 +1,5 @@
-//! Starts, stops and watches services through their *agents*: OCF agents, init scripts, systemd units, or your own in Rust.
+//! Starts, stops and watches services through their *agents*: OCF agents, init scripts, systemd units, or your own in
+//! Rust.
 //!
 //! ```toml
 //! agents = { path = "../metronome/agents", features = ["process"] }
@@ -20,14 +21,17 @@
 //! ```
 //!
 //! - An [`Operation`] is one action of an agent, once or repeatedly, and a [`Report`] its result.
-//! - `Local` runs them on this machine, with `async` or without. It needs the feature `process`, and for units `systemd`.
+//! - `Local` runs them on this machine, with `async` or without. It needs the feature `process`, and for units
+//!   `systemd`.
 //! - [`Host`] does the same in an event loop of your own, where you start the processes and tell the time.
 //! - [`Agent`] is the trait of resource agents in Rust, [`FenceAgent`] that of fence agents.
 //!
-//! [`fencer`] lets the nodes of a cluster make sure that one of them is down, and [`model`] simulates well-known agents. Without the feature `process` the
-//! crate does no I/O and reads no clock: the same inputs give the same outputs, bit for bit.
+//! [`fencer`] lets the nodes of a cluster make sure that one of them is down, and [`model`] simulates well-known
+//! agents. Without the feature `process` the crate does no I/O and reads no clock: the same inputs give the same
+//! outputs, bit for bit.
 //!
-//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of the repository.
+//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of
+//! the repository.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs, unreachable_pub)]

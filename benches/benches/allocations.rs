@@ -1,4 +1,5 @@
-//! Counts the allocations of rings in memory in their steady state, and their bytes. Criterion's line `thrpt` has them for each message at each member.
+//! Counts the allocations of rings in memory in their steady state, and their bytes. Criterion's line `thrpt` has them
+//! for each message at each member.
 
 use benches::ring::Rings;
 use criterion::measurement::{Measurement, ValueFormatter};

@@ -1,6 +1,7 @@
 //! The document of a large cluster: 10,000 resources with their status, about 17 MB.
 //!
-//! What reads the whole document is counted in bytes, what touches one element in elements. Whatever changes a document gets a fresh one in each round.
+//! What reads the whole document is counted in bytes, what touches one element in elements. Whatever changes a document
+//! gets a fresh one in each round.
 
 use benches::large_cib::{document, pair};
 use cib_core::cib::{Cib, Holder, Operation, Request};
@@ -45,7 +46,8 @@ fn whole(c: &mut Criterion) {
     });
 }
 
-/// A copy with room to grow, like a document that has been changed before. The first change of a plain copy would move all its text.
+/// A copy with room to grow, like a document that has been changed before. The first change of a plain copy would move
+/// all its text.
 fn in_use(doc: &Document) -> Document {
     let mut copy = doc.clone();
     let note = copy.append_comment(copy.root(), "room");

@@ -1,7 +1,9 @@
-//! Measures how long it takes until another member is "the one": after the holder resigns, after `kill -9` of its process, and after its cable is cut. There
-//! are three processes on loopback with the default timers. For the cut, their datagrams go through this process.
+//! Measures how long it takes until another member is "the one": after the holder resigns, after `kill -9` of its
+//! process, and after its cable is cut. There are three processes on loopback with the default timers. For the cut,
+//! their datagrams go through this process.
 //!
-//! `cargo bench -p benches --features fleet --bench handover` takes criterion's options. With `-- --rounds 5` it prints a table of where the time goes.
+//! `cargo bench -p benches --features fleet --bench handover` takes criterion's options. With `-- --rounds 5` it prints
+//! a table of where the time goes.
 
 use criterion::{Criterion, SamplingMode};
 use harness_fleet::{Config, Fleet};
@@ -22,7 +24,8 @@ fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("later than 1970")
 }
 
-// ---- a member ----------------------------------------------------------------------------------------------------------
+// ---- a
+// member ----------------------------------------------------------------------------------------------------------
 
 /// Prints its events with their times, and resigns when it reads a line.
 async fn member(name: &str, addresses: &[String]) {
@@ -50,9 +53,11 @@ async fn member(name: &str, addresses: &[String]) {
     }
 }
 
-// ---- the network between them ------------------------------------------------------------------------------------------
+// ---- the network between
+// them ------------------------------------------------------------------------------------------
 
-/// The network between the members: direct, or through this process, which forwards their datagrams until a member is cut off.
+/// The network between the members: direct, or through this process, which forwards their datagrams until a member is
+/// cut off.
 struct Network {
     /// For each member, the addresses of all members.
     addresses: [[SocketAddr; 3]; 3],
@@ -90,7 +95,8 @@ impl Network {
     }
 }
 
-// ---- the three of them -------------------------------------------------------------------------------------------------
+// ---- the three of
+// them -------------------------------------------------------------------------------------------------
 
 /// A line of a member: member, event, time, and further text.
 type Said = (usize, String, Duration, String);

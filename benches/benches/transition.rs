@@ -1,4 +1,5 @@
-//! Carrying out a graph: all that the coordinator computes between its first action and its last, when nodes confirm one action after the other.
+//! Carrying out a graph: all that the coordinator computes between its first action and its last, when nodes confirm
+//! one action after the other.
 
 use benches::cluster::{Cluster, State};
 use cib_core::xml::{Document, Limits as Size};

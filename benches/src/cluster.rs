@@ -21,9 +21,10 @@ impl State {
 
 /// A cluster to be generated.
 ///
-/// Half of the instances are members of groups of five, a fifth are instances of clones that run everywhere, the rest are
-/// primitives. Every second group is colocated with and ordered after the primitive before it; every fourth primitive prefers a
-/// node. One fence device per node. Every resource has history on every node: a probe, or a start and a recurring monitor.
+/// Half of the instances are members of groups of five, a fifth are instances of clones that run everywhere, the rest
+/// are primitives. Every second group is colocated with and ordered after the primitive before it; every fourth
+/// primitive prefers a node. One fence device per node. Every resource has history on every node: a probe, or a start
+/// and a recurring monitor.
 #[derive(Clone, Copy, Debug)]
 pub struct Cluster {
     /// Cluster nodes.
@@ -58,11 +59,13 @@ impl Cluster {
         let mut out = String::with_capacity(known.len() * self.nodes * 600 + 4096);
         let _ = writeln!(
             out,
-            "<cib crm_feature_set=\"3.16.1\" validate-with=\"pacemaker-3.9\" epoch=\"1\" num_updates=\"0\" admin_epoch=\"0\" \
-             have-quorum=\"1\" dc-uuid=\"1\" execution-date=\"{TIME}\">\n<configuration>\n<crm_config>\
-             <cluster_property_set id=\"o\"><nvpair id=\"o-1\" name=\"stonith-enabled\" value=\"true\"/>\
-             </cluster_property_set></crm_config>\n<rsc_defaults><meta_attributes id=\"d\"><nvpair id=\"d-1\" \
-             name=\"resource-stickiness\" value=\"100\"/></meta_attributes></rsc_defaults>\n<nodes>"
+            "<cib crm_feature_set=\"3.16.1\" validate-with=\"pacemaker-3.9\" epoch=\"1\" num_updates=\"0\" \
+             admin_epoch=\"0\" have-quorum=\"1\" dc-uuid=\"1\" execution-date=\"{TIME}\">\n\
+             <configuration>\n<crm_config><cluster_property_set id=\"o\"><nvpair id=\"o-1\" name=\"stonith-enabled\" \
+             value=\"true\"/></cluster_property_set></crm_config>\n\
+             <rsc_defaults><meta_attributes id=\"d\"><nvpair id=\"d-1\" name=\"resource-stickiness\" \
+             value=\"100\"/></meta_attributes></rsc_defaults>\n\
+             <nodes>"
         );
         for node in 1..=self.nodes {
             let _ = writeln!(out, "<node id=\"{node}\" uname=\"node{node}\"/>");

@@ -8,7 +8,10 @@ const NODES: usize = 16;
 /// The configuration and status of a cluster with 16 nodes and this many resources: about 1,750 bytes for each.
 pub fn document(resources: usize) -> String {
     let mut out = String::from(
-        "<cib crm_feature_set=\"3.20.5\" validate-with=\"pacemaker-4.0\" admin_epoch=\"0\" epoch=\"42\" num_updates=\"7\" have-quorum=\"1\" dc-uuid=\"1\">\n  <configuration>\n    <crm_config>\n      <cluster_property_set id=\"cib-bootstrap-options\">\n        <nvpair id=\"o1\" name=\"stonith-enabled\" value=\"false\"/>\n      </cluster_property_set>\n    </crm_config>\n    <nodes>\n",
+        "<cib crm_feature_set=\"3.20.5\" validate-with=\"pacemaker-4.0\" admin_epoch=\"0\" epoch=\"42\" \
+         num_updates=\"7\" have-quorum=\"1\" dc-uuid=\"1\">\n  <configuration>\n    <crm_config>\n      \
+         <cluster_property_set id=\"cib-bootstrap-options\">\n        <nvpair id=\"o1\" name=\"stonith-enabled\" \
+         value=\"false\"/>\n      </cluster_property_set>\n    </crm_config>\n    <nodes>\n",
     );
     for n in 1..=NODES {
         let _ = writeln!(out, "      <node id=\"{n}\" uname=\"node{n}\"/>");
@@ -17,7 +20,13 @@ pub fn document(resources: usize) -> String {
     for r in 0..resources {
         let _ = write!(
             out,
-            "      <primitive id=\"rsc{r}\" class=\"ocf\" provider=\"heartbeat\" type=\"IPaddr2\">\n        <instance_attributes id=\"rsc{r}-ia\">\n          <nvpair id=\"rsc{r}-ia-ip\" name=\"ip\" value=\"10.{}.{}.{}\"/>\n          <nvpair id=\"rsc{r}-ia-nic\" name=\"nic\" value=\"eth0\"/>\n        </instance_attributes>\n        <meta_attributes id=\"rsc{r}-ma\">\n          <nvpair id=\"rsc{r}-ma-p\" name=\"priority\" value=\"{}\"/>\n        </meta_attributes>\n        <operations>\n          <op id=\"rsc{r}-monitor\" name=\"monitor\" interval=\"10s\" timeout=\"20s\"/>\n        </operations>\n      </primitive>\n",
+            "      <primitive id=\"rsc{r}\" class=\"ocf\" provider=\"heartbeat\" type=\"IPaddr2\">\n        \
+             <instance_attributes id=\"rsc{r}-ia\">\n          <nvpair id=\"rsc{r}-ia-ip\" name=\"ip\" \
+             value=\"10.{}.{}.{}\"/>\n          <nvpair id=\"rsc{r}-ia-nic\" name=\"nic\" value=\"eth0\"/>\n        \
+             </instance_attributes>\n        <meta_attributes id=\"rsc{r}-ma\">\n          <nvpair id=\"rsc{r}-ma-p\" \
+             name=\"priority\" value=\"{}\"/>\n        </meta_attributes>\n        <operations>\n          <op \
+             id=\"rsc{r}-monitor\" name=\"monitor\" interval=\"10s\" timeout=\"20s\"/>\n        </operations>\n      \
+             </primitive>\n",
             r >> 16,
             (r >> 8) & 255,
             r & 255,
@@ -36,7 +45,9 @@ pub fn document(resources: usize) -> String {
     for n in 1..=NODES {
         let _ = write!(
             out,
-            "    <node_state id=\"{n}\" uname=\"node{n}\" in_ccm=\"1700000000\" crmd=\"1700000000\" join=\"member\" expected=\"member\" crm-debug-origin=\"controld_update_resource_history\">\n      <lrm id=\"{n}\">\n        <lrm_resources>\n"
+            "    <node_state id=\"{n}\" uname=\"node{n}\" in_ccm=\"1700000000\" crmd=\"1700000000\" join=\"member\" \
+             expected=\"member\" crm-debug-origin=\"controld_update_resource_history\">\n      <lrm \
+             id=\"{n}\">\n        <lrm_resources>\n"
         );
         for r in (0..resources).filter(|r| r % NODES + 1 == n) {
             let _ = writeln!(
@@ -46,7 +57,14 @@ pub fn document(resources: usize) -> String {
             for (name, interval, rc) in [("start", 0, 0), ("monitor", 10_000, 0)] {
                 let _ = writeln!(
                     out,
-                    "            <lrm_rsc_op id=\"rsc{r}_{name}_{interval}\" operation_key=\"rsc{r}_{name}_{interval}\" operation=\"{name}\" crm-debug-origin=\"controld_update_resource_history\" crm_feature_set=\"3.20.5\" transition-key=\"{r}:2:0:5b0e5f33-2a76-4b75-a1b2-4ad2f1f3a9d7\" transition-magic=\"0:0;{r}:2:0:5b0e5f33-2a76-4b75-a1b2-4ad2f1f3a9d7\" exit-reason=\"\" on_node=\"node{n}\" call-id=\"{r}\" rc-code=\"{rc}\" op-status=\"0\" interval=\"{interval}\" last-rc-change=\"1700000000\" exec-time=\"21\" queue-time=\"0\" op-digest=\"f2317cad3d54cec5d7d7aa7d0bf35cf8\"/>"
+                    "            <lrm_rsc_op id=\"rsc{r}_{name}_{interval}\" \
+                     operation_key=\"rsc{r}_{name}_{interval}\" operation=\"{name}\" \
+                     crm-debug-origin=\"controld_update_resource_history\" crm_feature_set=\"3.20.5\" \
+                     transition-key=\"{r}:2:0:5b0e5f33-2a76-4b75-a1b2-4ad2f1f3a9d7\" \
+                     transition-magic=\"0:0;{r}:2:0:5b0e5f33-2a76-4b75-a1b2-4ad2f1f3a9d7\" exit-reason=\"\" \
+                     on_node=\"node{n}\" call-id=\"{r}\" rc-code=\"{rc}\" op-status=\"0\" interval=\"{interval}\" \
+                     last-rc-change=\"1700000000\" exec-time=\"21\" queue-time=\"0\" \
+                     op-digest=\"f2317cad3d54cec5d7d7aa7d0bf35cf8\"/>"
                 );
             }
             out.push_str("          </lrm_resource>\n");

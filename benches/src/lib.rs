@@ -5,7 +5,8 @@
 //! cargo bench -p benches --no-default-features --features schedule  # compiles only what this group measures
 //! ```
 //!
-//! [`cluster`] and [`shapes`] write configurations of any size. `metronome bench` runs the released programs beside this engine.
+//! [`cluster`] and [`shapes`] write configurations of any size. `metronome bench` runs the released programs beside
+//! this engine.
 
 #![forbid(unsafe_code)]
 

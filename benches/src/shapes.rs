@@ -1,4 +1,5 @@
-//! Clusters that grow in one direction only. If a scheduler's work is linear in its input, it shows no slope above one in any of them.
+//! Clusters that grow in one direction only. If a scheduler's work is linear in its input, it shows no slope above one
+//! in any of them.
 
 use crate::cluster::{Cluster, State};
 use std::fmt::Write;
@@ -100,7 +101,8 @@ fn clones(size: usize, meta: &str) -> String {
         let meta = match meta {
             "" => String::new(),
             name => format!(
-                "<meta_attributes id=\"c{i}-m\"><nvpair id=\"c{i}-{name}\" name=\"{name}\" value=\"true\"/></meta_attributes>"
+                "<meta_attributes id=\"c{i}-m\"><nvpair id=\"c{i}-{name}\" name=\"{name}\" \
+                 value=\"true\"/></meta_attributes>"
             ),
         };
         format!("<clone id=\"c{i}-clone\">{meta}{}</clone>", dummy(&format!("c{i}")))
@@ -172,10 +174,10 @@ fn dummy(id: &str) -> String {
 /// A cluster of online nodes without fencing.
 fn cib(nodes: usize, resources: &str, constraints: &str, history: impl Fn(usize) -> String) -> String {
     let mut out = String::from(
-        "<cib crm_feature_set=\"3.16.1\" validate-with=\"pacemaker-3.9\" epoch=\"1\" num_updates=\"0\" admin_epoch=\"0\" \
-         have-quorum=\"1\" dc-uuid=\"1\" execution-date=\"1700000000\"><configuration><crm_config>\
-         <cluster_property_set id=\"o\"><nvpair id=\"o-1\" name=\"stonith-enabled\" value=\"false\"/>\
-         </cluster_property_set></crm_config><nodes>",
+        "<cib crm_feature_set=\"3.16.1\" validate-with=\"pacemaker-3.9\" epoch=\"1\" num_updates=\"0\" \
+         admin_epoch=\"0\" have-quorum=\"1\" dc-uuid=\"1\" \
+         execution-date=\"1700000000\"><configuration><crm_config><cluster_property_set id=\"o\"><nvpair id=\"o-1\" \
+         name=\"stonith-enabled\" value=\"false\"/></cluster_property_set></crm_config><nodes>",
     );
     for node in 1..=nodes {
         let _ = write!(out, "<node id=\"{node}\" uname=\"node{node}\"/>");

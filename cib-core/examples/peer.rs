@@ -1,7 +1,9 @@
-//! Carries out requests as a node among those of Pacemaker 2.1 does. `.ci/peer-documents` compares its answers with those of a real node.
+//! Carries out requests as a node among those of Pacemaker 2.1 does. `.ci/peer-documents` compares its answers with
+//! those of a real node.
 //!
-//! Each line of the input is a `cib_command`, or a `cib` to go on with. Each line of the output has four fields, with tabs between them: the result as
-//! in messages, the digest, what is amiss with the outcome's patch set (usually nothing), and the document.
+//! Each line of the input is a `cib_command`, or a `cib` to go on with. Each line of the output has four fields, with
+//! tabs between them: the result as in messages, the digest, what is amiss with the outcome's patch set (usually
+//! nothing), and the document.
 
 use std::error::Error;
 use std::io::stdin;

@@ -1,7 +1,8 @@
-//! Decodes files into text, however they were saved: with a byte order mark, in UTF-16, on Windows or an old Macintosh, in a code page.
+//! Decodes files into text, however they were saved: with a byte order mark, in UTF-16, on Windows or an old Macintosh,
+//! in a code page.
 //!
-//! [`text`] is for files that people write: `corosync.conf`, the crm language, scenarios. [`xml`] is for documents, which declare their encoding.
-//! Neither guesses: if bytes can mean several things, the error names them.
+//! [`text`] is for files that people write: `corosync.conf`, the crm language, scenarios. [`xml`] is for documents,
+//! which declare their encoding. Neither guesses: if bytes can mean several things, the error names them.
 
 use std::borrow::Cow;
 
@@ -27,8 +28,9 @@ pub enum EncodingError {
     Other(String),
 }
 
-/// The text of a file that a person wrote. In the result lines end in `\n`, no-break spaces outside quotes are blanks, and there is no byte order mark.
-/// Comments, which are lines that begin with `#`, may be in any code page. Linear in the bytes.
+/// The text of a file that a person wrote. In the result lines end in `\n`, no-break spaces outside quotes are blanks,
+/// and there is no byte order mark. Comments, which are lines that begin with `#`, may be in any code page. Linear in
+/// the bytes.
 ///
 /// # Errors
 /// The first byte that could mean several characters.
@@ -61,8 +63,8 @@ fn plain_blanks(line: &str) -> String {
     line.chars().map(one).collect()
 }
 
-/// The text of an XML document: in UTF-16 or UTF-8 by its byte order mark, otherwise in the encoding that it declares (XML 1.0, appendix F). Linear in
-/// the bytes.
+/// The text of an XML document: in UTF-16 or UTF-8 by its byte order mark, otherwise in the encoding that it declares
+/// (XML 1.0, appendix F). Linear in the bytes.
 ///
 /// # Errors
 /// The bytes do not follow that encoding, or it is not known.

@@ -1,4 +1,5 @@
-//! XML documents that can be compared, patched, merged and replicated, and the cluster information base (CIB) that is made of one.
+//! XML documents that can be compared, patched, merged and replicated, and the cluster information base (CIB) that is
+//! made of one.
 //!
 //! ```
 //! use cib_core::{Diff, Document, diff, merge};
@@ -14,20 +15,22 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! - [`Document`] is any XML, to read, search with XPath and change. It keeps elements, attributes, text and comments in their order, but no blanks that stand
-//!   alone between tags, and no processing instructions.
+//! - [`Document`] is any XML, to read, search with XPath and change. It keeps elements, attributes, text and comments
+//!   in their order, but no blanks that stand alone between tags, and no processing instructions.
 //! - [`diff`] makes a [`Diff`], and [`merge`] a document or [`Conflicts`]. Changes of a CIB that are valid alone but
 //!   [not together](ConflictKind) are a conflict, too.
-//! - [`Cib`] is a cluster's document, with versions, a schema and Pacemaker's operations. [`crmsh`] reads and prints it in the language of administrators,
-//!   [`patch`] has Pacemaker's patch sets and digests, and [`replica`] keeps its copies equal.
+//! - [`Cib`] is a cluster's document, with versions, a schema and Pacemaker's operations. [`crmsh`] reads and prints it
+//!   in the language of administrators, [`patch`] has Pacemaker's patch sets and digests, and [`replica`] keeps its
+//!   copies equal.
 //!
-//! The crate does no I/O, reads no clock and starts no thread: the same inputs give the same outputs, bit for bit. Input that it cannot understand is an error
-//! that says what is wrong, and where.
+//! The crate does no I/O, reads no clock and starts no thread: the same inputs give the same outputs, bit for bit.
+//! Input that it cannot understand is an error that says what is wrong, and where.
 //!
 //! The feature `serde` covers documents, differences, requests, and a replica's configuration, status and outputs. A
 //! document is written as its whole XML text, with any passwords in it.
 //!
-//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of the repository.
+//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of
+//! the repository.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs, unreachable_pub)]

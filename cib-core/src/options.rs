@@ -22,7 +22,8 @@ pub enum Kind {
     Boolean,
     /// A time.
     Duration,
-    /// A time to wait for other nodes. Less than a second is refused: they could not answer, and the cluster would ask them again and again.
+    /// A time to wait for other nodes. Less than a second is refused: they could not answer, and the cluster would ask
+    /// them again and again.
     Wait,
     /// The interval of something that is repeated: 0 for never, or long enough for a pause.
     Interval,
@@ -140,7 +141,8 @@ pub struct ClusterOption {
     pub reader: Reader,
     /// Who should use it.
     pub standing: Standing,
-    /// The first release, or line of releases, of Pacemaker that has the name, if there are older ones in use without it.
+    /// The first release, or line of releases, of Pacemaker that has the name, if there are older ones in use without
+    /// it.
     pub since: Option<&'static str>,
     /// One sentence about what it does.
     pub about: &'static str,

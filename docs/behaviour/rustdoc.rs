@@ -1,4 +1,5 @@
-//! The numbered rules that this documentation cites: `[PL-13.4]` is section 13.4 of the chapter [`PL`](crate::behaviour::PL).
+//! The numbered rules that this documentation cites: `[PL-13.4]` is section 13.4 of the chapter
+//! [`PL`](crate::behaviour::PL).
 //!
 //! This module exists only in the documentation. Its chapters are the folder `docs/behaviour` of the repository.
 

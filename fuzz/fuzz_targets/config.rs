@@ -1,4 +1,5 @@
-//! Texts of `corosync.conf`: nothing panics, every error names its place, and accepted configurations have valid timers.
+//! Texts of `corosync.conf`: nothing panics, every error names its place, and accepted configurations have valid
+//! timers.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

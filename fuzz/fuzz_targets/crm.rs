@@ -1,11 +1,13 @@
-//! Texts of the crm language: nothing panics, and an accepted text is printed in a form that is accepted again and printed the same.
+//! Texts of the crm language: nothing panics, and an accepted text is printed in a form that is accepted again and
+//! printed the same.
 #![no_main]
 
 use cib_core::crmsh;
 use cib_core::xml::Document;
 use libfuzzer_sys::fuzz_target;
 
-const EMPTY: &str = "<cib validate-with='pacemaker-3.9'><configuration><crm_config/><nodes/><resources/><constraints/></configuration></cib>";
+const EMPTY: &str = "<cib \
+    validate-with='pacemaker-3.9'><configuration><crm_config/><nodes/><resources/><constraints/></configuration></cib>";
 
 fuzz_target!(|data: &[u8]| {
     let _ = cib_core::encoding::text(data);

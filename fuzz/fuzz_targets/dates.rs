@@ -1,4 +1,5 @@
-//! Dates, durations, periods, intervals, scores, rules: nothing panics or overflows, and printed values can be read again.
+//! Dates, durations, periods, intervals, scores, rules: nothing panics or overflows, and printed values can be read
+//! again.
 #![no_main]
 
 use cib_core::rules::{

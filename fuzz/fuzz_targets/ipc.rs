@@ -1,4 +1,5 @@
-//! Requests of local clients to a member that is in a ring: nothing panics, no message is too large for a client, and nothing is left when all have hung up.
+//! Requests of local clients to a member that is in a ring: nothing panics, no message is too large for a client, and
+//! nothing is left when all have hung up.
 #![no_main]
 
 use std::net::SocketAddr;
@@ -12,8 +13,12 @@ use totem_core::member::{self, Identity, LinkIx, Member};
 use totem_core::quorum::{Options, Roster};
 use totem_core::wire::NodeId;
 
-const CONF: &str = "totem {\nversion: 2\ntransport: udpu\n}\nnodelist {\nnode {\nnodeid: 1\nname: a\nring0_addr: 10.0.0.1\n}\n}\n\
-                    quorum {\nprovider: corosync_votequorum\ndevice {\nmodel: net\nvotes: 1\n}\n}\n";
+const CONF: &str = "totem {\nversion: 2\ntransport: udpu\n\
+    }\nnodelist {\nnode {\nnodeid: 1\n\
+    name: a\nring0_addr: 10.0.0.1\n\
+    }\n}\nquorum {\nprovider: corosync_votequorum\n\
+    device {\nmodel: net\nvotes: 1\n\
+    }\n}\n";
 
 struct Store(&'static Config, Cmap);
 

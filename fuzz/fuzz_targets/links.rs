@@ -1,5 +1,5 @@
-//! Datagrams of the link layer: nothing panics, decoded packets encode to the same bytes, and a link layer keeps working
-//! whatever it receives, without and with encryption.
+//! Datagrams of the link layer: nothing panics, decoded packets encode to the same bytes, and a link layer keeps
+//! working whatever it receives, without and with encryption.
 #![no_main]
 
 use std::collections::BTreeMap;
@@ -11,7 +11,10 @@ use libfuzzer_sys::fuzz_target;
 use totem_core::config::{Config, Host, Mode};
 use totem_core::link::{Guard, Knet, Packet, Secret, Settings};
 
-const CONF: &str = "totem {\nversion: 2\n}\nnodelist {\nnode {\nring0_addr: 10.0.0.1\nname: a\nnodeid: 1\n}\nnode {\nring0_addr: 10.0.0.2\nname: b\nnodeid: 2\n}\n}\n";
+const CONF: &str = "totem {\nversion: 2\n}\nnodelist {\n\
+    node {\nring0_addr: 10.0.0.1\nname: a\n\
+    nodeid: 1\n}\nnode {\nring0_addr: 10.0.0.2\n\
+    name: b\nnodeid: 2\n}\n}\n";
 
 static CONFIG: LazyLock<Config> =
     LazyLock::new(|| Config::read(CONF, Mode::Strict, &Host::new("a", [])).expect("a configuration"));

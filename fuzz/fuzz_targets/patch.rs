@@ -1,5 +1,5 @@
-//! Any patch on any document, separated by a zero byte: after a failure the document is unchanged. Any two documents: the
-//! patch between them is either applied or refused.
+//! Any patch on any document, separated by a zero byte: after a failure the document is unchanged. Any two documents:
+//! the patch between them is either applied or refused.
 #![no_main]
 
 use cib_core::patch::{Ordered, Patch, diff};

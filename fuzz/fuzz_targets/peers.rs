@@ -12,8 +12,9 @@ use totem_core::member::{GroupChange, Output, QuorumChange};
 use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::{NodeId, RingId};
 
-const CONF: &str = "totem {\n version: 2\n transport: udpu\n}\nnodelist {\n node {\n ring0_addr: 10.0.0.1\n name: ash\n nodeid: 1\n }\n \
-    node {\n ring0_addr: 10.0.0.2\n name: birch\n nodeid: 2\n }\n}\n";
+const CONF: &str = "totem {\n version: 2\n transport: udpu\n\
+    }\nnodelist {\n node {\n ring0_addr: 10.0.0.1\n name: ash\n nodeid: 1\n }\n node {\n ring0_addr: 10.0.0.2\n name: \
+    birch\n nodeid: 2\n }\n}\n";
 
 static SAMPLES: LazyLock<(Vec<Group>, Vec<&str>)> = LazyLock::new(|| {
     let lines = include_str!("../../harness/node/src/peers/tongue/samples.txt").lines();

@@ -1,4 +1,5 @@
-//! Any document that parses: scheduling it gives a schedule or an error, and the schedule can be written and carried out.
+//! Any document that parses: scheduling it gives a schedule or an error, and the schedule can be written and carried
+//! out.
 #![no_main]
 
 use cib_core::xml::{Document, Limits};

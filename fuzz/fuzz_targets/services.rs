@@ -1,4 +1,5 @@
-//! Messages of the services above the ring: nothing panics, and a message that is decoded and encoded again decodes to the same.
+//! Messages of the services above the ring: nothing panics, and a message that is decoded and encoded again decodes to
+//! the same.
 #![no_main]
 
 use std::time::Duration;

@@ -6,8 +6,10 @@ use harness_node::{Node, NodeConfig};
 use libfuzzer_sys::fuzz_target;
 use std::time::Duration;
 
-const CONF: &str = "totem {\n version: 2\n transport: udpu\n}\nquorum {\n provider: corosync_votequorum\n expected_votes_tracking: 1\n}\n\
-    nodelist {\n node {\n ring0_addr: 127.0.0.1\n name: n1\n nodeid: 1\n }\n}\n";
+const CONF: &str = "totem {\n version: 2\n transport: udpu\n\
+    }\nquorum {\n provider: corosync_votequorum\n expected_votes_tracking: 1\n\
+    }\nnodelist {\n node {\n ring0_addr: 127.0.0.1\n name: n1\n nodeid: 1\n }\n\
+    }\n";
 
 fuzz_target!(|data: &[u8]| {
     let folder = metronome_fuzz::state_directory(data);

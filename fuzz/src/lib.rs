@@ -1,4 +1,5 @@
-//! What several targets share. Random bytes hardly ever look like a backup or a configuration, so these targets damage a sound sample.
+//! What several targets share. Random bytes hardly ever look like a backup or a configuration, so these targets damage
+//! a sound sample.
 
 use std::fs;
 use std::path::{Path, PathBuf};

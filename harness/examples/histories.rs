@@ -1,12 +1,13 @@
-//! Clients of maps, locks and queues that write down each call and each return, for a checker of linearizability (`harness/trials`).
+//! Clients of maps, locks and queues that write down each call and each return, for a checker of linearizability
+//! (`harness/trials`).
 //!
 //! ```text
 //! histories simulate FILE FIRST_SEED SEEDS [stale]    under random faults; `stale` reads without `current`, which a checker must find
 //! histories member FILE NAME PORT DIRECTORY           one of three real processes, which all append to the file
 //! ```
 //!
-//! A line is `OBJECT CALL > QUESTION` or `OBJECT CALL < ANSWER`. Their order in the file is their order in time. A call without an answer may still take
-//! effect; one that is answered `-` has none.
+//! A line is `OBJECT CALL > QUESTION` or `OBJECT CALL < ANSWER`. Their order in the file is their order in time. A call
+//! without an answer may still take effect; one that is answered `-` has none.
 
 use harness::fleet::{Config, Fleet, Outcome, Refusal, Request};
 use harness::sim::{Faults, Simulation};

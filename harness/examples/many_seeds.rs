@@ -1,6 +1,7 @@
 //! How long a test of one's own program takes in the simulator, with the standard faults.
 //!
-//! `cargo run --release -p harness --example many_seeds -- 100 numbers`, or `turns` for a program that writes nothing to its fleet.
+//! `cargo run --release -p harness --example many_seeds -- 100 numbers`, or `turns` for a program that writes nothing
+//! to its fleet.
 
 use harness::fleet::{Fleet, Token};
 use harness::sim::{Faults, Simulation};

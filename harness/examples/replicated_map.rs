@@ -1,4 +1,5 @@
-//! Three members share a map. All see what one of them writes, and a member that relies on an outdated value is told so.
+//! Three members share a map. All see what one of them writes, and a member that relies on an outdated value is told
+//! so.
 //!
 //! `cargo run -p harness --example replicated_map`: here all three are in one process; normally each has its own.
 

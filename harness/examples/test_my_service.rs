@@ -1,5 +1,6 @@
-//! A test of your own service under crashes, partitions, pauses and slow disks, with your own rule. It needs no network, no machine and no tokio:
-//! `harness = { path = "../metronome/harness", default-features = false, features = ["sim"] }`.
+//! A test of your own service under crashes, partitions, pauses and slow disks, with your own rule. It needs no
+//! network, no machine and no tokio: `harness = { path = "../metronome/harness", default-features = false, features =
+//! ["sim"] }`.
 //!
 //! `cargo test --example test_my_service`
 

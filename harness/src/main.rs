@@ -1,6 +1,7 @@
 //! `metronome`: see `metronome --help`.
 
-/// Documents and tables are made and dropped all the time. The system's allocator returns large ones to the kernel each time, which costs page faults.
+/// Documents and tables are made and dropped all the time. The system's allocator returns large ones to the kernel each
+/// time, which costs page faults.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -16,16 +16,19 @@
 //! # Ok::<(), policy_core::ClusterError>(())
 //! ```
 //!
-//! - A [`Cluster`] has nodes, services, groups and clones, their constraints, and what runs at the moment. It is built with calls, from the text of
-//!   `crm configure` or from a CIB, and can be written as either.
-//! - Its [`Plan`] says where everything will run and why, with each [`Change`], the [`Step`]s in order, and any [`Problem`].
+//! - A [`Cluster`] has nodes, services, groups and clones, their constraints, and what runs at the moment. It is built
+//!   with calls, from the text of `crm configure` or from a CIB, and can be written as either.
+//! - Its [`Plan`] says where everything will run and why, with each [`Change`], the [`Step`]s in order, and any
+//!   [`Problem`].
 //!
 //! Planning does no I/O and keeps no state: the same cluster at the same time gives the same plan.
 //!
-//! Below these, [`prepare`] and [`schedule`] turn a CIB into scores and Pacemaker's transition graph, which the feature `petgraph` opens to that library.
-//! [`coordinator`] carries out such graphs in a running cluster, and [`display`] prints what `crm_mon` and `crm_simulate` do.
+//! Below these, [`prepare`] and [`schedule`] turn a CIB into scores and Pacemaker's transition graph, which the feature
+//! `petgraph` opens to that library. [`coordinator`] carries out such graphs in a running cluster, and [`display`]
+//! prints what `crm_mon` and `crm_simulate` do.
 //!
-//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of the repository.
+//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of
+//! the repository.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs, unreachable_pub)]

@@ -1,4 +1,5 @@
-//! Three members form a ring, each says a word, and all hear the words in the same order. The network is a queue, and the clock a variable.
+//! Three members form a ring, each says a word, and all hear the words in the same order. The network is a queue, and
+//! the clock a variable.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;

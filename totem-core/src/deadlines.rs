@@ -4,7 +4,8 @@ use std::time::Duration;
 
 /// The earliest of those that are set.
 ///
-/// Drivers ask after every input, and users' tests run this code unoptimised, where a chain of iterators costs many times as much as this loop.
+/// Drivers ask after every input, and users' tests run this code unoptimised, where a chain of iterators costs many
+/// times as much as this loop.
 pub fn earliest(mut deadlines: &[Option<Duration>]) -> Option<Duration> {
     let mut first = None;
     while let [deadline, rest @ ..] = deadlines {

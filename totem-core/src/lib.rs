@@ -1,7 +1,8 @@
 //! Group communication without I/O: ring membership, total order, quorum, process groups, links.
 //!
-//! The Totem protocol as Corosync 3.1 speaks it, byte for byte. Nothing here opens a socket, reads a clock or starts a thread. You bring datagrams, the time,
-//! and a place to keep one number; you get ordered messages, changes of membership and quorum, the same on every member.
+//! The Totem protocol as Corosync 3.1 speaks it, byte for byte. Nothing here opens a socket, reads a clock or starts a
+//! thread. You bring datagrams, the time, and a place to keep one number; you get ordered messages, changes of
+//! membership and quorum, the same on every member.
 //!
 //! ```
 //! use std::time::Duration;
@@ -27,8 +28,9 @@
 //! | [`Identity`] | which of them this one is, and the number that it stored in its last life |
 //! | [`Output`] | what to send, what to store, and what has happened, in order |
 //!
-//! [`services`] has leaders, locks, queues and replicated state on top of a member, [`link`] redundant and encrypted links below it. [`ring::Ring`] is order and
-//! membership alone. `docs/ring-differences.md` in the repository lists what differs from Corosync, and why.
+//! [`services`] has leaders, locks, queues and replicated state on top of a member, [`link`] redundant and encrypted
+//! links below it. [`ring::Ring`] is order and membership alone. `docs/ring-differences.md` in the repository lists
+//! what differs from Corosync, and why.
 //!
 //! The feature `serde` covers configuration, status and outputs. Keys are never written.
 //!
@@ -43,7 +45,8 @@
 //! # The drain rule
 //!
 //! After every `handle_*` (and every request): take [`poll_output`](Member::poll_output) until `None`, in order, then
-//! read [`poll_timeout`](Member::poll_timeout) again. An output that must be durable comes before those that rely on it.
+//! read [`poll_timeout`](Member::poll_timeout) again. An output that must be durable comes before those that rely on
+//! it.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs, unreachable_pub)]

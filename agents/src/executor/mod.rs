@@ -1,12 +1,13 @@
 //! The per-node operation queue: recurring monitors, timeouts, cancel, results.
 //!
-//! [`Executor`] decides *when* an agent runs and what its end means; a driver runs it. The driver carries out each [`Output`] in order:
-//! start the process (or model) of a [`Output::Spawn`] and answer with [`Executor::handle_exit`]; kill on [`Output::Kill`] (and still answer,
-//! once the process is reaped); hand an [`Output::Device`] to the fencer; give a [`Output::Finished`] to the controller. After every push,
-//! drain [`Executor::poll_output`] until `None`, then call [`Executor::handle_timeout`] no later than [`Executor::poll_timeout`] says.
+//! [`Executor`] decides *when* an agent runs and what its end means; a driver runs it. The driver carries out each
+//! [`Output`] in order: start the process (or model) of a [`Output::Spawn`] and answer with [`Executor::handle_exit`];
+//! kill on [`Output::Kill`] (and still answer, once the process is reaped); hand an [`Output::Device`] to the fencer;
+//! give a [`Output::Finished`] to the controller. After every push, drain [`Executor::poll_output`] until `None`, then
+//! call [`Executor::handle_timeout`] no later than [`Executor::poll_timeout`] says.
 //!
-//! Per resource, one operation at a time, in the order of request [RA-8.1]; a recurring operation repeats *interval* after its own end until it is
-//! cancelled or its resource is stopped, whatever its results are [RA-8.4].
+//! Per resource, one operation at a time, in the order of request [RA-8.1]; a recurring operation repeats *interval*
+//! after its own end until it is cancelled or its resource is stopped, whatever its results are [RA-8.4].
 //!
 //! ```
 //! use agents::executor::{Executor, Operation, Options, Output};
@@ -58,7 +59,8 @@ pub const OUTPUT_LIMIT: usize = 10 * 1024 * 1024;
 pub struct Options {
     /// Calendar time, in seconds since 1970, at the driver's origin of `now`.
     pub epoch_at_origin: u64,
-    /// How many agents may run at one instant; `None` (the specified behaviour) leaves the limit to the coordinator [RA-8.11].
+    /// How many agents may run at one instant; `None` (the specified behaviour) leaves the limit to the coordinator
+    /// [RA-8.11].
     pub parallel_limit: Option<usize>,
     /// How many operations may wait for one resource.
     pub queue_limit: usize,
@@ -129,8 +131,8 @@ impl Executor {
         self.options.epoch_at_origin = epoch.saturating_sub(now.as_secs());
     }
 
-    /// Accepts an operation [RA-8.2]: the answer is its call id, its result follows as [`Output::Finished`]. An operation that names its agent registers the
-    /// resource where that is unknown.
+    /// Accepts an operation [RA-8.2]: the answer is its call id, its result follows as [`Output::Finished`]. An
+    /// operation that names its agent registers the resource where that is unknown.
     ///
     /// # Errors
     /// The resource is unknown, the agent is incomplete, or too many operations wait. Nothing has changed then.
@@ -141,7 +143,8 @@ impl Executor {
     /// Cancels the operation with this key [RA-8.7]: its report, if it comes, says `cancelled`.
     ///
     /// # Errors
-    /// The resource is unknown, or there is nothing to cancel: a running operation that does not repeat cannot be cancelled.
+    /// The resource is unknown, or there is nothing to cancel: a running operation that does not repeat cannot be
+    /// cancelled.
     pub fn cancel(&mut self, now: Duration, resource: &str, action: &str, interval_ms: u64) -> Result<(), CancelError> {
         self.cancel_operation(now, resource, action, interval_ms)
     }

@@ -34,7 +34,8 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// An operation that runs once, without timeout, delay or parameters. If it is made to repeat, it reports changes only.
+    /// An operation that runs once, without timeout, delay or parameters. If it is made to repeat, it reports changes
+    /// only.
     pub fn new(resource: impl Into<String>, agent: AgentName, action: impl Into<String>) -> Self {
         Self {
             resource: resource.into(),
@@ -140,7 +141,8 @@ pub enum DeviceAction {
     Stop,
 }
 
-/// A call to the fencer, in place of running an agent. It is answered by [`crate::standard::Exit::Answered`] with the fencer's own result.
+/// A call to the fencer, in place of running an agent. It is answered by [`crate::standard::Exit::Answered`] with the
+/// fencer's own result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeviceCall {
     /// The number to answer with.
@@ -199,7 +201,8 @@ pub struct Report {
 }
 
 impl Report {
-    /// Whether the agent ran to its end and returned [`ExitStatus::OK`]. A monitor has other good answers, such as [`ExitStatus::RUNNING_PROMOTED`].
+    /// Whether the agent ran to its end and returned [`ExitStatus::OK`]. A monitor has other good answers, such as
+    /// [`ExitStatus::RUNNING_PROMOTED`].
     pub fn is_ok(&self) -> bool {
         self.status == ExecutionStatus::Done && self.rc == ExitStatus::OK
     }

@@ -1,7 +1,8 @@
 //! A resource that never ran needs no stop.
 //!
-//! A program that cannot be started (no such file, no permission, arguments too long) cannot stop anything either, and a failed stop costs the
-//! machine. So the executor remembers whether anything of a resource can be running here, and tells an agent that failed from one that never ran.
+//! A program that cannot be started (no such file, no permission, arguments too long) cannot stop anything either, and
+//! a failed stop costs the machine. So the executor remembers whether anything of a resource can be running here, and
+//! tells an agent that failed from one that never ran.
 
 use super::Executor;
 use super::queue::OpKey;
@@ -14,7 +15,8 @@ pub(super) enum Presence {
     /// Nothing has been found out yet.
     #[default]
     Unknown,
-    /// An agent said that it is not running, or it was to be started where nothing was running, and no agent has been at work since.
+    /// An agent said that it is not running, or it was to be started where nothing was running, and no agent has been
+    /// at work since.
     Absent,
     /// An agent has worked on it.
     Possible,
@@ -31,8 +33,8 @@ pub(super) fn never_ran(exit: &Exit) -> bool {
 }
 
 impl Executor {
-    /// Whether something of the cluster may be running here: an agent is at work, or has been and has not reported since that its resource is stopped.
-    /// Resources of which no agent has reported anything yet do not count.
+    /// Whether something of the cluster may be running here: an agent is at work, or has been and has not reported
+    /// since that its resource is stopped. Resources of which no agent has reported anything yet do not count.
     pub fn may_hold_something(&self) -> bool {
         let may_run = |r: &super::queue::Resource| {
             r.presence == Presence::Possible && r.agent.standard != crate::standard::Standard::Stonith
@@ -40,8 +42,8 @@ impl Executor {
         !self.in_flight.is_empty() || self.resources.values().any(may_run)
     }
 
-    /// Notes what the end of a run tells about its resource, and corrects a result that only says that there was nothing to run: a stop of what is
-    /// not there has succeeded, and a probe has found nothing.
+    /// Notes what the end of a run tells about its resource, and corrects a result that only says that there was
+    /// nothing to run: a stop of what is not there has succeeded, and a probe has found nothing.
     pub(super) fn judge_presence(&mut self, key: OpKey, call: &Call, ran: bool, result: &mut Outcome) {
         let Some(resource) = self.ops.get(&key).and_then(|op| self.resources.get_mut(&op.request.resource)) else {
             return;
@@ -68,7 +70,8 @@ impl Executor {
             && resource.presence != Presence::Possible
             && result.status != ExecutionStatus::Timeout
         {
-            // The scheduler takes this for "not here, and not to be started here" whatever the exit status is [ST-10.7].
+            // The scheduler takes this for "not here, and not to be started here" whatever the exit status is
+            // [ST-10.7].
             result.status = ExecutionStatus::NotInstalled;
         }
     }

@@ -159,9 +159,9 @@ impl Executor {
         self.ops.insert(key, op);
     }
 
-    /// A recurring operation with the key of an existing one: that one takes over call id and token only, and its next result is
-    /// reported; if it waits for its interval, it runs now [RA-8.2]. One that was cancelled but not yet reaped is left alone: merging with it would
-    /// end the new one with its cancellation.
+    /// A recurring operation with the key of an existing one: that one takes over call id and token only, and its next
+    /// result is reported; if it waits for its interval, it runs now [RA-8.2]. One that was cancelled but not yet
+    /// reaped is left alone: merging with it would end the new one with its cancellation.
     fn merge(&mut self, now: Duration, call: CallId, new: &Operation) -> bool {
         let Some(resource) = self.resources.get(&new.resource) else { return false };
         let found =

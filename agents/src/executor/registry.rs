@@ -34,8 +34,8 @@ impl Executor {
         Ok(())
     }
 
-    /// Removes a resource: what waits is reported cancelled, recurring operations are cancelled, and what runs goes on to its end; all these reports
-    /// say that the resource is deleted.
+    /// Removes a resource: what waits is reported cancelled, recurring operations are cancelled, and what runs goes on
+    /// to its end; all these reports say that the resource is deleted.
     pub fn unregister(&mut self, now: Duration, id: &str) -> Unregistered {
         let Some(resource) = self.resources.remove(id) else { return Unregistered::Removed };
         let keys = resource.pending.iter().chain(&resource.recurring).chain(&resource.active);

@@ -9,11 +9,12 @@ use core::time::Duration;
 const OUT_OF_TIME: &str = "Investigate reason for timeout, and adjust configured operation timeout if necessary";
 
 impl Executor {
-    /// Handles a pending answer of a unit. A probe looks again after a pause, and `true` says that its result is still to come; a
-    /// recurring monitor reports it as it is, but as a timeout once it has lasted as long as the timeout.
+    /// Handles a pending answer of a unit. A probe looks again after a pause, and `true` says that its result is still
+    /// to come; a recurring monitor reports it as it is, but as a timeout once it has lasted as long as the timeout.
     pub(super) fn follow_up(&mut self, now: Duration, key: OpKey, result: &mut Outcome) -> bool {
         if result.status != ExecutionStatus::Pending {
-            // The last look has only the last milliseconds. If they are too few for an answer, the probe is out of time, and the bus is not to blame.
+            // The last look has only the last milliseconds. If they are too few for an answer, the probe is out of
+            // time, and the bus is not to blame.
             if result.status == ExecutionStatus::Error && self.has_looked_to_the_end(now, key) {
                 out_of_time(result);
             }
@@ -22,7 +23,8 @@ impl Executor {
         let epoch = self.epoch(now);
         let Some(op) = self.ops.get_mut(&key) else { return false };
         if op.deleted || !matches!(op.request.action.as_str(), "monitor" | "status") {
-            // Whoever starts or stops a unit waits for the end of its job; and where the resource is gone, nobody looks again.
+            // Whoever starts or stops a unit waits for the end of its job; and where the resource is gone, nobody looks
+            // again.
             (result.rc, result.status) = (ExitStatus::GENERIC, ExecutionStatus::Error);
             return false;
         }

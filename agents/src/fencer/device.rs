@@ -58,8 +58,8 @@ pub(super) struct Capabilities {
 impl Capabilities {
     fn of(metadata: &Metadata) -> Self {
         let on_target = metadata.actions.iter().filter(|a| a.is_on_target()).map(|a| a.name.clone()).collect();
-        // The program that calls plugins of the older kind lists `port`, but its plugins take the target as `nodename`; "fence_pcmk" is how the
-        // released one calls itself [RA-6.3].
+        // The program that calls plugins of the older kind lists `port`, but its plugins take the target as `nodename`;
+        // "fence_pcmk" is how the released one calls itself [RA-6.3].
         let calls_plugins = matches!(metadata.name.as_str(), "fence_legacy" | "fence_pcmk");
         let host_argument =
             ["plug", "port"].into_iter().find(|name| !calls_plugins && metadata.parameter(name).is_some());
@@ -161,8 +161,8 @@ impl Device {
         }
     }
 
-    /// Same agent, and same parameters but for what the cluster adds. Letters count as they are written: a password whose case was
-    /// corrected is another one.
+    /// Same agent, and same parameters but for what the cluster adds. Letters count as they are written: a password
+    /// whose case was corrected is another one.
     fn equals(&self, agent: &str, parameters: &Parameters) -> bool {
         fn own(p: &Parameters) -> impl Iterator<Item = (&String, &String)> {
             p.iter().filter(|(n, _)| !n.starts_with("CRM_meta_") && *n != "crm_feature_set")
@@ -172,7 +172,8 @@ impl Device {
 }
 
 impl Fencer {
-    /// Registers a device; an identical one is kept as it is. `provides=unfencing` among the parameters marks one for automatic unfencing.
+    /// Registers a device; an identical one is kept as it is. `provides=unfencing` among the parameters marks one for
+    /// automatic unfencing.
     pub fn register_device(&mut self, now: Duration, id: &str, agent: &str, parameters: Parameters, source: Source) {
         self.register(now, id, agent, parameters, source);
         self.settle(now);
@@ -225,7 +226,8 @@ impl Fencer {
         self.unlisted(now, id);
     }
 
-    /// The configuration's devices for this node: registers these, in order, and takes back all others that it registered before.
+    /// The configuration's devices for this node: registers these, in order, and takes back all others that it
+    /// registered before.
     pub fn configure_devices<'a>(
         &mut self,
         now: Duration,
@@ -315,8 +317,8 @@ impl Fencer {
         }
     }
 
-    /// The action that a device is asked for after so many tries. An agent without `reboot` turns the target off. One that has not said what it can do
-    /// is asked for `reboot` first, so that no machine stays off without need.
+    /// The action that a device is asked for after so many tries. An agent without `reboot` turns the target off. One
+    /// that has not said what it can do is asked for `reboot` first, so that no machine stays off without need.
     pub(super) fn action_of<'a>(&self, device: &Device, wanted: &'a str, tries: u64) -> &'a str {
         let reboots = match self.agents.get(&device.agent).map(|agent| &agent.knowledge) {
             Some(Knowledge::Known(capabilities)) => capabilities.reboot,
@@ -347,7 +349,8 @@ impl Fencer {
         }));
     }
 
-    /// An agent's meta-data came, or not; then it is asked for again after 10, 20, 40, 80, 160, 160... seconds [RA-3.3].
+    /// An agent's meta-data came, or not; then it is asked for again after 10, 20, 40, 80, 160, 160... seconds
+    /// [RA-3.3].
     pub(super) fn metadata_ended(&mut self, now: Duration, agent: &str, exit: Exit) {
         let Some(entry) = self.agents.get_mut(agent) else { return };
         entry.hangs = !matches!(exit, Exit::Exited { .. } | Exit::NotStarted(_) | Exit::Answered(_));

@@ -67,7 +67,8 @@ impl Fencer {
         }
     }
 
-    /// One device is done: for `on`, a success goes on to what requires unfencing, and a failure there ends it; otherwise a failure goes on.
+    /// One device is done: for `on`, a success goes on to what requires unfencing, and a failure there ends it;
+    /// otherwise a failure goes on.
     pub(super) fn part_done(&mut self, now: Duration, id: u64, device: &str, result: FenceResult) {
         let required = self.devices.get(device).is_some_and(|d| self.capabilities(d).automatic);
         let Some(execution) = self.executions.get_mut(&id) else { return };

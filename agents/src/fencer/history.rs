@@ -27,8 +27,8 @@ impl Fencer {
         self.operations.get(id).filter(|operation| operation.whole).map(|operation| operation.created)
     }
 
-    /// Whether this peer was there when an operation was asked for that began then. One that it found under way, or that waited for another,
-    /// may have struck before this peer started.
+    /// Whether this peer was there when an operation was asked for that began then. One that it found under way, or
+    /// that waited for another, may have struck before this peer started.
     pub fn witnessed(&self, id: &OperationId) -> bool {
         self.operations.get(id).is_some_and(|operation| operation.witnessed)
     }

@@ -1,9 +1,10 @@
 //! Fencing topology, retries, delays, history.
 //!
-//! Every node has a [`Fencer`]; together they make sure that a node which may no longer act really does not [CT-9]. One of them *owns* each
-//! [`Request`]: it asks all for devices, chooses peer and device level by level, and broadcasts the end; only that broadcast makes a result final. The
-//! driver carries out each [`Output`] in order, delivers [`Output::Send`]s (those to [`Destination::All`] in total order, to the sender too), and
-//! drains [`Fencer::poll_output`] after every push.
+//! Every node has a [`Fencer`]; together they make sure that a node which may no longer act really does not [CT-9]. One
+//! of them *owns* each [`Request`]: it asks all for devices, chooses peer and device level by level, and broadcasts the
+//! end; only that broadcast makes a result final. The driver carries out each [`Output`] in order, delivers
+//! [`Output::Send`]s (those to [`Destination::All`] in total order, to the sender too), and drains
+//! [`Fencer::poll_output`] after every push.
 //!
 //! ```
 //! use agents::fencer::{Destination, Fencer, Options, Output, Request, Source};
@@ -224,13 +225,15 @@ impl Fencer {
         Ok(())
     }
 
-    /// `fencing-watchdog-timeout`: how long until a node that lost its cluster has surely been reset; `None` = no watchdog [CT-9.8].
+    /// `fencing-watchdog-timeout`: how long until a node that lost its cluster has surely been reset; `None` = no
+    /// watchdog [CT-9.8].
     pub fn set_watchdog(&mut self, now: Duration, timeout: Option<Duration>) {
         self.watchdog = timeout.filter(|t| !t.is_zero());
         self.watchdog_device(now);
     }
 
-    /// The nodes that are known to have a watchdog: no other is taken for reset. Without this call all are. To be followed by [`Self::set_watchdog`].
+    /// The nodes that are known to have a watchdog: no other is taken for reset. Without this call all are. To be
+    /// followed by [`Self::set_watchdog`].
     pub fn set_watchdog_nodes(&mut self, nodes: BTreeSet<String>) {
         self.watchdog_nodes = Some(nodes.into_iter().collect());
     }

@@ -194,7 +194,8 @@ impl Fencer {
         self.outputs.push_back(Output::Done(verdict(id, &relayed.request, None, result)));
     }
 
-    /// A live operation of another client with the same effect [CT-9.6] step 2. One whose owner is gone is marked failed on the way.
+    /// A live operation of another client with the same effect [CT-9.6] step 2. One whose owner is gone is marked
+    /// failed on the way.
     fn mergeable(&mut self, now: Duration, request: &Request) -> Option<OperationId> {
         let mut candidates: Vec<(u64, OperationId)> = self
             .operations
@@ -350,7 +351,8 @@ impl Fencer {
         }
         let target = &operation.record.target;
         let ready = !owned.querying || owned.has_enough(target);
-        // While answers are missing, the choice may still be to wait for them: then only the query's timer ends the wait.
+        // While answers are missing, the choice may still be to wait for them: then only the query's timer ends the
+        // wait.
         if !owned.querying {
             self.disarm(id, |timer| matches!(timer, Timer::Query(_)));
         }

@@ -14,8 +14,9 @@ pub(super) enum HostCheck {
     Invalid,
 }
 
-/// Node names and their aliases: `node:port` pairs. What follows a backslash is a letter like any other, also where it would separate, and the
-/// backslashes themselves are left out, as in the released program: `n1:rack\ 1` is the port `rack 1`.
+/// Node names and their aliases: `node:port` pairs. What follows a backslash is a letter like any other, also where it
+/// would separate, and the backslashes themselves are left out, as in the released program: `n1:rack\ 1` is the port
+/// `rack 1`.
 pub(super) fn host_map(text: &str) -> Vec<(String, String)> {
     let mut pairs = vec![(String::new(), None::<String>)];
     let mut escaped = false;

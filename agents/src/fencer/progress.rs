@@ -7,7 +7,8 @@ use super::{Destination, Fencer, Output, Timer, WATCHDOG_DEVICE};
 use crate::standard::ExecutionStatus;
 use core::time::Duration;
 
-const TOTAL_OVER: &str = "Fencing did not complete within a total timeout based on the configured timeout and retries for any devices attempted";
+const TOTAL_OVER: &str = "Fencing did not complete within a total timeout based on the configured timeout and retries \
+    for any devices attempted";
 
 impl Fencer {
     /// Finds and starts the next step of an operation that waits for nothing.
@@ -272,8 +273,8 @@ impl Fencer {
         self.trim_history();
     }
 
-    /// Owners that are gone will never tell how their operations ended: these have failed, and with them those that waited for
-    /// them [CT-9.6].
+    /// Owners that are gone will never tell how their operations ended: these have failed, and with them those that
+    /// waited for them [CT-9.6].
     pub(super) fn owners_lost(&mut self, now: Duration) {
         let lost: Vec<OperationId> = self
             .operations

@@ -131,8 +131,8 @@ impl Fencer {
         }
     }
 
-    /// May this node run the action on that target? An action that must run on its target, only there; any other, only elsewhere, unless the target
-    /// may fence itself.
+    /// May this node run the action on that target? An action that must run on its target, only there; any other, only
+    /// elsewhere, unless the target may fence itself.
     fn allowed(
         &self,
         device: &Device,
@@ -205,7 +205,8 @@ impl Fencer {
         }
     }
 
-    /// A device's list came, or not: an old list goes on to be used; without one, and if no check is configured, targets are asked for one by one.
+    /// A device's list came, or not: an old list goes on to be used; without one, and if no check is configured,
+    /// targets are asked for one by one.
     pub(super) fn listed(&mut self, now: Duration, id: &str, result: &FenceResult) {
         let Some(device) = self.devices.get_mut(id) else { return };
         device.listing = false;

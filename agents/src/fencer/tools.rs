@@ -1,4 +1,5 @@
-//! Questions of administrators to a fencer: which devices there are, which nodes they can fence, and whether they answer.
+//! Questions of administrators to a fencer: which devices there are, which nodes they can fence, and whether they
+//! answer.
 
 use super::job::Goal;
 use super::message::FenceResult;
@@ -18,14 +19,15 @@ pub enum Found {
 }
 
 impl Fencer {
-    /// Looks for the devices of this node that can turn `target` off; agents may have to be asked. The answer comes out of [`Fencer::poll_found`]
-    /// with this number.
+    /// Looks for the devices of this node that can turn `target` off; agents may have to be asked. The answer comes out
+    /// of [`Fencer::poll_found`] with this number.
     pub fn find_devices(&mut self, now: Duration, number: u64, target: &str) {
         self.search(now, target, "off", true, Wanted::Tool(number));
         self.settle(now);
     }
 
-    /// Has a device's agent do `list`, `monitor` or `status`. The answer comes out of [`Fencer::poll_found`] with this number.
+    /// Has a device's agent do `list`, `monitor` or `status`. The answer comes out of [`Fencer::poll_found`] with this
+    /// number.
     pub fn ask_device(&mut self, now: Duration, number: u64, device: &str, action: &str, timeout_s: u64) {
         if self.devices.contains_key(device) {
             let timeout_ms = timeout_s.saturating_mul(1000);
@@ -43,7 +45,8 @@ impl Fencer {
         self.found.pop_front()
     }
 
-    /// Adds a level that holds until this node's fencer ends, whatever the configuration says; devices of an equal one are appended [CT-9.4].
+    /// Adds a level that holds until this node's fencer ends, whatever the configuration says; devices of an equal one
+    /// are appended [CT-9.4].
     ///
     /// # Errors
     /// An index outside 1..=9 or a bad pattern.
@@ -65,7 +68,8 @@ mod tests {
     use crate::fencer::{Options, Output, Source};
     use crate::standard::Exit;
 
-    const METADATA: &str = "<resource-agent name='x'><actions><action name='off'/><action name='list'/><action name='monitor'/></actions></resource-agent>";
+    const METADATA: &str = "<resource-agent name='x'><actions><action name='off'/><action name='list'/><action \
+        name='monitor'/></actions></resource-agent>";
 
     fn answers(fencer: &mut Fencer) -> Vec<(u64, Found)> {
         let now = Duration::ZERO;

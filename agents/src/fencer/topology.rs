@@ -61,8 +61,8 @@ impl Level {
 }
 
 impl Fencer {
-    /// The devices of each level for a node, in order of index; empty = no topology. The entry named like the node wins, else the first other
-    /// entry that matches, in document order; entries are never united.
+    /// The devices of each level for a node, in order of index; empty = no topology. The entry named like the node
+    /// wins, else the first other entry that matches, in document order; entries are never united.
     pub(super) fn levels_for(&self, node: &str) -> Vec<Vec<String>> {
         let named =
             |level: &&Level| matches!(&level.target, LevelTarget::Name(name) if name.eq_ignore_ascii_case(node));
@@ -85,7 +85,8 @@ impl Fencer {
     }
 }
 
-/// A pattern, bounded in size. Extended regular expressions are a subset of what is read here, but for back references, which they do not promise.
+/// A pattern, bounded in size. Extended regular expressions are a subset of what is read here, but for back references,
+/// which they do not promise.
 fn expression(text: &str) -> Result<Regex, regex::Error> {
     RegexBuilder::new(text).case_insensitive(true).size_limit(1 << 20).build()
 }

@@ -161,7 +161,8 @@ fn call(run: u64, agent: &str, action: &str) -> Call {
     }
 }
 
-/// Wrong codes, lies, hangs, slow starts, crashes, floods, missing files: each on cue, for each agent, and only as often as wanted.
+/// Wrong codes, lies, hangs, slow starts, crashes, floods, missing files: each on cue, for each agent, and only as
+/// often as wanted.
 #[test]
 fn every_model_fails_on_cue() {
     let ocf = OCF.iter().map(|name| format!("ocf:{name}"));

@@ -49,7 +49,8 @@ fn reset(scene: &mut Scene<'_>, node: &str) -> Exit {
     exit(0)
 }
 
-/// A power switch: one outlet per node. Most agents: `fence_ipmilan`, `fence_apc`, `fence_apc_snmp`, `fence_virsh`, `fence_xvm`, ...
+/// A power switch: one outlet per node. Most agents: `fence_ipmilan`, `fence_apc`, `fence_apc_snmp`, `fence_virsh`,
+/// `fence_xvm`, ...
 pub(super) struct Power;
 
 impl Behaviour for Power {
@@ -103,7 +104,8 @@ impl Behaviour for Power {
 }
 
 impl Power {
-    /// The test agent passes, fails, or leaves it to chance; without a mode it passes here, so that a seed decides only where asked.
+    /// The test agent passes, fails, or leaves it to chance; without a mode it passes here, so that a seed decides only
+    /// where asked.
     fn simulated(&self, scene: &Scene<'_>) -> bool {
         let mode = if scene.call.action == "monitor" { scene.param("monitor_mode") } else { scene.param("mode") };
         match mode {

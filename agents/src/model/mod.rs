@@ -1,14 +1,16 @@
 //! Behaviour models of agents for simulation.
 //!
-//! A [`World`] holds what agents act upon: per node files, addresses, mounts, processes, domains; shared between nodes disks, replicated devices, who answers
-//! for an address, power switches. A simulator drives it beside the machines that make [`Call`]s:
+//! A [`World`] holds what agents act upon: per node files, addresses, mounts, processes, domains; shared between nodes
+//! disks, replicated devices, who answers for an address, power switches. A simulator drives it beside the machines
+//! that make [`Call`]s:
 //!
 //! 1. [`World::start`] says when a run will end (or that it hangs);
-//! 2. at that time [`World::finish`] does the work, says how it ended, and lists [`Effect`]s outside the agents' world (node attributes, power);
+//! 2. at that time [`World::finish`] does the work, says how it ended, and lists [`Effect`]s outside the agents' world
+//!    (node attributes, power);
 //! 3. [`World::kill`] is SIGKILL, [`World::node_down`] a node that lost power.
 //!
-//! Every agent of the specification's models [RA-10]..[RA-14] has its behaviour here; any other OCF agent is taken for a plain service with
-//! two roles. Each can be made to fail on cue: [`World::cue`].
+//! Every agent of the specification's models [RA-10]..[RA-14] has its behaviour here; any other OCF agent is taken for
+//! a plain service with two roles. Each can be made to fail on cue: [`World::cue`].
 //!
 //! ```
 //! use agents::model::{Cue, Fault, World};
@@ -189,7 +191,8 @@ impl World {
         self.state.observe(node, call, role);
     }
 
-    /// SIGKILL. `None`: the process is still there (it hangs in the kernel). Whether the run has done its work by then is a matter of chance.
+    /// SIGKILL. `None`: the process is still there (it hangs in the kernel). Whether the run has done its work by then
+    /// is a matter of chance.
     pub fn kill(&mut self, now: Duration, node: &str, run: RunId, scope: KillScope) -> Option<Exit> {
         let key = (node.to_owned(), run);
         if self.running.get(&key)?.fault == Some(Fault::Stuck) {
@@ -312,7 +315,8 @@ impl World {
         self.state.nodes.values().any(|node| node.incoming.contains(resource))
     }
 
-    /// A number that grows whenever [`instances`](Self::instances) gives something else than before, and at times without that.
+    /// A number that grows whenever [`instances`](Self::instances) gives something else than before, and at times
+    /// without that.
     pub fn changes(&self) -> u64 {
         self.state.changes
     }
@@ -327,7 +331,8 @@ impl World {
         self.state.owners_of_address(ip)
     }
 
-    /// Whether a node may write to a shared disk. Fencing by reservation takes away this right, but not the node's power.
+    /// Whether a node may write to a shared disk. Fencing by reservation takes away this right, but not the node's
+    /// power.
     pub fn may_write(&self, node: &str, disk: &str) -> bool {
         self.state.shared.keys.get(disk).is_none_or(|keys| keys.contains(node))
     }

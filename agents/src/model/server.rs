@@ -1,4 +1,5 @@
-//! Servers with a process and a configuration: apache, nginx, ldirectord, containers, virtual machines [RA-12.5], [RA-12.6], [RA-12.9], [RA-12.11], [RA-12.12].
+//! Servers with a process and a configuration: apache, nginx, ldirectord, containers, virtual machines [RA-12.5],
+//! [RA-12.6], [RA-12.9], [RA-12.11], [RA-12.12].
 
 use super::behaviour::{Behaviour, usual_duration};
 use super::heartbeat::{has, put, started, take};

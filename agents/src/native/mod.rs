@@ -1,7 +1,8 @@
 //! Agents written in Rust: [`Agent`] for resources, [`FenceAgent`] for fence devices.
 //!
-//! A service that embeds the cluster engine manages its own components without scripts: it implements [`Agent`] for each, registers it in a
-//! [`Registry`] under an agent's name, and the driver asks the registry before it starts a process.
+//! A service that embeds the cluster engine manages its own components without scripts: it implements [`Agent`] for
+//! each, registers it in a [`Registry`] under an agent's name, and the driver asks the registry before it starts a
+//! process.
 //!
 //! ```
 //! use agents::native::{Agent, Context, Progress, Registry};
@@ -90,9 +91,9 @@ fn unimplemented_action(context: &Context<'_>) -> Progress {
     Answer::failed(ExitStatus::UNIMPLEMENTED, ExecutionStatus::Done, reason).into()
 }
 
-/// A resource that is managed in process. The rules are those of every OCF agent [RA-2.6]: `start` and `stop` may be repeated, `stop` of something
-/// stopped is [`ExitStatus::OK`], a `monitor` that is not sure must not return [`ExitStatus::NOT_RUNNING`]. No method may block: an action that takes
-/// time returns [`Progress::Later`].
+/// A resource that is managed in process. The rules are those of every OCF agent [RA-2.6]: `start` and `stop` may be
+/// repeated, `stop` of something stopped is [`ExitStatus::OK`], a `monitor` that is not sure must not return
+/// [`ExitStatus::NOT_RUNNING`]. No method may block: an action that takes time returns [`Progress::Later`].
 pub trait Agent: Send {
     /// Brings the resource fully online; with roles: unpromoted.
     fn start(&mut self, context: &Context<'_>) -> Progress;

@@ -1,7 +1,8 @@
-//! Work that may wait for a disk, a share or a name service gets a thread of its own, so that other users of the runtime are not held up.
+//! Work that may wait for a disk, a share or a name service gets a thread of its own, so that other users of the
+//! runtime are not held up.
 //!
-//! Starting a program is such work: its file, its secrets and its user are looked up, and then the parent is blocked until the system has read the
-//! program from its disk.
+//! Starting a program is such work: its file, its secrets and its user are looked up, and then the parent is blocked
+//! until the system has read the program from its disk.
 
 use std::io;
 use std::thread;
@@ -12,7 +13,8 @@ use thread_priority::{
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
-/// Does some work in a thread of its own, inside the same runtime. A result that nobody waits for any more goes to `unwanted`.
+/// Does some work in a thread of its own, inside the same runtime. A result that nobody waits for any more goes to
+/// `unwanted`.
 ///
 /// # Errors
 /// There is no room for a thread.
@@ -35,9 +37,11 @@ pub(super) async fn apart<T: Send + 'static>(
     result.await.map_err(|_| io::Error::other("it could not be started"))
 }
 
-/// Gives this thread, and so the programs it starts, ordinary priority; this process may have a higher one for its ring [RA-2.5].
+/// Gives this thread, and so the programs it starts, ordinary priority; this process may have a higher one for its ring
+/// [RA-2.5].
 fn take_ordinary_priority() {
-    // A process without the right to change these cannot have raised them either. From the highest ordinary priority every process may go down.
+    // A process without the right to change these cannot have raised them either. From the highest ordinary priority
+    // every process may go down.
     let ordinary = ThreadSchedulePolicy::Normal(NormalThreadSchedulePolicy::Other);
     if thread_schedule_policy().is_ok_and(|policy| policy != ordinary) {
         let _ = set_thread_priority_and_policy(thread_native_id(), ThreadPriority::Max, ordinary);

@@ -18,7 +18,8 @@ struct Buffers {
 }
 
 impl Kept {
-    /// Reads to the end, and keeps what fits. The rest is read and thrown away, so that the agent does not block on a full pipe.
+    /// Reads to the end, and keeps what fits. The rest is read and thrown away, so that the agent does not block on a
+    /// full pipe.
     pub(super) async fn fill(self, mut from: impl AsyncRead + Unpin) {
         let mut piece = [0; 8192];
         while let Ok(read) = from.read(&mut piece).await {

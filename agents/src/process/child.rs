@@ -144,7 +144,8 @@ pub(super) fn refused(error: &io::Error) -> Exit {
     Exit::NotStarted(OsError { kind: OsErrorKind::Other, file: String::new(), text: error.to_string() })
 }
 
-/// Alert agents run as the cluster's user, if this process may choose [RA-7], [RA-2.5]; everything else runs as this process.
+/// Alert agents run as the cluster's user, if this process may choose [RA-7], [RA-2.5]; everything else runs as this
+/// process.
 fn user_of(call: &Call, places: &Places) -> Result<Option<User>, Exit> {
     let name =
         places.alert_user.as_deref().filter(|_| call.agent.standard == Standard::Alert && Uid::effective().is_root());
@@ -212,7 +213,8 @@ fn too_long(it: &Invocation) -> String {
     what.unwrap_or_else(|| "all parameters together are longer than what a program can be given".to_owned())
 }
 
-/// In the released programs it is the child that finds out that a file cannot be run; it exits with the number of its standard [RA-1.6].
+/// In the released programs it is the child that finds out that a file cannot be run; it exits with the number of its
+/// standard [RA-1.6].
 fn not_started(call: &Call, program: &Path, it: &Invocation, error: &io::Error) -> Exit {
     let lsb = matches!(call.agent.standard, Standard::Lsb | Standard::Service);
     let init_status = lsb && matches!(call.action.as_str(), "monitor" | "status");

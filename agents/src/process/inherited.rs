@@ -7,8 +7,8 @@ use std::path::Path;
 
 /// Beginnings of the names that agents do not get.
 const WITHHELD: [&str; 26] = [
-    // systemd tells these to the process that it starts (systemd.exec(5), "Environment Variables Set or Propagated by the Service Manager"). An agent that
-    // had them would speak to systemd in the name of that process.
+    // systemd tells these to the process that it starts (systemd.exec(5), "Environment Variables Set or Propagated by
+    // the Service Manager"). An agent that had them would speak to systemd in the name of that process.
     "NOTIFY_SOCKET",
     "WATCHDOG_",
     "LISTEN_",
@@ -41,8 +41,9 @@ const WITHHELD: [&str; 26] = [
 ];
 
 impl Places {
-    /// Lets agents have these variables of a service's environment, such as `https_proxy` and `HOME`. What is set already stays as it is. Folders in
-    /// `PATH` come after those that are already there. Variables that are no text, or only for the service itself, are left out.
+    /// Lets agents have these variables of a service's environment, such as `https_proxy` and `HOME`. What is set
+    /// already stays as it is. Folders in `PATH` come after those that are already there. Variables that are no text,
+    /// or only for the service itself, are left out.
     pub fn inherit(&mut self, variables: impl IntoIterator<Item = (OsString, OsString)>) {
         let texts =
             variables.into_iter().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));

@@ -99,7 +99,8 @@ pub(super) fn unit_names(files: impl IntoIterator<Item = String>) -> Vec<String>
     units
 }
 
-/// Whether a plugin is one fence agent. Two are not: `external` calls the programs beside it, `rhcs` the fence agents of another cluster.
+/// Whether a plugin is one fence agent. Two are not: `external` calls the programs beside it, `rhcs` the fence agents
+/// of another cluster.
 pub(super) fn is_single(plugin: &str) -> bool {
     !matches!(plugin, "external" | "rhcs")
 }

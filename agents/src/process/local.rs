@@ -16,10 +16,12 @@ const KEPT: usize = 64;
 
 /// Runs the agents of this machine: OCF agents, init scripts, units (with the feature `systemd`), and agents in Rust.
 ///
-/// The operations of one resource run one after the other, those of different resources at the same time. An agent that exceeds its timeout is killed with
-/// its children. All this happens on a thread of its own, so it works with any runtime or [without one](Self::run_blocking).
+/// The operations of one resource run one after the other, those of different resources at the same time. An agent that
+/// exceeds its timeout is killed with its children. All this happens on a thread of its own, so it works with any
+/// runtime or [without one](Self::run_blocking).
 ///
-/// Clones share that thread. It ends when all of them and all watches are dropped, and the last operation is over. Services that were started go on.
+/// Clones share that thread. It ends when all of them and all watches are dropped, and the last operation is over.
+/// Services that were started go on.
 #[derive(Clone, Debug)]
 pub struct Local {
     commands: UnboundedSender<Command>,
@@ -69,7 +71,8 @@ impl Local {
         Self { commands }
     }
 
-    /// Runs an operation once, and returns its report: see [`Report::is_ok`]. If the future is dropped, the agent still runs to its end.
+    /// Runs an operation once, and returns its report: see [`Report::is_ok`]. If the future is dropped, the agent still
+    /// runs to its end.
     ///
     /// # Errors
     /// See [`RunError`].
@@ -130,7 +133,8 @@ impl Local {
     }
 }
 
-/// The reports of a repeating operation: the first, and then each that differs from the one before. The last 64 are kept until they are read.
+/// The reports of a repeating operation: the first, and then each that differs from the one before. The last 64 are
+/// kept until they are read.
 ///
 /// Dropping it cancels the operation.
 #[derive(Debug)]
@@ -143,7 +147,8 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// The next report; `None` when the resource was stopped, or the same operation is watched anew. It is safe to use in `select!`.
+    /// The next report; `None` when the resource was stopped, or the same operation is watched anew. It is safe to use
+    /// in `select!`.
     pub async fn next(&mut self) -> Option<Report> {
         let report = match self.first.take() {
             Some(first) => first,

@@ -1,7 +1,8 @@
 //! The only module that starts a process. Most programs need only [`Local`].
 //!
-//! A [`Runner`] carries out [`Call`]s with real programs: found at their [`Places`], started without a shell in a process group of their own, with an
-//! environment built from nothing, and with bounded capture of what they print. It works without root for agents that do not need it.
+//! A [`Runner`] carries out [`Call`]s with real programs: found at their [`Places`], started without a shell in a
+//! process group of their own, with an environment built from nothing, and with bounded capture of what they print. It
+//! works without root for agents that do not need it.
 //!
 //! ```no_run
 //! use agents::process::{Places, Runner};

@@ -12,7 +12,8 @@ pub(super) const SECRET: &str = "lrm://";
 /// No secret is longer.
 const LONGEST: u64 = 64 * 1024;
 
-/// Puts the values of secrets into a call. A stop continues without those that cannot be read, since the resource must be brought down.
+/// Puts the values of secrets into a call. A stop continues without those that cannot be read, since the resource must
+/// be brought down.
 ///
 /// The digest is that of the value without its trailing white space, as `cibsecret` of the released programs checks it.
 ///

@@ -233,7 +233,8 @@ pub fn call(
     }
 }
 
-/// A time in a format of `strftime`, where `%xN` is the fraction of a second in x digits (at most 9); `None` if the format cannot be used.
+/// A time in a format of `strftime`, where `%xN` is the fraction of a second in x digits (at most 9); `None` if the
+/// format cannot be used.
 pub fn timestamp(format: &str, moment: Moment) -> Option<String> {
     let second = i64::try_from(moment.epoch_s).ok()?;
     let at = jiff::Timestamp::from_second(second).ok()?;
@@ -349,7 +350,8 @@ mod tests {
         (*executioner, *client, *origin) = (None, None, None);
         *result = Answer::failed(ExitStatus::GENERIC, ExecutionStatus::NoFenceDevice, "nothing there");
         let lines = environment(&event, &AlertTarget::new("a", "/x"));
-        let text = "CRM_alert_desc=Operation reboot of n3 by the cluster for a client@a node: No fence device (nothing there) (ref=abc)";
+        let text = "CRM_alert_desc=Operation reboot of n3 by the cluster for a client@a node: No fence device (nothing \
+            there) (ref=abc)";
         assert!(lines.iter().any(|l| l == text), "{lines:?}");
         assert!(lines.iter().any(|l| l == "CRM_alert_rc=-19"), "ENODEV");
     }

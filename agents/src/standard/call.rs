@@ -8,7 +8,8 @@ use std::sync::Arc;
 /// Instance parameters, with the `CRM_meta_*` ones and `crm_feature_set` among them.
 pub type Parameters = BTreeMap<String, String>;
 
-/// The number of one run of an agent on one node. The executor counts from 1 and the fencer from 2^63 + 1, so that both can share a driver.
+/// The number of one run of an agent on one node. The executor counts from 1 and the fencer from 2^63 + 1, so that both
+/// can share a driver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RunId(pub u64);
 

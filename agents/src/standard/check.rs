@@ -67,8 +67,9 @@ pub fn check_parameters(id: &str, agent: &AgentName, metadata: &Metadata, given:
 
 /// Checks operations: unknown actions, timeouts below the advised, intervals.
 ///
-/// The findings come as the released `crm` prints them (seen with 4.4.1): the intervals of all monitors, their timeouts, then every other operation in
-/// order, its interval before its timeout. `start` and `stop` of fence devices are not actions of an agent, and are never checked.
+/// The findings come as the released `crm` prints them (seen with 4.4.1): the intervals of all monitors, their
+/// timeouts, then every other operation in order, its interval before its timeout. `start` and `stop` of fence devices
+/// are not actions of an agent, and are never checked.
 pub fn check_operations(
     id: &str,
     agent: &AgentName,
@@ -147,8 +148,9 @@ mod tests {
 
     fn metadata() -> Metadata {
         Metadata::parse(
-            "<resource-agent name='T'><parameters><parameter name='ip_addr' required='1'/><parameter name='port'/></parameters>\
-             <actions><action name='start' timeout='20s'/><action name='monitor' timeout='20s' interval='10s'/></actions></resource-agent>",
+            "<resource-agent name='T'><parameters><parameter name='ip_addr' required='1'/><parameter \
+             name='port'/></parameters><actions><action name='start' timeout='20s'/><action name='monitor' \
+             timeout='20s' interval='10s'/></actions></resource-agent>",
         )
         .unwrap()
     }

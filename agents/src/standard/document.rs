@@ -167,7 +167,8 @@ impl Element {
         }
     }
 
-    /// Prints the element as the cluster prints fence agents' documents: every tag and text on a line of its own [RA-3.4].
+    /// Prints the element as the cluster prints fence agents' documents: every tag and text on a line of its own
+    /// [RA-3.4].
     pub fn print(&self) -> String {
         let mut out = String::new();
         self.print_at(0, &mut out);

@@ -122,18 +122,21 @@ mod tests {
     #[test]
     fn the_text_of_an_agent() {
         let metadata = Metadata::parse(
-            "<resource-agent name='Thing'><longdesc>\nDoes a thing.\n</longdesc><shortdesc>A thing</shortdesc><parameters>\
-             <parameter name='a' required='1'><longdesc>\nline one\nline two\n</longdesc><shortdesc>First</shortdesc>\
-             <content type='string' default='x'/></parameter>\
-             <parameter name='b'><shortdesc>b</shortdesc><content type='integer' default=''/></parameter></parameters>\
-             <actions><action name='start' timeout='20s'/><action name='meta-data' timeout='5'/>\
-             <action name='monitor' depth='0' interval='10'/></actions></resource-agent>",
+            "<resource-agent name='Thing'><longdesc>\n\
+             Does a thing.\n</longdesc><shortdesc>A thing</shortdesc><parameters><parameter name='a' \
+             required='1'><longdesc>\nline one\n\
+             line two\n</longdesc><shortdesc>First</shortdesc><content type='string' \
+             default='x'/></parameter><parameter name='b'><shortdesc>b</shortdesc><content type='integer' \
+             default=''/></parameter></parameters><actions><action name='start' timeout='20s'/><action \
+             name='meta-data' timeout='5'/><action name='monitor' depth='0' interval='10'/></actions></resource-agent>",
         )
         .unwrap();
         let text = info(&AgentName::ocf("own", "Thing"), &metadata);
-        let expected = "A thing (ocf:own:Thing)\n\nDoes a thing.\n\nParameters (*: required, []: default):\n\n\
-            a* (string, [x]): First\n    line one\n    line two\n\nb (integer):\n\nOperations' defaults (advisory minimum):\n\n    \
-            start         timeout=20s\n    monitor       depth=0 interval=10\n";
+        let expected = "A thing (ocf:own:Thing)\n\nDoes a thing.\n\n\
+            Parameters (*: required, []: default):\n\n\
+            a* (string, [x]): First\n    line one\n    line two\n\n\
+            b (integer):\n\nOperations' defaults (advisory minimum):\n\n    start         timeout=20s\n    \
+            monitor       depth=0 interval=10\n";
         assert_eq!(text, expected);
     }
 

@@ -32,7 +32,8 @@ pub fn readable_interval(ms: u64) -> String {
     text
 }
 
-/// A time in meta-data and fence parameters, as milliseconds: a number without unit is seconds. `None` if it is no time.
+/// A time in meta-data and fence parameters, as milliseconds: a number without unit is seconds. `None` if it is no
+/// time.
 ///
 /// ```
 /// use agents::standard::parse_interval_ms;

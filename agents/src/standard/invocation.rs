@@ -65,7 +65,8 @@ fn ocf_environment(call: &Call, ocf_root: &str) -> BTreeMap<String, String> {
     environment
 }
 
-/// One `name=value` per line, `action` first; a line break inside a value would start a new line, so it becomes a blank.
+/// One `name=value` per line, `action` first; a line break inside a value would start a new line, so it becomes a
+/// blank.
 fn fence_lines(call: &Call) -> String {
     let mut text = format!("action={}\n", one_line(&call.action));
     for (name, value) in call.parameters.iter().filter(|(name, _)| *name != "action") {

@@ -145,7 +145,8 @@ impl Metadata {
         self.has_action("migrate_to") && self.has_action("migrate_from")
     }
 
-    /// Whether it follows API 1.1 and lists `reload-agent`, so that reloadable parameters can be changed without a restart [RA-3.2].
+    /// Whether it follows API 1.1 and lists `reload-agent`, so that reloadable parameters can be changed without a
+    /// restart [RA-3.2].
     pub fn supports_reload_agent(&self) -> bool {
         self.is_api_1_1() && self.has_action("reload-agent")
     }
@@ -174,7 +175,8 @@ impl Metadata {
         }
     }
 
-    /// The parameters whose values are secrets, in document order: those marked; if none is, `password`, `passwd` and `user`.
+    /// The parameters whose values are secrets, in document order: those marked; if none is, `password`, `passwd` and
+    /// `user`.
     pub fn private_parameters(&self) -> Vec<&str> {
         let marked: Vec<&str> =
             self.parameters.iter().filter(|p| p.private == Some(true)).map(|p| p.name.as_str()).collect();

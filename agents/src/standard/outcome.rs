@@ -6,7 +6,8 @@ use super::{Call, ExecutionStatus, Exit, ExitStatus, Standard};
 /// The marker before an exit reason in an agent's standard error [RA-2.8].
 pub const EXIT_REASON_PREFIX: &str = "ocf-exit-reason:";
 
-/// What a runner reports as standard error if a file was found but could not be executed, so that no agent ran [RA-2.5].
+/// What a runner reports as standard error if a file was found but could not be executed, so that no agent ran
+/// [RA-2.5].
 pub const NEVER_RAN: &str = "ocf-exit-reason:Child process was unable to execute file\n";
 
 /// A result in the cluster's terms.

@@ -86,7 +86,8 @@ impl Header {
                 }
             } else if let (None, Some(rest)) = (&header.description, line.strip_prefix("# Description:")) {
                 let mut text = rest.to_owned();
-                // The first line that does not continue the text is consumed, and only checked for the end of the header.
+                // The first line that does not continue the text is consumed, and only checked for the end of the
+                // header.
                 let mut after = None;
                 for line in lines.by_ref() {
                     match line.strip_prefix('#').filter(|l| l.starts_with("  ") || l.starts_with('\t')) {
@@ -124,8 +125,8 @@ pub fn lsb_metadata(name: &str, script: &str) -> String {
     let long = or_name(header.description.as_deref());
     let short = or_name(header.values[7].as_deref());
     let mut text = format!(
-        "<?xml version='1.0'?>\n<resource-agent name='{0}' version='0.1'>\n  <version>1.1</version>\n  <longdesc lang='en'>\n{long}  </longdesc>\n  \
-         <shortdesc lang='en'>{short}</shortdesc>\n  <parameters/>\n  <actions>\n",
+        "<?xml version='1.0'?>\n<resource-agent name='{0}' version='0.1'>\n  <version>1.1</version>\n  <longdesc \
+         lang='en'>\n{long}  </longdesc>\n  <shortdesc lang='en'>{short}</shortdesc>\n  <parameters/>\n  <actions>\n",
         escape(name, false)
     );
     for (action, timing) in [
@@ -151,7 +152,8 @@ pub fn lsb_metadata(name: &str, script: &str) -> String {
     text
 }
 
-/// A fence agent's own document as the cluster shows it: with `stop` and `start`, and with the parameters that the cluster fills in not required.
+/// A fence agent's own document as the cluster shows it: with `stop` and `start`, and with the parameters that the
+/// cluster fills in not required.
 pub fn fence_metadata(mut document: Element) -> Element {
     for group in document.elements_mut() {
         if group.name == "actions" && !group.elements().any(|a| a.attribute("name") == Some("stop")) {
@@ -171,7 +173,8 @@ pub fn fence_metadata(mut document: Element) -> Element {
     document
 }
 
-/// The meta-data of a fencing plugin of the older kind: its own descriptions and parameters (`said`, by the tool that calls plugins), and the actions of all.
+/// The meta-data of a fencing plugin of the older kind: its own descriptions and parameters (`said`, by the tool that
+/// calls plugins), and the actions of all.
 pub fn plugin_metadata(name: &str, said: &Element) -> String {
     let text = |name: &str| escape(said.child(name).map(Element::text).unwrap_or_default().trim(), false);
     let (long, short) = (text("longdesc"), text("shortdesc"));
@@ -204,9 +207,13 @@ pub fn plugin_metadata(name: &str, said: &Element) -> String {
 mod tests {
     use super::*;
 
-    const SCRIPT: &str = "#!/bin/sh\n### BEGIN INIT INFO\n# Provides: lsbx & co\n# Required-Start:    $remote_fs\n# Provides: second\n\
-        # Default-Start: 2 3\n# Short-Description: <short>\n# Description: line one\n#   line two\n#\ttabbed\n# single space stops\n\
-        # Should-Start: ss\n### END INIT INFO\n# Should-Stop: late\n";
+    const SCRIPT: &str = "#!/bin/sh\n### BEGIN INIT INFO\n\
+        # Provides: lsbx & co\n# Required-Start:    $remote_fs\n\
+        # Provides: second\n# Default-Start: 2 3\n\
+        # Short-Description: <short>\n# Description: line one\n\
+        #   line two\n#\ttabbed\n# single space stops\n\
+        # Should-Start: ss\n### END INIT INFO\n\
+        # Should-Stop: late\n";
 
     #[test]
     fn the_specified_header() {
@@ -239,14 +246,16 @@ mod tests {
 
     #[test]
     fn fence_documents_are_completed() {
-        let own = "<resource-agent name='f'><parameters><parameter name='action' required='1'/><parameter name='plug' unique='0'/>\
-                   </parameters><actions><action name='off'/></actions></resource-agent>";
+        let own = "<resource-agent name='f'><parameters><parameter name='action' required='1'/><parameter name='plug' \
+            unique='0'/></parameters><actions><action name='off'/></actions></resource-agent>";
         let text = fence_metadata(Element::parse(own).unwrap()).print();
         assert_eq!(
             text,
             "<resource-agent name=\"f\">\n  <parameters>\n    <parameter name=\"action\" required=\"0\"/>\n    \
-             <parameter name=\"plug\" unique=\"0\" required=\"0\"/>\n  </parameters>\n  <actions>\n    <action name=\"off\"/>\n    \
-             <action name=\"stop\" timeout=\"20s\"/>\n    <action name=\"start\" timeout=\"20s\"/>\n  </actions>\n</resource-agent>\n"
+             <parameter name=\"plug\" unique=\"0\" required=\"0\"/>\n  </parameters>\n  <actions>\n    <action \
+             name=\"off\"/>\n    <action name=\"stop\" timeout=\"20s\"/>\n    <action name=\"start\" \
+             timeout=\"20s\"/>\n  </actions>\n\
+             </resource-agent>\n"
         );
     }
 }

@@ -84,7 +84,8 @@ fn expected(table: &Value) -> Value {
     })
 }
 
-/// Where two values differ, in words; defaults that hold the agent's name or the host's are compared by their presence only.
+/// Where two values differ, in words; defaults that hold the agent's name or the host's are compared by their presence
+/// only.
 fn differences(at: &str, ours: &Value, theirs: &Value, found: &mut Vec<String>) {
     match (ours, theirs) {
         (Value::Object(a), Value::Object(_)) => {
@@ -114,7 +115,8 @@ async fn installed_agents_say_what_their_tables_say() {
     for file in files.iter().filter(|f| f.extension().is_some_and(|e| e == "json")) {
         let table: Value = serde_json::from_str(&fs::read_to_string(file).expect("readable")).expect("a table");
         let agent = name_of(&table);
-        // The installed ocf:pacemaker agents are of another generation than their tables; two fence_dummy agents share a name.
+        // The installed ocf:pacemaker agents are of another generation than their tables; two fence_dummy agents share
+        // a name.
         let source = table["source"].as_str().unwrap_or_default();
         if source.starts_with("pacemaker") {
             other_version.push(agent.to_string());

@@ -1,4 +1,5 @@
-//! The executor's invariants over random schedules of requests, results and timeouts. The checker stands outside: it sees only outputs.
+//! The executor's invariants over random schedules of requests, results and timeouts. The checker stands outside: it
+//! sees only outputs.
 
 use agents::executor::{CallId, Executor, Operation, Options, Output};
 use agents::standard::alert::{AlertEvent, AlertTarget, Moment};
@@ -125,7 +126,8 @@ impl Checker {
                         let count = self.once.get_mut(&report.call).expect("only what was accepted is reported");
                         *count += 1;
                         assert_eq!(*count, 1, "{:?} reported twice", report.call);
-                        // A probe of a unit between two states queues again at the end; what was unregistered is no longer in the queue.
+                        // A probe of a unit between two states queues again at the end; what was unregistered is no
+                        // longer in the queue.
                         let queues_again = report.resource == "u" && report.action == "monitor";
                         let in_order = !queues_again && !report.resource_deleted;
                         if report.status != ExecutionStatus::Cancelled && in_order {

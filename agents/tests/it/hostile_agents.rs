@@ -16,8 +16,11 @@ async fn what_an_agent_prints_is_bounded() {
     let dir = TempDir::new().unwrap();
     let agent = own_agent(
         &dir,
-        "case $OCF_RESKEY_how in\nflood) head -c 12000000 /dev/zero | tr '\\0' x;;\nerrors) head -c 12000000 /dev/zero | tr '\\0' e >&2;;\n\
-         bytes) printf 'a\\377b\\000c';;\nendless) yes ocf-exit-reason:again >&2;;\nesac\nexit 0",
+        "case $OCF_RESKEY_how in\nflood) head -c 12000000 /dev/zero | tr '\\0' x;;\n\
+         errors) head -c 12000000 /dev/zero | tr '\\0' e >&2;;\n\
+         bytes) printf 'a\\377b\\000c';;\n\
+         endless) yes ocf-exit-reason:again >&2;;\n\
+         esac\nexit 0",
     );
     let mut local = Local::new(own_places(&dir));
     for (how, with) in [("flood", "x"), ("errors", "e")] {

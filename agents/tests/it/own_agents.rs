@@ -13,7 +13,9 @@ async fn exits_and_reasons_of_an_agent() {
     let dir = TempDir::new().unwrap();
     let agent = own_agent(
         &dir,
-        "printf '%b' \"$OCF_RESKEY_err\" >&2\n[ -n \"$OCF_RESKEY_sig\" ] && kill -$OCF_RESKEY_sig $$\nexit $OCF_RESKEY_rc",
+        "printf '%b' \"$OCF_RESKEY_err\" >&2\n\
+         [ -n \"$OCF_RESKEY_sig\" ] && kill -$OCF_RESKEY_sig $$\n\
+         exit $OCF_RESKEY_rc",
     );
     let mut local = Local::new(own_places(&dir));
     for code in [0, 1, 6, 7, 9, 10, 189, 190, 191, 192, 255] {
@@ -37,7 +39,8 @@ async fn the_environment_is_built_from_nothing() {
     let dir = TempDir::new().unwrap();
     let agent = own_agent(
         &dir,
-        "env | grep -v '^PWD=\\|^SHLVL=\\|^_='; echo \"args=$*\"; [ -t 0 ] || read -r x || echo eof; ps -o pgid= -p $$ | tr -d ' ' | sed \"s/^$$\\$/leader/\"",
+        "env | grep -v '^PWD=\\|^SHLVL=\\|^_='; echo \"args=$*\"; [ -t 0 ] || read -r x || echo eof; ps -o pgid= -p $$ \
+         | tr -d ' ' | sed \"s/^$$\\$/leader/\"",
     );
     let mut local = Local::new(own_places(&dir));
     let given = [("mode", "x"), ("CRM_meta_timeout", "5000"), ("crm_feature_set", "3.20.0"), ("OCF_CHECK_LEVEL", "10")];
@@ -118,7 +121,10 @@ async fn an_init_script() {
     let dir = TempDir::new().unwrap();
     let state = dir.path().join("running");
     let body = format!(
-        "#!/bin/sh\nenv | grep -q '^OCF_RESKEY' && exit 150\ncase $1 in\nstart) touch {0};;\nstop) rm -f {0};;\nstatus) [ -e {0} ] || exit 3;;\n*) exit 3;;\nesac\n",
+        "#!/bin/sh\nenv | grep -q '^OCF_RESKEY' && exit 150\n\
+         case $1 in\nstart) touch {0};;\n\
+         stop) rm -f {0};;\nstatus) [ -e {0} ] || exit 3;;\n\
+         *) exit 3;;\nesac\n",
         state.display()
     );
     script(&dir.path().join("init.d/svc"), &body);
@@ -159,9 +165,11 @@ async fn a_fencer_drives_a_fence_agent() {
     let dir = TempDir::new().unwrap();
     let log = dir.path().join("log");
     let body = format!(
-        "#!/bin/sh\nwhile read -r line; do case $line in action=*) action=${{line#action=}};; plug=*) plug=${{line#plug=}};; esac; done\n\
-         case $action in metadata) echo '<resource-agent name=\"fence_own\"><parameters><parameter name=\"plug\"/></parameters><actions>\
-         <action name=\"off\"/><action name=\"on\"/><action name=\"reboot\"/></actions></resource-agent>';; *) echo \"$action $plug\" >> {};; esac\n",
+        "#!/bin/sh\nwhile read -r line; do case $line in action=*) action=${{line#action=}};; plug=*) \
+         plug=${{line#plug=}};; esac; done\n\
+         case $action in metadata) echo '<resource-agent name=\"fence_own\"><parameters><parameter \
+         name=\"plug\"/></parameters><actions><action name=\"off\"/><action name=\"on\"/><action \
+         name=\"reboot\"/></actions></resource-agent>';; *) echo \"$action $plug\" >> {};; esac\n",
         log.display()
     );
     script(&dir.path().join("sbin/fence_own"), &body);
@@ -214,8 +222,10 @@ async fn alerts_run_with_their_environment() {
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o777)).unwrap();
     let path = script(
         &dir.path().join("alert"),
-        "#!/bin/sh\n[ $# = 0 ] || exit 2\nread -r line && exit 3\nenv | grep -E '^(CRM_alert_|own)' | sort >\"$out\"; id -un >>\"$out\"; id -G >>\"$out\"\n\
-         [ \"$CRM_alert_recipient\" != slow ] || sleep 60\n[ \"$CRM_alert_recipient\" != bad ] || exit 7\n",
+        "#!/bin/sh\n[ $# = 0 ] || exit 2\n\
+         read -r line && exit 3\nenv | grep -E '^(CRM_alert_|own)' | sort >\"$out\"; id -un >>\"$out\"; id -G \
+         >>\"$out\"\n[ \"$CRM_alert_recipient\" != slow ] || sleep 60\n\
+         [ \"$CRM_alert_recipient\" != bad ] || exit 7\n",
     );
     // A user that is on every machine.
     let user = "nobody";
@@ -336,8 +346,10 @@ async fn plugins_go_through_their_wrapper() {
     // Its own descriptions, the actions of all.
     script(
         &dir.path().join("sbin/stonith"),
-        "#!/bin/sh\n[ \"$*\" = \"-t external/own -m\" ] || exit 1\necho '<resource-agent><longdesc>\nLong\n</longdesc><shortdesc>Short</shortdesc>\
-         <parameters><parameter name=\"hostlist\" required=\"1\"/></parameters></resource-agent>'\n",
+        "#!/bin/sh\n[ \"$*\" = \"-t external/own -m\" ] || exit 1\n\
+         echo '<resource-agent><longdesc>\n\
+         Long\n</longdesc><shortdesc>Short</shortdesc><parameters><parameter name=\"hostlist\" \
+         required=\"1\"/></parameters></resource-agent>'\n",
     );
     assert!(external.is_file());
     let text = places.metadata(&agent("external/own")).await.unwrap();

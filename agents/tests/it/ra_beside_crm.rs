@@ -1,6 +1,8 @@
-//! What is told of agents beside what the released `crm ra` tells, for agents that are installed here: lists, and each agent's own text.
+//! What is told of agents beside what the released `crm ra` tells, for agents that are installed here: lists, and each
+//! agent's own text.
 //!
-//! Without `crm` it prints that it is skipped. Starting `crm` takes a while, so only every 40th agent is asked for; `METRONOME_RA_EVERY=1` asks for all.
+//! Without `crm` it prints that it is skipped. Starting `crm` takes a while, so only every 40th agent is asked for;
+//! `METRONOME_RA_EVERY=1` asks for all.
 use agents::process::{Listing, Places};
 use agents::standard::{AgentName, Metadata, Standard, info};
 use std::process::Command;
@@ -31,8 +33,8 @@ async fn own(places: &Places, name: &str) -> String {
     }
 }
 
-/// What must be equal: of the fencer's own parameters the heads, because each program describes them in its own words; times of init scripts and
-/// older plugins without the unit that newer releases write.
+/// What must be equal: of the fencer's own parameters the heads, because each program describes them in its own words;
+/// times of init scripts and older plugins without the unit that newer releases write.
 fn comparable(text: &str, name: &str) -> String {
     let mut lines = Vec::new();
     let mut described = false;
@@ -75,8 +77,8 @@ async fn the_same_is_told_of_every_agent() {
     for name in agents.iter().step_by(every) {
         let text = crm(&["ra", "info", name]).expect("it ran before");
         let own = own(&places, name).await;
-        // It cannot read documents that declare their encoding, and drops what looks like a variable of a shell. And Debian's Pacemaker gives it no
-        // meta-data of a plugin that `stonith -m -t drac3` describes.
+        // It cannot read documents that declare their encoding, and drops what looks like a variable of a shell. And
+        // Debian's Pacemaker gives it no meta-data of a plugin that `stonith -m -t drac3` describes.
         let withheld = name == "stonith:drac3" && text.contains("got no meta-data");
         if text.contains("Cannot parse meta-data XML") || own.contains("${") || withheld {
             left_out.push(name.as_str());

@@ -1,6 +1,7 @@
 //! Units over a real bus: a `dbus-daemon` of the test's own, with a service manager of the test's own on it [RA-15.4].
 //!
-//! Without `dbus-daemon` these tests print that they are skipped; with `METRONOME_REQUIRE_AGENTS` set that is a failure.
+//! Without `dbus-daemon` these tests print that they are skipped; with `METRONOME_REQUIRE_AGENTS` set that is a
+//! failure.
 use crate::common::{Local, own_places, script};
 use agents::executor::{Operation, Report};
 use agents::process::Places;
@@ -32,8 +33,9 @@ impl Daemon {
     fn start(dir: &Path) -> Option<Self> {
         let config = dir.join("bus.conf");
         let text = format!(
-            "<busconfig><type>session</type><listen>unix:path={}/bus</listen><auth>EXTERNAL</auth><policy context=\"default\">\
-             <allow send_destination=\"*\" eavesdrop=\"true\"/><allow eavesdrop=\"true\"/><allow own=\"*\"/></policy></busconfig>",
+            "<busconfig><type>session</type><listen>unix:path={}/bus</listen><auth>EXTERNAL</auth><policy \
+             context=\"default\"><allow send_destination=\"*\" eavesdrop=\"true\"/><allow eavesdrop=\"true\"/><allow \
+             own=\"*\"/></policy></busconfig>",
             dir.display()
         );
         fs::write(&config, text).expect("written");

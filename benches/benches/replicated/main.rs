@@ -1,8 +1,8 @@
-//! Commands per second and their latency for a replicated state: `harness::fleet` beside `openraft`, each with three members in this process that speak
-//! over loopback, both with the state in memory, in turns.
+//! Commands per second and their latency for a replicated state: `harness::fleet` beside `openraft`, each with three
+//! members in this process that speak over loopback, both with the state in memory, in turns.
 //!
-//! `cargo bench -p benches --features openraft --bench replicated` takes criterion's options. With `-- --seconds 2` it prints a table of both sides with
-//! their latencies, and with `-- --only fleet` or `openraft` of one.
+//! `cargo bench -p benches --features openraft --bench replicated` takes criterion's options. With `-- --seconds 2` it
+//! prints a table of both sides with their latencies, and with `-- --only fleet` or `openraft` of one.
 
 mod raft;
 mod sampled;
@@ -111,7 +111,10 @@ fn main() {
     tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime").block_on(async {
         let states = if only == Some("openraft") { Vec::new() } else { three().await };
         let rafts = if only == Some("fleet") { Vec::new() } else { raft::three().await };
-        println!("bytes  clients  at |  fleet: commands/s  median     99 % |  openraft: commands/s  median     99 % | commands  latency");
+        println!(
+            "bytes  clients  at |  fleet: commands/s  median     99 % |  openraft: commands/s  median     99 % | \
+            commands  latency"
+        );
         // A fleet's clients are at all three members, and then at one, as those of openraft always are.
         for (members, size) in [3, 1].into_iter().flat_map(|members| SIZES.map(|size| (members, size))) {
             let payload = Bytes::from(vec![7; size]);

@@ -1,4 +1,5 @@
-//! The peer: `openraft` with everything in memory, its members joined by one TCP connection each way, as its users run it.
+//! The peer: `openraft` with everything in memory, its members joined by one TCP connection each way, as its users run
+//! it.
 
 use bytes::Bytes;
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, Unreachable};
@@ -32,7 +33,8 @@ openraft::declare_raft_types!(
 
 type Stored<T> = Result<T, StorageError<u64>>;
 
-// ---- log ---------------------------------------------------------------------------------------------------------------
+// ----
+// log ---------------------------------------------------------------------------------------------------------------
 
 #[derive(Default)]
 struct Kept {
@@ -106,7 +108,8 @@ impl RaftLogStorage<Types> for Log {
     }
 }
 
-// ---- state -------------------------------------------------------------------------------------------------------------
+// ----
+// state -------------------------------------------------------------------------------------------------------------
 
 /// Counts commands, and keeps the last one.
 #[derive(Clone, Default)]
@@ -184,7 +187,8 @@ impl RaftStateMachine<Types> for Machine {
     }
 }
 
-// ---- network -----------------------------------------------------------------------------------------------------------
+// ----
+// network -----------------------------------------------------------------------------------------------------------
 
 #[derive(Serialize, Deserialize)]
 enum Question {
@@ -294,7 +298,8 @@ impl RaftNetwork<Types> for Peer {
     }
 }
 
-// ---- the cluster -------------------------------------------------------------------------------------------------------
+// ---- the
+// cluster -------------------------------------------------------------------------------------------------------
 
 /// Three members on loopback, the leader first.
 pub(crate) async fn three() -> Vec<Raft<Types>> {

@@ -77,7 +77,8 @@ impl Permissions {
         false
     }
 
-    /// Whether the user may create everything that is new in a changed document, on which these permissions were evaluated.
+    /// Whether the user may create everything that is new in a changed document, on which these permissions were
+    /// evaluated.
     pub(crate) fn allow_creations(&self, doc: &Document, changes: &Changes) -> bool {
         self.refused_creations(doc, changes, false).is_empty()
     }

@@ -1,4 +1,5 @@
-//! The document for a display of the cluster's state: without the probes that found nothing, which are most of a large one.
+//! The document for a display of the cluster's state: without the probes that found nothing, which are most of a large
+//! one.
 
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
@@ -44,7 +45,8 @@ fn copy_where(
     }
 }
 
-/// Primitives outside of clones and bundles, whose instances are told apart by their probes. Nor connections, on which the state of a node depends.
+/// Primitives outside of clones and bundles, whose instances are told apart by their probes. Nor connections, on which
+/// the state of a node depends.
 fn plain_primitives(doc: &Document) -> Ids<'_> {
     let resources = doc.path(doc.root(), &["configuration", "resources"]);
     let groups = resources.into_iter().flat_map(|resources| doc.children_named(resources, "group"));

@@ -10,7 +10,8 @@ use crate::xml::{Document, Name, XmlNode};
 /// Fewer children than this are searched one by one.
 const MANY: usize = 16;
 
-/// For the wide elements of one document in which something was looked up: their children by id. Whoever changes the document says so here.
+/// For the wide elements of one document in which something was looked up: their children by id. Whoever changes the
+/// document says so here.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ChildIndex(FxHashMap<XmlNode, Table>);
 

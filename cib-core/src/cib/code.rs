@@ -143,8 +143,9 @@ impl fmt::Display for Code {
 
 impl core::error::Error for Code {}
 
-/// The text of an exit status of an agent or a tool: they share one numbering [CB-7], [SM-13.1]. The whole workspace takes it from here, except for
-/// `agents`: it uses no other crate of the project, and so repeats the agents' part. A test of `harness` compares the two.
+/// The text of an exit status of an agent or a tool: they share one numbering [CB-7], [SM-13.1]. The whole workspace
+/// takes it from here, except for `agents`: it uses no other crate of the project, and so repeats the agents' part. A
+/// test of `harness` compares the two.
 #[must_use]
 pub fn exit_text(exit: u8) -> &'static str {
     match exit {

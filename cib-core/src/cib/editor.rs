@@ -13,7 +13,8 @@ pub(super) struct Editor<'a> {
     /// Permissions before the operation; `None` where access control does not apply.
     pub(super) permissions: Option<Permissions>,
     pub(super) denied: bool,
-    /// If there is such a list, the elements in which a comparison finds other attributes are noted here instead of checked.
+    /// If there is such a list, the elements in which a comparison finds other attributes are noted here instead of
+    /// checked.
     pub(super) rewritten: Option<Vec<XmlNode>>,
     /// Something was changed, or replaced by something equal.
     pub(super) changed: bool,
@@ -133,7 +134,8 @@ impl<'a> Editor<'a> {
         self.touch(n);
     }
 
-    /// As [`set_attr`](Self::set_attr), for the version numbers that the operation itself writes, which needs no permission.
+    /// As [`set_attr`](Self::set_attr), for the version numbers that the operation itself writes, which needs no
+    /// permission.
     pub(super) fn set_version(&mut self, name: &str, value: i32) {
         let root = self.doc.root();
         let value = value.to_string();

@@ -126,12 +126,14 @@ impl Cib {
         self.doc.write()
     }
 
-    /// The versioned digest, equal on all members that have the same version. Linear in the document, once after each change.
+    /// The versioned digest, equal on all members that have the same version. Linear in the document, once after each
+    /// change.
     pub fn digest(&self) -> String {
         self.digest.get_or_init(|| digest::versioned(&self.doc)).clone()
     }
 
-    /// Answers a request that modifies nothing, as [`perform`](Self::perform) does. Others fail with [`Code::Eopnotsupp`].
+    /// Answers a request that modifies nothing, as [`perform`](Self::perform) does. Others fail with
+    /// [`Code::Eopnotsupp`].
     pub fn look(&self, request: &Request) -> Outcome {
         perform::look(&self.doc, request)
     }
@@ -143,13 +145,14 @@ impl Cib {
 
     /// Carries out a request. After a failure the document is as before [CB-6.2].
     ///
-    /// A merge into the status costs as much as its input is long, whatever the size of the document, unless access control applies.
+    /// A merge into the status costs as much as its input is long, whatever the size of the document, unless access
+    /// control applies.
     pub fn perform(&mut self, request: &Request, holder: Holder) -> Outcome {
         perform::perform(self, request, holder, Described::Everything)
     }
 
-    /// As [`perform`](Self::perform), for a request that all members carry out. If it hits a bug of this crate, the panic must not end all members at
-    /// once. The document is then as before, too.
+    /// As [`perform`](Self::perform), for a request that all members carry out. If it hits a bug of this crate, the
+    /// panic must not end all members at once. The document is then as before, too.
     ///
     /// # Errors
     /// The request caused a panic.
@@ -173,14 +176,16 @@ impl Cib {
         self.guarded(|cib| perform::perform(cib, request, holder, described))
     }
 
-    /// Makes room for a history of each primitive on so many nodes, as probes are going to write it. Otherwise the document is copied each time it doubles.
+    /// Makes room for a history of each primitive on so many nodes, as probes are going to write it. Otherwise the
+    /// document is copied each time it doubles.
     pub(crate) fn expect_histories(&mut self, nodes: usize) {
         const MOST: usize = 100_000;
         let doc = &mut self.doc;
         let Some(resources) = doc.path(doc.root(), &["configuration", "resources"]) else { return };
         let primitives = doc.descendants(resources).filter(|&n| doc.name(n) == "primitive").count();
         let histories = MOST.min(primitives * nodes);
-        // That of a probe has two elements with 21 attributes of 265 bytes together; the rest is for the configuration, and for what runs.
+        // That of a probe has two elements with 21 attributes of 265 bytes together; the rest is for the configuration,
+        // and for what runs.
         doc.make_room(histories * 5 / 2, histories * 25, histories * 320);
     }
 

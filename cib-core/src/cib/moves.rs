@@ -1,4 +1,5 @@
-//! Moving and banning resources by hand: the constraints that `crm resource` and `crm_resource` write, and remove again [TR-7, SH-12.4].
+//! Moving and banning resources by hand: the constraints that `crm resource` and `crm_resource` write, and remove again
+//! [TR-7, SH-12.4].
 
 use core::fmt;
 
@@ -103,8 +104,8 @@ fn promoted_role(cib: &Document) -> &'static str {
     if version.is_some_and(|version| version < (3, 7)) { "Master" } else { "Promoted" }
 }
 
-/// The node that `resource` has to leave if it is moved without a target: the only one where it is `active`, or else the only one where it is `promoted`,
-/// which is `None` for a resource without that role.
+/// The node that `resource` has to leave if it is moved without a target: the only one where it is `active`, or else
+/// the only one where it is `promoted`, which is `None` for a resource without that role.
 ///
 /// # Errors
 /// There is no such node. The text tells the administrator what to do.
@@ -176,8 +177,8 @@ pub fn expired<'d>(cib: &'d Document, now: &DateTime) -> Vec<Order<'d>> {
         .collect()
 }
 
-/// The ids of the constraints that undoing the orders for a resource removes: those for one node, or all [TR-7.7]. The ids decide, because a constraint
-/// keeps its id when its resource is put into a group or clone.
+/// The ids of the constraints that undoing the orders for a resource removes: those for one node, or all [TR-7.7]. The
+/// ids decide, because a constraint keeps its id when its resource is put into a group or clone.
 #[must_use]
 pub fn to_clear(cib: &Document, resource: &str, node: Option<&str>) -> Vec<String> {
     let (prefer, ban) = (Order::prefer(resource, "").id(), Order::ban(resource, "").id());

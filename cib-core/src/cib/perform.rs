@@ -18,8 +18,8 @@ pub const FEATURE_SET: &str = "3.20.5";
 pub enum Holder {
     /// A member of the cluster: changes are tracked, and documents of newer clusters refused.
     Member,
-    /// A member in a part of the cluster without quorum. Its epoch never rises, so that its copy cannot win over changes that the part with
-    /// quorum has acknowledged. Otherwise as [`Holder::Member`].
+    /// A member in a part of the cluster without quorum. Its epoch never rises, so that its copy cannot win over
+    /// changes that the part with quorum has acknowledged. Otherwise as [`Holder::Member`].
     Minority,
     /// A tool that works on a file. It neither tracks changes nor refuses documents of newer clusters.
     File,

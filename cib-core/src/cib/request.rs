@@ -124,8 +124,8 @@ impl CallOptions {
     pub const NO_TRACKING: CallOptions = CallOptions(8192);
     /// No notification.
     pub const NO_NOTIFICATION: CallOptions = CallOptions(65536);
-    /// A query of the whole document may leave out probes that found a resource stopped. The result shows the same state of the cluster, but is no
-    /// input for a plan. Pacemaker has no such option, and older releases ignore it.
+    /// A query of the whole document may leave out probes that found a resource stopped. The result shows the same
+    /// state of the cluster, but is no input for a plan. Pacemaker has no such option, and older releases ignore it.
     pub const BRIEF: CallOptions = CallOptions(1 << 30);
 
     /// Both sets together.

@@ -1,7 +1,7 @@
 //! One setting has one value: whoever writes a setting removes what contradicts it [CB-15.6].
 //!
-//! A setting can stand in a CIB twice: under its present and its older name, in two sets, or as a lasting attribute of a node and one until its reboot. Sets
-//! with a rule are meant to differ, and are left alone.
+//! A setting can stand in a CIB twice: under its present and its older name, in two sets, or as a lasting attribute of
+//! a node and one until its reboot. Sets with a rule are meant to differ, and are left alone.
 
 use super::{pairs, parse_score};
 use crate::options::cluster_option;
@@ -30,15 +30,17 @@ pub fn is_twofold(name: &str) -> bool {
         || ["cluster_property_set", "meta_attributes"].iter().any(|kind| other_name(kind, name).is_some())
 }
 
-/// Removes everything that contradicts or overrules `pair`, which was just written. Returns a sentence for the user about each.
+/// Removes everything that contradicts or overrules `pair`, which was just written. Returns a sentence for the user
+/// about each.
 pub fn enforce(doc: &mut Document, pair: XmlNode) -> Vec<String> {
     let mut rivals = rivals(doc, pair);
     rivals.extend(outranking(doc, pair));
     rivals.into_iter().map(|rival| remove(doc, rival, pair)).collect()
 }
 
-/// The same for a change that was made as XML, from `before` to `after`: for each setting that it has written, the old value under the other name or with
-/// the other lifetime is removed. If the change has written both, they stay, and a sentence says so.
+/// The same for a change that was made as XML, from `before` to `after`: for each setting that it has written, the old
+/// value under the other name or with the other lifetime is removed. If the change has written both, they stay, and a
+/// sentence says so.
 pub fn settle(before: &Document, after: &mut Document) -> Vec<String> {
     let is_new = |after: &Document, pair: XmlNode| {
         let old = after.id(pair).and_then(|id| before.find_id(before.root(), id));
@@ -63,7 +65,8 @@ pub fn settle(before: &Document, after: &mut Document) -> Vec<String> {
     said
 }
 
-/// The nodes and names of settings until reboot that `before` has and `after` has not. In a running cluster the attribute manager has to forget them, too.
+/// The nodes and names of settings until reboot that `before` has and `after` has not. In a running cluster the
+/// attribute manager has to forget them, too.
 #[must_use]
 pub fn lapsed(before: &Document, after: &Document) -> Vec<(String, &'static str)> {
     let nodes = states(after).filter_map(|state| Some((after.id(state)?, after.attr(state, "uname")?)));

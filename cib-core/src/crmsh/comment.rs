@@ -1,7 +1,7 @@
 //! Comments with hyphens, on their way into XML and back.
 
-/// A character without width. It is put after each hyphen of a comment that is followed by another hyphen or by the comment's end: XML does not
-/// allow two hyphens in a row in a comment, but people draw lines with them.
+/// A character without width. It is put after each hyphen of a comment that is followed by another hyphen or by the
+/// comment's end: XML does not allow two hyphens in a row in a comment, but people draw lines with them.
 const JOINER: char = '\u{2060}';
 
 /// The comment as XML takes it.

@@ -47,8 +47,8 @@ fn same_element((a, x): At<'_>, (b, y): At<'_>) -> bool {
         && a.attrs(x).all(|(name, value)| b.attr(y, name) == Some(value))
 }
 
-/// Compares children pairwise, after sorting both sides by tag and attributes. Primitives keep their order, and so do all children of a
-/// resource set.
+/// Compares children pairwise, after sorting both sides by tag and attributes. Primitives keep their order, and so do
+/// all children of a resource set.
 fn equal_children(a: At<'_>, x: Vec<XmlNode>, b: At<'_>, y: Vec<XmlNode>) -> bool {
     if x.len() != y.len() {
         return false;

@@ -1,8 +1,9 @@
 //! The configuration language of the `crm` shell, parsed and printed.
 //!
-//! A text is read into [`Statement`]s ([`parse`]); a [`Configuration`] is a working copy of a CIB to which statements and commands are
-//! applied, with generated ids, constraints that follow their resources, and the messages of the released program; [`show`] prints a CIB
-//! in the language again. Objects that the language cannot express are printed as `xml`.
+//! A text is read into [`Statement`]s ([`parse`]); a [`Configuration`] is a working copy of a CIB to which statements
+//! and commands are applied, with generated ids, constraints that follow their resources, and the messages of the
+//! released program; [`show`] prints a CIB in the language again. Objects that the language cannot express are printed
+//! as `xml`.
 //!
 //! ```
 //! use cib_core::crmsh;
@@ -73,7 +74,8 @@ pub fn configure(cib: &mut Document, text: &str) -> Result<Vec<Message>, Configu
     let mut copy = Configuration::new(cib);
     copy.take_messages();
     let done = copy.load(text, Method::Update);
-    // The released shell creates a group without its missing members, and warns. Here nobody would read the warning before the document is used.
+    // The released shell creates a group without its missing members, and warns. Here nobody would read the warning
+    // before the document is used.
     let done = done && !copy.is_incomplete();
     if done {
         copy.renew_options();

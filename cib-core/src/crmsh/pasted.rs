@@ -2,8 +2,8 @@
 
 /// Whether a character shows nothing and means nothing after the one `before` it.
 ///
-/// These are Unicode's default ignorable code points (`DerivedCoreProperties.txt`). Joiners, marks of direction and selectors are part of the
-/// spelling in Persian, Hindi or emoji, so they stay after a letter or symbol outside ASCII.
+/// These are Unicode's default ignorable code points (`DerivedCoreProperties.txt`). Joiners, marks of direction and
+/// selectors are part of the spelling in Persian, Hindi or emoji, so they stay after a letter or symbol outside ASCII.
 pub(super) fn is_unseen(before: Option<char>, c: char) -> bool {
     match c {
         '\u{AD}' | '\u{200B}' | '\u{202A}'..='\u{202E}' | '\u{2060}'..='\u{206F}' | '\u{FEFF}' => true,
@@ -65,13 +65,15 @@ pub(super) fn is_hyphen(c: char) -> bool {
     matches!(c, '\u{2010}' | '\u{2011}' | '\u{2212}')
 }
 
-/// Whether an unquoted character is probably damage that cannot be undone: a lone quote, or a dash that was `-` or `--`.
+/// Whether an unquoted character is probably damage that cannot be undone: a lone quote, or a dash that was `-` or
+/// `--`.
 pub(super) fn is_doubtful(word: &str, c: char) -> bool {
     let is_odd = straight(c) == Some('"') || matches!(c, '\u{2012}'..='\u{2015}');
     is_odd && word.chars().rev().find(|c| c.is_alphanumeric()).is_none_or(|c| c.is_ascii())
 }
 
-/// Names the first character of a value that probably came in by pasting: one that shows nothing, or a typographic quote around all of it.
+/// Names the first character of a value that probably came in by pasting: one that shows nothing, or a typographic
+/// quote around all of it.
 #[must_use]
 pub fn pasted_character(value: &str) -> Option<String> {
     let before = std::iter::once(None).chain(value.chars().map(Some));

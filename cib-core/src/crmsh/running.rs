@@ -62,7 +62,8 @@ impl Running {
         }
     }
 
-    /// The nodes on which a resource runs, and whether promoted. A group, clone or bundle runs where any of its members does.
+    /// The nodes on which a resource runs, and whether promoted. A group, clone or bundle runs where any of its members
+    /// does.
     #[must_use]
     pub fn places(&self, id: &str) -> Vec<(String, bool)> {
         let Some(members) = self.members.get(id) else { return self.places.get(id).cloned().unwrap_or_default() };

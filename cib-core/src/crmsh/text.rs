@@ -53,7 +53,8 @@ impl Line {
         (line, column + self.text.get(start..offset).map_or(0, |text| text.chars().count()))
     }
 
-    /// The tokens: words as a POSIX shell splits them, without any expansion [SH-2.2]. Pasted text is read as it looks [SH-2.5].
+    /// The tokens: words as a POSIX shell splits them, without any expansion [SH-2.2]. Pasted text is read as it looks
+    /// [SH-2.5].
     ///
     /// # Errors
     /// An open quote, a trailing backslash, a control character, or a typographic one whose meaning is not clear.
@@ -132,8 +133,8 @@ pub fn logical_lines(text: &str) -> Vec<Line> {
     join(text, |body, _| body)
 }
 
-/// The logical lines of a configuration as printed in guides: there may be remarks after the text, and a backslash may be missing before a line
-/// that can only belong to the object above.
+/// The logical lines of a configuration as printed in guides: there may be remarks after the text, and a backslash may
+/// be missing before a line that can only belong to the object above.
 pub(super) fn file_lines(text: &str) -> Vec<Line> {
     let mut lines: Vec<Line> = Vec::new();
     for mut line in join(text, without_remark) {
@@ -155,8 +156,9 @@ pub(super) fn file_lines(text: &str) -> Vec<Line> {
 /// Words that begin a part of an object, never an object.
 const INNER_WORDS: [&str; 6] = ["params", "meta", "utilization", "operations", "op", "attributes"];
 
-/// The text before a remark. A remark begins with a word with `#` in front that is not an attribute of a rule (`#uname eq n1`, `defined #health`)
-/// or a pair (`#health=red`). `quote` is the open quotation mark, which may continue on the next line.
+/// The text before a remark. A remark begins with a word with `#` in front that is not an attribute of a rule
+/// (`#uname eq n1`, `defined #health`) or a pair (`#health=red`). `quote` is the open quotation mark, which may
+/// continue on the next line.
 fn without_remark<'t>(body: &'t str, quote: &mut Option<char>) -> &'t str {
     // In XML a backslash escapes no quote.
     let is_xml = body.trim_start_matches("xml ").starts_with('<');
@@ -204,7 +206,8 @@ fn is_word_of(word: &str, words: &[&str]) -> bool {
     words.iter().any(|known| word.eq_ignore_ascii_case(known))
 }
 
-/// Joins physical lines at trailing backslashes, after `keep` has cut remarks off them; it also gets the open quotation mark.
+/// Joins physical lines at trailing backslashes, after `keep` has cut remarks off them; it also gets the open quotation
+/// mark.
 fn join(text: &str, keep: impl for<'t> Fn(&'t str, &mut Option<char>) -> &'t str) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut open: Option<Line> = None;
@@ -254,8 +257,11 @@ mod tests {
 
     #[test]
     fn remarks_stand_behind_the_text_of_a_file() {
-        let text = "# whole\nnode a   # the first\nproperty x=\"a # b\" \\   # why\n  y=c#d 'e\\\n # f' #g\n\
-                    location l p rule #uname eq a and defined #kind # here\nnode b attributes #health=red\np Dummy\n  op monitor";
+        let text = "# whole\nnode a   # the first\n\
+            property x=\"a # b\" \\   # why\n  y=c#d 'e\\\n # f' #g\n\
+            location l p rule #uname eq a and defined #kind # here\n\
+            node b attributes #health=red\n\
+            p Dummy\n  op monitor";
         let texts: Vec<_> = file_lines(text).into_iter().map(|line| line.text).collect();
         let expected = [
             "# whole",

@@ -28,7 +28,8 @@ pub enum PatchError {
         /// Version the patch set starts from.
         patch: Version,
     },
-    /// The document is newer than the version that the patch set starts from, or the patch set does not change the version.
+    /// The document is newer than the version that the patch set starts from, or the patch set does not change the
+    /// version.
     #[error("document {document} is newer than the patch {patch}")]
     Older {
         /// Version of the document.
@@ -309,7 +310,8 @@ fn matches(doc: &Document, n: XmlNode, step: &Step<'_>) -> bool {
     doc.name(n) == step.name && step.id.is_none_or(|id| doc.id(n) == Some(id))
 }
 
-/// An index of children by name and id, for elements with many children. Entries may be out of date, and are checked before use.
+/// An index of children by name and id, for elements with many children. Entries may be out of date, and are checked
+/// before use.
 #[derive(Default)]
 struct Index {
     parents: HashMap<XmlNode, HashMap<(Name, String), XmlNode, FxBuildHasher>, FxBuildHasher>,
@@ -353,7 +355,8 @@ impl Index {
     }
 }
 
-/// Finds places among siblings while creations and moves are done in ascending order. It remembers the last place, and continues from there.
+/// Finds places among siblings while creations and moves are done in ascending order. It remembers the last place, and
+/// continues from there.
 #[derive(Default)]
 struct Places {
     cursors: HashMap<XmlNode, (usize, XmlNode), FxBuildHasher>,

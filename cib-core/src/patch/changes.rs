@@ -167,7 +167,8 @@ impl Changes {
         touched
     }
 
-    /// Visits the changed parts of the new document in document order. It looks at their siblings only to find that order.
+    /// Visits the changed parts of the new document in document order. It looks at their siblings only to find that
+    /// order.
     fn walk(&self, new: &Document, doc: &mut Document) {
         let touched = self.touched(new);
         let mut left = Vec::with_capacity(16);
@@ -197,7 +198,8 @@ impl Changes {
         }
     }
 
-    /// Writes the entries of a node that come before those of its children; false if the children are not to be visited.
+    /// Writes the entries of a node that come before those of its children; false if the children are not to be
+    /// visited.
     fn enter(&self, new: &Document, n: XmlNode, position: impl Fn() -> usize, doc: &mut Document) -> bool {
         if self.created.contains_key(&n) {
             let parent = new.parent(n).map_or(String::new(), |parent| path::path_of(new, parent));

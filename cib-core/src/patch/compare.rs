@@ -272,7 +272,8 @@ fn same_comment(old: &Document, c: XmlNode, new: &Document, d: XmlNode) -> bool 
     a.eq_ignore_ascii_case(b)
 }
 
-/// Marks on a list of old siblings, and the number of marks before a place (a binary indexed tree, created when first needed).
+/// Marks on a list of old siblings, and the number of marks before a place (a binary indexed tree, created when first
+/// needed).
 struct Skipped {
     len: usize,
     tree: Vec<u32>,

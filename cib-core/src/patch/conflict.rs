@@ -7,9 +7,9 @@ use crate::xml::Document;
 
 /// Something that both sides changed, in different ways, or changes of a CIB that are invalid together.
 ///
-/// The three versions are values of attributes, texts, XML, or lists of children whose order is in dispute; `None` where a document has nothing.
-/// For an invalid CIB they are the XML of the element whose id is in [`kind`](Self::kind), or else of the nearest
-/// element with an id at [`path`](Self::path).
+/// The three versions are values of attributes, texts, XML, or lists of children whose order is in dispute; `None`
+/// where a document has nothing. For an invalid CIB they are the XML of the element whose id is in
+/// [`kind`](Self::kind), or else of the nearest element with an id at [`path`](Self::path).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
@@ -55,7 +55,8 @@ impl ConflictKind {
     }
 }
 
-/// The error of [`merge`](crate::merge): one or more [`Conflict`]s, displayed one in a line. It can be used as a slice of them.
+/// The error of [`merge`](crate::merge): one or more [`Conflict`]s, displayed one in a line. It can be used as a slice
+/// of them.
 #[derive(Clone)]
 pub struct Conflicts {
     pub(super) all: Vec<Conflict>,
@@ -63,7 +64,8 @@ pub struct Conflicts {
 }
 
 impl Conflicts {
-    /// The merged document, with our version wherever there is a conflict. To prefer theirs, merge with the sides swapped.
+    /// The merged document, with our version wherever there is a conflict. To prefer theirs, merge with the sides
+    /// swapped.
     ///
     /// Where a CIB would be invalid, it has our version of the whole resources, constraints and other objects involved.
     /// If that is not enough, it has our whole configuration.

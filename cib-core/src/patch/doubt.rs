@@ -1,4 +1,5 @@
-//! Finds the changes that Pacemaker's patch sets may get wrong. Their paths name the first sibling with a name and an id, and no text [CB-9.2].
+//! Finds the changes that Pacemaker's patch sets may get wrong. Their paths name the first sibling with a name and an
+//! id, and no text [CB-9.2].
 
 use std::collections::BTreeSet;
 
@@ -6,7 +7,8 @@ use super::Changes;
 use super::pairing::tally;
 use crate::xml::{Document, XmlNode};
 
-/// Whether the patch set of `changes` might not turn `old` into `new`. It looks only at the siblings on the way to each change.
+/// Whether the patch set of `changes` might not turn `old` into `new`. It looks only at the siblings on the way to each
+/// change.
 pub(super) fn is_doubtful(old: &Document, new: &Document, changes: &Changes) -> bool {
     let deleted = changes.deletions.iter().map(|deletion| deletion.node);
     let modified = changes.attrs.values().filter_map(|attrs| attrs.old);

@@ -1,7 +1,8 @@
 //! Exact differences between any two documents.
 //!
-//! Format 1 is an element `difference` with the digests of both documents, and one child for each edit. An edit names nodes by their number in
-//! the old document, counted in document order; its `path` is for people. Another meaning of any of this needs another number in `format`.
+//! Format 1 is an element `difference` with the digests of both documents, and one child for each edit. An edit names
+//! nodes by their number in the old document, counted in document order; its `path` is for people. Another meaning of
+//! any of this needs another number in `format`.
 
 use core::fmt;
 use core::str::FromStr;
@@ -32,7 +33,8 @@ pub struct Edit<'a> {
     pub path: &'a str,
 }
 
-/// Compares any two documents. The result turns `old` into `new`, with all text, comments and order, and refuses every other document.
+/// Compares any two documents. The result turns `old` into `new`, with all text, comments and order, and refuses every
+/// other document.
 ///
 /// The time is about linear in the documents. For Pacemaker's patch sets, see [`patch::diff`](super::diff).
 ///
@@ -77,8 +79,9 @@ impl Diff {
     /// Turns the old document into the new one. Linear in the document.
     ///
     /// # Errors
-    /// [`PatchError::OtherSource`] unless `doc` equals the old document ([`merge`](crate::merge) joins changes that were made apart); other errors
-    /// if the difference was damaged on its way. After an error the document is as before.
+    /// [`PatchError::OtherSource`] unless `doc` equals the old document ([`merge`](crate::merge) joins changes that
+    /// were made apart); other errors if the difference was damaged on its way. After an error the document is as
+    /// before.
     pub fn apply(&self, doc: &mut Document) -> Result<(), PatchError> {
         *doc = self.applied_to(doc)?;
         Ok(())

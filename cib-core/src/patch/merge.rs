@@ -18,10 +18,12 @@ const SIDES: [usize; 3] = [BASE, OURS, THEIRS];
 /// One node as the three documents have it.
 type Versions = [Option<XmlNode>; 3];
 
-/// Joins the changes that two sides made to `base`, attribute by attribute and child by child. The time is about linear in the documents.
+/// Joins the changes that two sides made to `base`, attribute by attribute and child by child. The time is about linear
+/// in the documents.
 ///
-/// Siblings are told apart by their element name and their attribute `id`, or else `name`. Where that is not enough, each counts as one value, which
-/// only one side may change. If both add children at one place, both are kept. Two CIBs never conflict over their version: the newer one is taken.
+/// Siblings are told apart by their element name and their attribute `id`, or else `name`. Where that is not enough,
+/// each counts as one value, which only one side may change. If both add children at one place, both are kept. Two CIBs
+/// never conflict over their version: the newer one is taken.
 ///
 /// ```
 /// use cib_core::{Document, merge};
@@ -37,7 +39,8 @@ type Versions = [Option<XmlNode>; 3];
 /// ```
 ///
 /// # Errors
-/// All that both sides changed, added, reordered or moved in different ways, and all that one changed and the other removed.
+/// All that both sides changed, added, reordered or moved in different ways, and all that one changed and the other
+/// removed.
 ///
 /// If there is none of these, and both sides are CIBs that follow their schema: up to 100 defects that the result would
 /// have and neither side has. [`ConflictKind`] lists them.
@@ -205,7 +208,8 @@ impl<'a> Merge<'a> {
         })
     }
 
-    /// The new children. Two with the same key are versions of one, except for different comments and different entries of a list without ids.
+    /// The new children. Two with the same key are versions of one, except for different comments and different entries
+    /// of a list without ids.
     fn additions(&self, base: &[XmlNode], ours: &[XmlNode], theirs: &[XmlNode]) -> Vec<Versions> {
         let old_keys = tally(base.iter().map(|&n| key(self.docs[BASE], n)));
         let mut all: Vec<Versions> = ours.iter().map(|&n| [None, Some(n), None]).collect();
@@ -233,8 +237,8 @@ impl<'a> Merge<'a> {
         })
     }
 
-    /// Finds the elements with an id that both sides took from their parent, but not to the same place: the result would have them twice, or
-    /// although one side removed them.
+    /// Finds the elements with an id that both sides took from their parent, but not to the same place: the result
+    /// would have them twice, or although one side removed them.
     fn moved_apart(&mut self) {
         let (docs, merged) = (self.docs, self.result.clone());
         let (found, in_result) = (docs.map(by_id), by_id(&merged));

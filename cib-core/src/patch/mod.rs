@@ -1,6 +1,7 @@
 //! Pacemaker's patch sets (format 2) and digests [CB-8 … CB-11].
 //!
-//! They are made for CIBs, whose elements have ids and no text. Unless you talk to Pacemaker or its tools, use [`crate::diff`], which is exact for any XML.
+//! They are made for CIBs, whose elements have ids and no text. Unless you talk to Pacemaker or its tools, use
+//! [`crate::diff`], which is exact for any XML.
 //!
 //! ```
 //! use cib_core::patch::{Ordered, diff, digest};
@@ -132,10 +133,11 @@ impl Patch {
         self
     }
 
-    /// Applies the patch set without checking versions [CB-9.2]. All or nothing: after an error the document is as before.
+    /// Applies the patch set without checking versions [CB-9.2]. All or nothing: after an error the document is as
+    /// before.
     ///
-    /// Linear in the patch set and in the children of the elements on its paths; in the document if there is a digest, or if [`diff`] found moves or
-    /// changes that paths cannot name.
+    /// Linear in the patch set and in the children of the elements on its paths; in the document if there is a digest,
+    /// or if [`diff`] found moves or changes that paths cannot name.
     pub fn apply(&self, doc: &mut Document) -> Result<(), PatchError> {
         match self.exact.as_ref().and_then(|exact| exact.applied_to(doc).ok()) {
             Some(result) => apply::check_digest(self, &result).map(|()| *doc = result),
@@ -162,8 +164,9 @@ impl Patch {
 
 /// Compares two documents as Pacemaker does [CB-8]. Linear in the documents.
 ///
-/// `None` if nothing differs but the name of the root or the case of comments. Otherwise the result turns `old` into `new`. Its written form is
-/// Pacemaker's, which cannot name text or tell siblings without ids apart: to send or store changes of such documents, use [`crate::diff`].
+/// `None` if nothing differs but the name of the root or the case of comments. Otherwise the result turns `old` into
+/// `new`. Its written form is Pacemaker's, which cannot name text or tell siblings without ids apart: to send or store
+/// changes of such documents, use [`crate::diff`].
 pub fn diff(old: &Document, new: &Document, ordered: Ordered) -> Option<Patch> {
     let mut changes = Changes::new();
     compare(old, old.root(), new, new.root(), ordered, &mut changes);

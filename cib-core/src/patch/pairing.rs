@@ -55,8 +55,9 @@ pub(super) fn in_order(doc: &Document) -> Vec<XmlNode> {
     core::iter::once(doc.root()).chain(doc.descendant_nodes(doc.root())).collect()
 }
 
-/// For each node of `after`, its place in `before`, unless it is new. Partners have the same [`Key`]. Among siblings with one key, unchanged
-/// ones find each other first, if possible in their old place, and the rest are paired in order.
+/// For each node of `after`, its place in `before`, unless it is new. Partners have the same [`Key`]. Among siblings
+/// with one key, unchanged ones find each other first, if possible in their old place, and the rest are paired in
+/// order.
 pub(super) fn pair(old: &Hashed<'_>, before: &[XmlNode], new: &Hashed<'_>, after: &[XmlNode]) -> Vec<Option<usize>> {
     let before: Vec<_> = before.iter().map(|&n| old.fingerprint(n)).collect();
     let after: Vec<_> = after.iter().map(|&n| new.fingerprint(n)).collect();
@@ -95,7 +96,8 @@ impl Pairs {
     }
 }
 
-/// Which nodes can stay where they are while the others move around them: a longest increasing subsequence of their old places.
+/// Which nodes can stay where they are while the others move around them: a longest increasing subsequence of their old
+/// places.
 pub(super) fn staying(origins: &[Option<usize>]) -> Vec<bool> {
     // The last node of the best sequence of each length, and for each node the one before it.
     let mut ends: Vec<usize> = Vec::new();

@@ -20,13 +20,14 @@ pub(super) struct Choice {
 }
 
 impl Choice {
-    /// All take the newest version [CB-14.4]; among equal ones, that of the member whose status has the highest authority, then that of the first member.
+    /// All take the newest version [CB-14.4]; among equal ones, that of the member whose status has the highest
+    /// authority, then that of the first member.
     ///
-    /// The version says nothing about how current a status is. A member that starts has read the newest configuration from its
-    /// disk, but has an empty status [CB-12.5]; and a part without quorum goes on raising its versions while the others run the
-    /// cluster. Resources on a node that no member can ask are known only from the status. So the status is the one that changed
-    /// in the latest membership with quorum; among several, that of the newest version. Any two memberships with quorum have a
-    /// member in common, so their sequence numbers show which was later.
+    /// The version says nothing about how current a status is. A member that starts has read the newest configuration
+    /// from its disk, but has an empty status [CB-12.5]; and a part without quorum goes on raising its versions while
+    /// the others run the cluster. Resources on a node that no member can ask are known only from the status. So the
+    /// status is the one that changed in the latest membership with quorum; among several, that of the newest version.
+    /// Any two memberships with quorum have a member in common, so their sequence numbers show which was later.
     pub(super) fn among(offers: &BTreeMap<MemberId, Offer>) -> Option<Choice> {
         let first = |&member: &MemberId| Reverse(member);
         let (&owner, newest) = offers.iter().max_by_key(|(m, o)| (o.version, o.authority, first(m)))?;

@@ -55,7 +55,8 @@ pub struct Replica {
     round: u64,
     /// The sequence of the present membership.
     sequence: u64,
-    /// The sequence of the last membership with quorum in which the copy changed; 0 since a start, when the status is empty.
+    /// The sequence of the last membership with quorum in which the copy changed; 0 since a start, when the status is
+    /// empty.
     authority: u64,
     offers: BTreeMap<MemberId, Offer>,
     choice: Option<Choice>,
@@ -143,7 +144,8 @@ impl Replica {
         &self.cib
     }
 
-    /// The copy as it is now, for a reader that takes its time. This costs nothing, unless the copy changes before the reader is done.
+    /// The copy as it is now, for a reader that takes its time. This costs nothing, unless the copy changes before the
+    /// reader is done.
     pub fn snapshot(&self) -> Arc<Cib> {
         Arc::clone(&self.cib)
     }
@@ -153,8 +155,9 @@ impl Replica {
         self.usable
     }
 
-    /// Whether every change is to come with its patch set, as it does at first. Otherwise a merge that only records operations of other nodes comes as
-    /// [`Output::Recorded`], which costs half as much. Most changes of a large cluster are of that kind, and only its coordinator acts on them.
+    /// Whether every change is to come with its patch set, as it does at first. Otherwise a merge that only records
+    /// operations of other nodes comes as [`Output::Recorded`], which costs half as much. Most changes of a large
+    /// cluster are of that kind, and only its coordinator acts on them.
     pub fn follow_histories(&mut self, follows: bool) {
         self.follows_histories = follows;
     }
@@ -209,7 +212,8 @@ impl Replica {
         self.outputs.pop_front()
     }
 
-    /// The last document could not be written. The next one replaces the same backup, so that a full disk costs only one.
+    /// The last document could not be written. The next one replaces the same backup, so that a full disk costs only
+    /// one.
     pub fn handle_unstored(&mut self) {
         self.next_backup = self.last_backup;
     }
@@ -233,7 +237,8 @@ impl Replica {
         }
     }
 
-    /// Tells whether this part of the cluster has quorum. All members must get this at the same place of the ordered stream.
+    /// Tells whether this part of the cluster has quorum. All members must get this at the same place of the ordered
+    /// stream.
     pub fn handle_quorum(&mut self, _now: Duration, quorate: bool) {
         self.quorate = quorate;
         self.parting = false;
@@ -245,12 +250,13 @@ impl Replica {
         self.send_postponed();
     }
 
-    /// The membership has ended for some members. Until the next call of [`handle_quorum`](Self::handle_quorum), its remaining
-    /// messages reach only those who stay together. `quorate` is as there; here it is true only if quorum does not matter.
+    /// The membership has ended for some members. Until the next call of [`handle_quorum`](Self::handle_quorum), its
+    /// remaining messages reach only those who stay together. `quorate` is as there; here it is true only if quorum
+    /// does not matter.
     ///
-    /// From here on, requests that need quorum are neither applied nor refused, because the sender, or another member that knew
-    /// that all have the request, may have applied and acknowledged it. They are held until a membership with quorum decides.
-    /// New requests that need quorum wait until it is known whether there is any.
+    /// From here on, requests that need quorum are neither applied nor refused, because the sender, or another member
+    /// that knew that all have the request, may have applied and acknowledged it. They are held until a membership with
+    /// quorum decides. New requests that need quorum wait until it is known whether there is any.
     pub fn handle_parting(&mut self, _now: Duration, quorate: bool) {
         self.quorate = quorate;
         self.parting = true;
@@ -573,14 +579,16 @@ impl Replica {
         }
         let Some(choice) = self.choice else { return };
         if from != choice.keeper {
-            // This member has the newest document, but others a more current status: all take the document with that status.
+            // This member has the newest document, but others a more current status: all take the document with that
+            // status.
             self.phase = Phase::Fetching(choice.keeper);
             if choice.keeper == self.config.member {
                 self.spread(choice::with_status(document, &self.cib), applied);
             }
             return;
         }
-        // The copy comes with the list of requests in it. Requests that only another copy contained are lost, and may be sent again.
+        // The copy comes with the list of requests in it. Requests that only another copy contained are lost, and may
+        // be sent again.
         self.applied = applied;
         if from != self.config.member || choice.owner != choice.keeper {
             self.adopt(from, Cib::from_document(document));
@@ -592,7 +600,8 @@ impl Replica {
     fn adopt(&mut self, owner: MemberId, fresh: Cib) {
         let configuration = |v: Version| (v.admin_epoch, v.epoch);
         if configuration(fresh.version()) > configuration(self.cib.version()) {
-            // Others have continued with quorum. Their copy contains the requests that all members had; others are sent again by their own senders.
+            // Others have continued with quorum. Their copy contains the requests that all members had; others are sent
+            // again by their own senders.
             let mut held = core::mem::take(&mut self.held);
             held.retain(|h| self.is_awaited(h));
             self.held = held;
@@ -627,7 +636,8 @@ impl Replica {
 
     // --- comparison while nothing changes
 
-    /// A digest reads the whole document. So a larger one is compared later, and comparisons take the same share of the time at every size.
+    /// A digest reads the whole document. So a larger one is compared later, and comparisons take the same share of the
+    /// time at every size.
     fn check_later(&mut self, now: Duration) {
         let times = (self.cib.table_len() / SMALL).clamp(1, LATEST) as u32;
         self.check_at = Some(now + self.config.check_after.saturating_mul(times));

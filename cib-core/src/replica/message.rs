@@ -15,7 +15,8 @@ pub enum Message {
     Request {
         /// The member that made the request, if it is not the sender: members pass on requests that they held.
         origin: Option<MemberId>,
-        /// The number of the membership in which it was sent. In another one it is ignored, and its sender sends it again.
+        /// The number of the membership in which it was sent. In another one it is ignored, and its sender sends it
+        /// again.
         view: u32,
         /// The number that this member gave it. Numbers grow by one, and are never used twice.
         number: u64,
@@ -67,7 +68,8 @@ pub struct Offer {
     pub version: Version,
     /// Versioned digest of its document.
     pub digest: String,
-    /// The sequence of the last membership with quorum in which the copy changed; 0 if none since it was read from disk.
+    /// The sequence of the last membership with quorum in which the copy changed; 0 if none since it was read from
+    /// disk.
     pub authority: u64,
     /// The requests that the document contains.
     pub applied: Progress,
@@ -77,7 +79,8 @@ pub struct Offer {
 #[derive(Clone, Debug)]
 pub struct Decoded {
     pub(super) message: Message,
-    /// Beside a [`Message::Check`]: the [fingerprint](crate::patch::digest::fingerprint) of the document. Older releases pass over it.
+    /// Beside a [`Message::Check`]: the [fingerprint](crate::patch::digest::fingerprint) of the document. Older
+    /// releases pass over it.
     pub(super) fingerprint: Option<u64>,
     /// Beside a [`Message::Offer`]. Older releases ignore it.
     pub(super) claim: Option<Claim>,

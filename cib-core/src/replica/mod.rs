@@ -3,23 +3,25 @@
 //!
 //! What it does:
 //!
-//! - It broadcasts requests that change something, and applies all requests, its own too, when they are delivered in order.
-//! - After a membership change it finds the newest copy, and makes all others equal to it. The status is taken from the members
-//!   that last changed it with quorum, because a member that has just started has none.
+//! - It broadcasts requests that change something, and applies all requests, its own too, when they are delivered in
+//!   order.
+//! - After a membership change it finds the newest copy, and makes all others equal to it. The status is taken from the
+//!   members that last changed it with quorum, because a member that has just started has none.
 //! - It keeps copies of different clusters apart, if the driver calls [`Replica::identify`].
 //! - While nothing changes, it compares digests.
-//! - It tells the driver what to write to disk, so that an acknowledged change survives a crash at any point. If changes of the
-//!   configuration need quorum ([`Config::quorum_for_configuration`]), one is acknowledged only when all present members have it
-//!   on disk, so that every later majority has it. Members that cannot store say so, and are not waited for ([`Replica::handle_unable`]).
+//! - It tells the driver what to write to disk, so that an acknowledged change survives a crash at any point. If
+//!   changes of the configuration need quorum ([`Config::quorum_for_configuration`]), one is acknowledged only when all
+//!   present members have it on disk, so that every later majority has it. Members that cannot store say so, and are
+//!   not waited for ([`Replica::handle_unable`]).
 //!
 //! It does no I/O, reads no clock and does not order messages. The driver provides
 //!
 //! - a channel that delivers broadcasts to all members, the sender included, in one order. If acknowledged changes must
 //!   outlive their sender, its delivery must be *safe*: nobody gets a message before everybody has it. Calls of
-//!   [`handle_peers`] have the same place in that order for all members that stay together. If the channel still delivers
-//!   messages of a membership when some members are gone already, the driver calls
-//!   [`handle_parting`](Replica::handle_parting) first: such changes are held, and sent again in the next membership with
-//!   quorum;
+//!   [`handle_peers`] have the same place in that order for all members that stay together. If the channel still
+//!   delivers messages of a membership when some members are gone already, the driver calls
+//!   [`handle_parting`](Replica::handle_parting) first: such changes are held, and sent again in the next membership
+//!   with quorum;
 //! - a directory, in which it carries out [`Output::Persist`] steps **in order**: an [`Output::Reply`] or an
 //!   [`Output::Broadcast`] that follows them must not be sent before they are done.
 //!
@@ -87,8 +89,8 @@ impl fmt::Display for MemberId {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct View {
-    /// The same for all its members, and different from that of every other membership, so that a message of one membership is
-    /// not taken for an answer in another.
+    /// The same for all its members, and different from that of every other membership, so that a message of one
+    /// membership is not taken for an answer in another.
     pub number: u32,
     /// Grows from membership to membership for everybody who is in both (the ring's sequence number will do); above 0.
     pub sequence: u64,
@@ -111,7 +113,8 @@ pub struct Config {
     /// A number that is greater each time this member starts (the ring's stored sequence number will do): with it,
     /// requests stay unique across restarts.
     pub incarnation: u32,
-    /// How long after a change digests are compared. 5 s in released clusters. A large document waits that long for each 2,000 elements, up to 180 times.
+    /// How long after a change digests are compared. 5 s in released clusters. A large document waits that long for
+    /// each 2,000 elements, up to 180 times.
     pub check_after: Duration,
     /// How many requests may wait while copies are being made equal. Further ones fail with `ECOMM` on all members
     /// alike.
@@ -121,8 +124,9 @@ pub struct Config {
     /// Whether changes of the configuration need quorum. Released clusters accept them without; then a part without
     /// quorum can outvote the others when they meet again. Default: no.
     pub quorum_for_configuration: bool,
-    /// Clients that belong to the cluster itself. Their changes, such as the list of members or the coordinator, never need quorum. Without
-    /// quorum they do not raise the epoch, though, so that they cannot win over changes that a part with quorum has acknowledged.
+    /// Clients that belong to the cluster itself. Their changes, such as the list of members or the coordinator, never
+    /// need quorum. Without quorum they do not raise the epoch, though, so that they cannot win over changes that a
+    /// part with quorum has acknowledged.
     pub own_clients: Vec<String>,
 }
 
@@ -167,15 +171,15 @@ impl Config {
 pub enum Output {
     /// Send to all members, oneself included, in the total order.
     Broadcast(Vec<u8>),
-    /// Beside Pacemaker: send this request to the group of its managers. When it comes back, call [`Replica::handle_shared`] and
-    /// [`Replica::answer_shared`].
+    /// Beside Pacemaker: send this request to the group of its managers. When it comes back, call
+    /// [`Replica::handle_shared`] and [`Replica::answer_shared`].
     Share(Box<Request>),
     /// One step of writing the document to disk; carried out before anything that follows.
     Persist(Step),
     /// The copy changed.
     Changed(Changed),
-    /// Operations of other nodes were recorded, and nothing else changed but the version and their `crm-debug-origin`. It stands for [`Output::Changed`] where
-    /// [histories are not followed](Replica::follow_histories).
+    /// Operations of other nodes were recorded, and nothing else changed but the version and their `crm-debug-origin`.
+    /// It stands for [`Output::Changed`] where [histories are not followed](Replica::follow_histories).
     Recorded,
     /// Stands for [`Output::Changed`] if a tool has overwritten the status, or that was undone: the status of
     /// [`Replica::trusted`] is as before. Only after [`Replica::protect_status`].

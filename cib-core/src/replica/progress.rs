@@ -7,8 +7,8 @@ use super::MemberId;
 /// How many requests of one member may be missing at a time; older ones count as applied.
 const MAX_MISSING: usize = 4096;
 
-/// For each member, the numbers of its requests that were applied. The upper half of a number is the member's incarnation;
-/// within one, numbers grow by one.
+/// For each member, the numbers of its requests that were applied. The upper half of a number is the member's
+/// incarnation; within one, numbers grow by one.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Progress {
     members: BTreeMap<MemberId, Numbers>,
@@ -27,8 +27,8 @@ impl Numbers {
         number > self.last || self.missing.contains(&number)
     }
 
-    /// Raises `last` to `number`. The numbers between are missing, from the beginning of that incarnation on. Requests that wait
-    /// for quorum may come long after newer ones.
+    /// Raises `last` to `number`. The numbers between are missing, from the beginning of that incarnation on. Requests
+    /// that wait for quorum may come long after newer ones.
     fn reach(&mut self, number: u64) {
         let before = self.last.max(number >> 32 << 32);
         self.lack(before + 1, number);
@@ -91,7 +91,8 @@ impl Progress {
         self.members.get(&member).is_none_or(|n| n.lacks(number))
     }
 
-    /// Adds what another member knows. Equal copies may have different records of the requests in them, which together are complete.
+    /// Adds what another member knows. Equal copies may have different records of the requests in them, which together
+    /// are complete.
     pub(super) fn merge(&mut self, other: &Progress) {
         for (&member, theirs) in &other.members {
             let Some(mine) = self.members.get_mut(&member) else {

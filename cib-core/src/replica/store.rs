@@ -112,8 +112,8 @@ pub fn stored_form(doc: &Document) -> Document {
     copy
 }
 
-/// The steps that write a document. After a crash at any point, with the loss of everything that was not synchronised by
-/// then, either this document or the previous one can be read again.
+/// The steps that write a document. After a crash at any point, with the loss of everything that was not synchronised
+/// by then, either this document or the previous one can be read again.
 pub(super) fn write(doc: &Document, tentative: &[Tentative], label: Option<&Label>, number: u32) -> Vec<Step> {
     let (mut content, digest) = digest::written_and_on_disk(&stored_form(doc));
     content.extend(tentative.iter().map(Tentative::to_string));

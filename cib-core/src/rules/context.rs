@@ -123,7 +123,8 @@ pub struct Remark {
     pub text: String,
 }
 
-/// The collected results of evaluations: the earliest next change, and remarks. One value can be used for many evaluations.
+/// The collected results of evaluations: the earliest next change, and remarks. One value can be used for many
+/// evaluations.
 #[derive(Clone, Debug, Default)]
 pub struct Evaluation {
     /// The earliest time after "now" at which a date expression that was looked at may change [IN-6.6].

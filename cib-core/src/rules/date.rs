@@ -1,7 +1,7 @@
 //! Points in time: reading, arithmetic, comparison and printing [IN-4].
 //!
-//! The arithmetic is that of the released programs, which differs from any calendar library's: years are added by keeping the
-//! *day of the year*, and an addition of seconds may stop at second 86400 of a day.
+//! The arithmetic is that of the released programs, which differs from any calendar library's: years are added by
+//! keeping the *day of the year*, and an addition of seconds may stop at second 86400 of a day.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -82,7 +82,8 @@ impl DateTime {
         DateTime { year: 1, ordinal: 1, second: narrow(local.rem_euclid(DAY)), offset }.with_day(day)
     }
 
-    /// Reads a date, a time, or both [IN-4.1]. `local` gives today's date and the offset in force where the text has none.
+    /// Reads a date, a time, or both [IN-4.1]. `local` gives today's date and the offset in force where the text has
+    /// none.
     ///
     /// # Errors
     /// See [`DateError`].
@@ -204,7 +205,8 @@ impl DateTime {
         self.with_day(self.day_number().saturating_add(days))
     }
 
-    /// Seconds later. Whole days and the remainder are added separately, and the day advances only if the second *exceeds* 86400.
+    /// Seconds later. Whole days and the remainder are added separately, and the day advances only if the second
+    /// *exceeds* 86400.
     #[must_use]
     pub fn add_seconds(self, seconds: i64) -> DateTime {
         let mut days = seconds / DAY;

@@ -157,8 +157,8 @@ fn date_spec(doc: &Document, node: XmlNode, now: &DateTime) -> Result<DateVerdic
     Ok(DateVerdict::Satisfied)
 }
 
-/// When to look at the element `date_spec` again: the first moment after `now` at which it begins or ends to match, or a time before that if it is far away.
-/// `None` if it is malformed.
+/// When to look at the element `date_spec` again: the first moment after `now` at which it begins or ends to match, or
+/// a time before that if it is far away. `None` if it is malformed.
 ///
 /// [`Evaluation::next_change`] leaves these moments out, as the released programs do [IN-6.6].
 pub fn next_change_of_spec(doc: &Document, spec: XmlNode, now: &DateTime) -> Option<DateTime> {

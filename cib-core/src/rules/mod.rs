@@ -1,8 +1,9 @@
 //! Rules, date and time expressions.
 //!
-//! A rule is a tree of conditions on the time, on node attributes, on the kind of a resource or an operation. This module parses the
-//! values in rules and options ([`Score`], [`DateTime`], [`IsoDuration`], intervals, booleans), evaluates rules and the name/value
-//! sets that contain them ([`Rules`]), and finds out when a result changes next ([`Evaluation`]).
+//! A rule is a tree of conditions on the time, on node attributes, on the kind of a resource or an operation. This
+//! module parses the values in rules and options ([`Score`], [`DateTime`], [`IsoDuration`], intervals, booleans),
+//! evaluates rules and the name/value sets that contain them ([`Rules`]), and finds out when a result changes next
+//! ([`Evaluation`]).
 //!
 //! Nothing here reads a clock: "now" and the local offset from UTC are part of [`Context`].
 //!

@@ -55,8 +55,9 @@ struct Ranked {
 impl<'d> Rules<'d> {
     /// Unpacks the children of `owner` named `set_name` into `table` [IN-5.1].
     ///
-    /// Sets are ordered by score, and among equal scores the later one in the document comes first; the set with the id `preferred` comes before
-    /// all others. A set whose first rule does not pass is left out. The first value of a name wins; `#default` removes a name again.
+    /// Sets are ordered by score, and among equal scores the later one in the document comes first; the set with the id
+    /// `preferred` comes before all others. A set whose first rule does not pass is left out. The first value of a name
+    /// wins; `#default` removes a name again.
     ///
     /// ```
     /// use cib_core::rules::{Context, DateTime, Evaluation, Rules};
@@ -129,8 +130,8 @@ impl<'d> Rules<'d> {
             let (Some(name), Some(value)) = (doc.attr(pair, "name"), doc.attr(pair, "value")) else { continue };
             if value.eq_ignore_ascii_case("#default") {
                 evaluation.warning(format!(
-                    "Support for setting meta-attributes (such as {name}) to the explicit value '#default' is deprecated \
-                     and will be removed in a future release"
+                    "Support for setting meta-attributes (such as {name}) to the explicit value '#default' is \
+                     deprecated and will be removed in a future release"
                 ));
                 table.remove(name);
             } else if !table.contains(name) {

@@ -61,7 +61,8 @@ impl Score {
 
     /// Reads a score. `health` has the values of the health colours.
     ///
-    /// `INFINITY`, `+INFINITY` and `-INFINITY` are case-sensitive, colours are not; anything else is an integer prefix, clipped.
+    /// `INFINITY`, `+INFINITY` and `-INFINITY` are case-sensitive, colours are not; anything else is an integer prefix,
+    /// clipped.
     ///
     /// # Errors
     /// The text is neither of these.

@@ -52,7 +52,8 @@ pub fn parse_integer(text: &str) -> Option<i64> {
     }
 }
 
-/// The integer that `text` begins with, at least `minimum` and at most 2147483647; absent or invalid is `minimum` [IN-3.2].
+/// The integer that `text` begins with, at least `minimum` and at most 2147483647; absent or invalid is `minimum`
+/// [IN-3.2].
 #[must_use]
 pub fn integer_with_minimum(text: Option<&str>, minimum: i32) -> i32 {
     let value = text.and_then(parse_integer).unwrap_or(minimum.into());
@@ -142,7 +143,8 @@ pub fn parse_milliseconds(text: &str) -> Result<i64, TimeError> {
     }
 }
 
-/// Reads an interval or duration option in milliseconds [IN-3.5]: an ISO 8601 duration, or a plain time, clipped to 32 bits.
+/// Reads an interval or duration option in milliseconds [IN-3.5]: an ISO 8601 duration, or a plain time, clipped to 32
+/// bits.
 ///
 /// # Errors
 /// [`TimeError::Negative`] where the released programs report an invalid value and take 0.

@@ -1,7 +1,7 @@
 //! The names that have the same number in every document.
 //!
-//! Each change of a cluster's status is a small document, and so is its patch set. With these names such documents need no table of names, and
-//! copies between documents translate none.
+//! Each change of a cluster's status is a small document, and so is its patch set. With these names such documents need
+//! no table of names, and copies between documents translate none.
 
 /// The names, by number.
 #[rustfmt::skip]

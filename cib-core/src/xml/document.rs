@@ -323,7 +323,8 @@ impl Document {
         (0..self.node_count(n)).rev().zip(nodes)
     }
 
-    /// The number of sibling nodes before `n`. Linear in its distance from the first or the last of them, whichever is nearer.
+    /// The number of sibling nodes before `n`. Linear in its distance from the first or the last of them, whichever is
+    /// nearer.
     pub fn position(&self, n: XmlNode) -> usize {
         let Node { parent, mut prev, mut next, .. } = *self.node(n);
         let mut steps = 0;

@@ -52,8 +52,9 @@ impl Document {
 
     /// Sets an attribute: one that exists keeps its place, a new one is appended [CB-2.3].
     ///
-    /// A name that is invalid in XML is stored and written in an encoded form (`2nd` as `_x0032_nd`), and can be found by both. Characters of
-    /// the value that are invalid in XML are stored as [`storable`] returns them. [`try_set_attr`](Self::try_set_attr) refuses both.
+    /// A name that is invalid in XML is stored and written in an encoded form (`2nd` as `_x0032_nd`), and can be found
+    /// by both. Characters of the value that are invalid in XML are stored as [`storable`] returns them.
+    /// [`try_set_attr`](Self::try_set_attr) refuses both.
     ///
     /// # Panics
     /// If `n` is not an element or has 65,535 attributes.
@@ -180,7 +181,8 @@ impl Document {
         n
     }
 
-    /// Appends a comment. Two hyphens would end it, so a blank is put between them; for other characters, see [`storable`].
+    /// Appends a comment. Two hyphens would end it, so a blank is put between them; for other characters, see
+    /// [`storable`].
     pub fn append_comment(&mut self, parent: XmlNode, text: &str) -> XmlNode {
         self.append_content(parent, Kind::Comment, &comment(text))
     }
@@ -198,7 +200,8 @@ impl Document {
         }
     }
 
-    /// Appends a text as CDATA, which is written without escapes. If the text contains the end mark of a CDATA section, it is split into two.
+    /// Appends a text as CDATA, which is written without escapes. If the text contains the end mark of a CDATA section,
+    /// it is split into two.
     pub fn append_cdata(&mut self, parent: XmlNode, text: &str) {
         let text = storable(text);
         let mut rest: &str = &text;

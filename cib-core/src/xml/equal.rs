@@ -34,7 +34,8 @@ impl Document {
         self.nodes.iter().any(|node| node.name == Name::TEXT)
     }
 
-    /// The document as it would be read again: changes can leave texts that are empty or adjacent, the parser never does.
+    /// The document as it would be read again: changes can leave texts that are empty or adjacent, the parser never
+    /// does.
     pub(crate) fn with_joined_text(&self) -> Cow<'_, Document> {
         let mut joined = Cow::Borrowed(self);
         if !self.may_have_text() {

@@ -23,8 +23,8 @@ pub(super) enum Undo {
 }
 
 impl Document {
-    /// Begins to keep a journal, so that [`rollback`](Self::rollback) can undo what follows. The cost of undoing is that
-    /// of the changes, not that of the document.
+    /// Begins to keep a journal, so that [`rollback`](Self::rollback) can undo what follows. The cost of undoing is
+    /// that of the changes, not that of the document.
     ///
     /// # Panics
     /// If a journal is already kept.

@@ -20,12 +20,12 @@
 //! # Ok::<(), cib_core::xml::XmlError>(())
 //! ```
 //!
-//! The parser reads XML 1.0. It skips a document type, and refuses references to entities other than the five predefined
-//! ones, so nothing is fetched and a document cannot expand. Elements, attributes, text, CDATA sections and comments are kept;
-//! processing instructions, the XML declaration and blank text between elements are not [CB-2.1].
+//! The parser reads XML 1.0. It skips a document type, and refuses references to entities other than the five
+//! predefined ones, so nothing is fetched and a document cannot expand. Elements, attributes, text, CDATA sections and
+//! comments are kept; processing instructions, the XML declaration and blank text between elements are not [CB-2.1].
 //!
-//! Every written document can be read again. For names and characters that are invalid in XML, [`Document::set_attr`] and similar functions
-//! store an encoded form; [`Document::try_set_attr`] and [`check_text`] refuse them.
+//! Every written document can be read again. For names and characters that are invalid in XML, [`Document::set_attr`]
+//! and similar functions store an encoded form; [`Document::try_set_attr`] and [`check_text`] refuse them.
 
 mod attributes;
 mod characters;

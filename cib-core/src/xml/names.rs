@@ -8,8 +8,8 @@ use super::common;
 
 /// An interned element or attribute name of one document; see [`Document::find_name`](super::Document::find_name).
 ///
-/// Two `Name`s of the same document are equal if the names are. `Name`s of different documents cannot be compared, except
-/// for the fixed ones.
+/// Two `Name`s of the same document are equal if the names are. `Name`s of different documents cannot be compared,
+/// except for the fixed ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Name(pub(super) u32);
 

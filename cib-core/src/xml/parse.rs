@@ -1,4 +1,5 @@
-//! Parses text into a tree. `quick-xml` delivers the tokens; this module checks attributes, characters and nesting, which it does not.
+//! Parses text into a tree. `quick-xml` delivers the tokens; this module checks attributes, characters and nesting,
+//! which it does not.
 
 use quick_xml::events::{BytesRef, Event};
 use quick_xml::reader::Reader;

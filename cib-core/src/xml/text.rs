@@ -1,8 +1,8 @@
 //! The texts that a document can contain, and the encoding of others.
 //!
-//! XML cannot express most control characters, nor a name that begins with a digit. Code that can report an error to somebody uses
-//! [`check_text`] or [`Document::try_set_attr`] first. All other functions accept any text, and store invalid parts in a readable encoding, so
-//! that every document can be read again.
+//! XML cannot express most control characters, nor a name that begins with a digit. Code that can report an error to
+//! somebody uses [`check_text`] or [`Document::try_set_attr`] first. All other functions accept any text, and store
+//! invalid parts in a readable encoding, so that every document can be read again.
 
 use std::borrow::Cow;
 
@@ -54,8 +54,8 @@ pub fn check_text(what: &str, text: &str) -> Result<(), TextError> {
     }
 }
 
-/// `text` as it is stored in a document: each character that is invalid in XML is replaced by the octal numbers of its bytes, such as `\033`
-/// for an escape, as in Pacemaker 2.1.5.
+/// `text` as it is stored in a document: each character that is invalid in XML is replaced by the octal numbers of its
+/// bytes, such as `\033` for an escape, as in Pacemaker 2.1.5.
 pub fn storable(text: &str) -> Cow<'_, str> {
     if classes(text.as_bytes()) & (FORBIDDEN | MAYBE) == 0 || text.chars().all(is_xml_char) {
         return Cow::Borrowed(text);
@@ -77,8 +77,8 @@ pub(crate) fn comment(text: &str) -> String {
     if text.ends_with('-') { text + " " } else { text }
 }
 
-/// The encoded form of an invalid name: each character that is not allowed at its place becomes `_xHHHH_` with its number, as in XML
-/// libraries.
+/// The encoded form of an invalid name: each character that is not allowed at its place becomes `_xHHHH_` with its
+/// number, as in XML libraries.
 pub(super) fn encoded_name(name: &str) -> String {
     let mut out = String::with_capacity(name.len() + 8);
     for (i, c) in name.chars().enumerate() {
@@ -92,7 +92,8 @@ pub(super) fn encoded_name(name: &str) -> String {
 }
 
 impl Document {
-    /// Sets an attribute, if its name and value are valid in XML. For texts from people and programs that can get an error.
+    /// Sets an attribute, if its name and value are valid in XML. For texts from people and programs that can get an
+    /// error.
     ///
     /// # Errors
     /// The name or value is invalid; nothing is changed.

@@ -86,7 +86,8 @@ impl Document {
         out
     }
 
-    /// Appends the name and attributes of the element `n` to `out`, as `<name a="1"` without the end of the tag: for those who lay out a document themselves.
+    /// Appends the name and attributes of the element `n` to `out`, as `<name a="1"` without the end of the tag: for
+    /// those who lay out a document themselves.
     pub fn write_open_tag(&self, n: XmlNode, out: &mut String) {
         self.write_tag(n, &WriteOptions::default(), out);
     }
@@ -222,7 +223,8 @@ const IN_VALUE: [bool; 256] = {
 
 /// Escapes an attribute value.
 pub(crate) fn escape_value(value: &str, out: &mut String) {
-    // Hardly any value has such a byte, so checking all bytes without a branch is faster than searching for the first one.
+    // Hardly any value has such a byte, so checking all bytes without a branch is faster than searching for the first
+    // one.
     if value.bytes().fold(false, |found, b| found | IN_VALUE[usize::from(b)]) {
         escape(value, out, |b| IN_VALUE[usize::from(b)]);
     } else {

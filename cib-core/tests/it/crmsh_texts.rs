@@ -5,7 +5,8 @@ use cib_core::xml::Document;
 
 fn cib(text: &str) -> Document {
     let mut cib = Document::parse(
-        "<cib validate-with='pacemaker-3.9' admin_epoch='0' epoch='1' num_updates='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration></cib>",
+        "<cib validate-with='pacemaker-3.9' admin_epoch='0' epoch='1' \
+         num_updates='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration></cib>",
     )
     .unwrap();
     configure(&mut cib, text).unwrap();
@@ -30,9 +31,9 @@ fn a_container_without_its_members_is_refused() {
 
 #[test]
 fn a_group_that_is_loaded_again_leaves_constraints_alone() {
-    let mut cib = cib(
-        "primitive a Dummy\nprimitive b Dummy\nprimitive c Dummy\ngroup g a b\nlocation l b 5: n\ncolocation k inf: c a",
-    );
+    let mut cib = cib("primitive a Dummy\nprimitive b Dummy\n\
+         primitive c Dummy\ngroup g a b\n\
+         location l b 5: n\ncolocation k inf: c a");
     configure(&mut cib, "group g a b c meta priority=1").unwrap();
     assert!(show(&cib).contains("location l b 5: n") && show(&cib).contains("colocation k inf: c a"), "{}", show(&cib));
     let mut copy = Configuration::new(&cib);
@@ -42,8 +43,9 @@ fn a_group_that_is_loaded_again_leaves_constraints_alone() {
 
 #[test]
 fn options_of_older_releases_find_their_place() {
-    let text = "property $id=\"cib-bootstrap-options\" \\\n cluster-infrastructure=\"openais\" \\\n expected-quorum-votes=\"2\" \\\n \
-                default-resource-stickiness=\"100\" stonith_enabled=false default-action-timeout=30s";
+    let text = "property $id=\"cib-bootstrap-options\" \\\n cluster-infrastructure=\"openais\" \\\n \
+        expected-quorum-votes=\"2\" \\\n default-resource-stickiness=\"100\" stonith_enabled=false \
+        default-action-timeout=30s";
     let cib = cib(text);
     cib_core::schema::validate(&cib).unwrap();
     let values =
@@ -82,7 +84,8 @@ fn stars_are_no_password() {
 fn containers_of_all_engines_are_known() {
     for engine in ["docker", "podman", "rkt"] {
         let text = format!(
-            "primitive p Dummy\nbundle b {engine} image=x replicas=2 network port-mapping id=m port=80 meta priority=1 primitive p"
+            "primitive p Dummy\nbundle b {engine} image=x replicas=2 network port-mapping id=m port=80 meta priority=1 \
+             primitive p"
         );
         let shown = show(&cib(&text));
         let parts = [
@@ -138,8 +141,10 @@ fn what_is_replaced_is_as_if_it_were_new() {
 
 #[test]
 fn every_text_survives_saving_and_loading() {
-    let objects = "node n attributes a=X\nprimitive p Dummy description=X params b=X\nprimitive q Dummy\ngroup g p q description=X\n\
-                   clone c g meta c=X\nproperty d=X\nrsc_defaults e=X\nop_defaults f=X";
+    let objects = "node n attributes a=X\nprimitive p Dummy description=X params b=X\n\
+        primitive q Dummy\ngroup g p q description=X\n\
+        clone c g meta c=X\nproperty d=X\n\
+        rsc_defaults e=X\nop_defaults f=X";
     for text in
         ["one\n  two\n\tthree\n", "  a   b ", "a\\\n #b  \\", "10.\u{ad}0\u{200b}", "“a” – b", "a\r\n\u{85}\u{a0}"]
     {

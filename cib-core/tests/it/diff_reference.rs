@@ -1,5 +1,5 @@
-//! Tests the comparison against a slow second one that follows [CB-8.2] and [CB-8.3] word by word, on documents whose siblings
-//! are hard to distinguish. `METRONOME_PAIRS` sets the number of pairs.
+//! Tests the comparison against a slow second one that follows [CB-8.2] and [CB-8.3] word by word, on documents whose
+//! siblings are hard to distinguish. `METRONOME_PAIRS` sets the number of pairs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;

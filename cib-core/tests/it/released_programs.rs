@@ -1,5 +1,5 @@
-//! Comparison with the released `crm_diff` and `cibadmin`, where they are installed: they accept our patches, and compute the
-//! same digests. `METRONOME_PAIRS` sets the number of pairs.
+//! Comparison with the released `crm_diff` and `cibadmin`, where they are installed: they accept our patches, and
+//! compute the same digests. `METRONOME_PAIRS` sets the number of pairs.
 
 use std::fs;
 use std::path::Path;

@@ -435,8 +435,8 @@ fn nobody_waits_for_the_disk_of_a_member_that_cannot_store() {
     assert_eq!(cluster.replies.len(), 2, "a change that is made is acknowledged although nobody can store it");
 }
 
-/// A member that died is back before anybody noticed, with what was on its disk: the configuration, and no status [CB-12.5].
-/// It may be the first to have written the newest version.
+/// A member that died is back before anybody noticed, with what was on its disk: the configuration, and no status
+/// [CB-12.5]. It may be the first to have written the newest version.
 #[test]
 fn a_copy_that_was_read_from_disk_does_not_take_the_status_from_the_others() {
     for ahead in [0, 1] {
@@ -471,7 +471,8 @@ fn a_copy_that_was_read_from_disk_does_not_take_the_status_from_the_others() {
     }
 }
 
-/// The cluster itself also writes without quorum, but its copy must never win over changes that were acknowledged elsewhere.
+/// The cluster itself also writes without quorum, but its copy must never win over changes that were acknowledged
+/// elsewhere.
 #[test]
 fn own_changes_without_quorum_do_not_outweigh_acknowledged_ones() {
     let mut cluster = Cluster::new(3);

@@ -1,5 +1,5 @@
-//! A replica and its disk. Acknowledged changes survive a loss of power at any point, whatever happens to data that was not
-//! synchronised; and a file that is damaged later is reported, and replaced by the newest good one.
+//! A replica and its disk. Acknowledged changes survive a loss of power at any point, whatever happens to data that was
+//! not synchronised; and a file that is damaged later is reported, and replaced by the newest good one.
 //!
 //! `METRONOME_CRASHES` sets the number of crash points.
 
@@ -73,8 +73,8 @@ impl Disk {
         self.pending.push(changes);
     }
 
-    /// The power fails. Any subset of the name changes that were not synchronised is kept, in any order; and such content is the
-    /// old one, the new one, a part of it, or a part with a hole.
+    /// The power fails. Any subset of the name changes that were not synchronised is kept, in any order; and such
+    /// content is the old one, the new one, a part of it, or a part with a hole.
     fn lose_power(&mut self, random: &mut Random) {
         let mut left = core::mem::take(&mut self.pending);
         match random.below(3) {

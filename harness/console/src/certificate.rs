@@ -38,7 +38,8 @@ impl Certificate {
         self.summaries.iter().min_by_key(|summary| summary.end)
     }
 
-    /// What the next connection gets: the newest certificate that fits its key. News and daily warnings go to the terminal.
+    /// What the next connection gets: the newest certificate that fits its key. News and daily warnings go to the
+    /// terminal.
     pub(super) fn current(&mut self) -> Arc<ServerConfig> {
         if self.files.changed() {
             match Certificate::read(&self.chain, &self.key) {

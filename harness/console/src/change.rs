@@ -122,7 +122,8 @@ pub(super) fn configuration(cib: &Document) -> Document {
     cib.fragment(cib.child(cib.root(), "configuration").unwrap_or(cib.root()))
 }
 
-/// Takes back, on a copy of `cib`, a change from the configuration `old` to `new`. What has been changed since then stays.
+/// Takes back, on a copy of `cib`, a change from the configuration `old` to `new`. What has been changed since then
+/// stays.
 pub(super) fn undo(old: &Document, new: &Document, cib: &Document, places: &Places) -> Draft {
     let (mut draft, present) = (Draft::of(cib), configuration(cib));
     match cib_core::merge(new, &present, old) {
@@ -156,7 +157,8 @@ impl Draft {
         Draft { after: cib.clone(), said, refused: None, doubts, orders, halts, fenced }
     }
 
-    /// Looks at the result: whether it is possible, whether it is doubtful, and what has to stop for it. With `agents`, the shell's check is made, too.
+    /// Looks at the result: whether it is possible, whether it is doubtful, and what has to stop for it. With `agents`,
+    /// the shell's check is made, too.
     fn examine(&mut self, before: &Document, agents: Option<&SystemAgents>) {
         let (old, new) = (set_options(before), set_options(&self.after));
         let changed = new.iter().filter(|(name, value)| old.get(*name) != Some(value));
@@ -357,7 +359,8 @@ fn doubts(before: &Document, after: &Document, agents: &dyn Agents) -> Vec<Strin
     if found == Checked::Fine { Vec::new() } else { messages.collect() }
 }
 
-/// What differs between two configurations, in the shell's language and without secrets: what was there, and what is there.
+/// What differs between two configurations, in the shell's language and without secrets: what was there, and what is
+/// there.
 pub(super) fn difference(before: &Document, after: &Document) -> Vec<(Option<String>, Option<String>)> {
     let ids = changed(&Configuration::new(before), &Configuration::new(after));
     let [old, new] = [before, after].map(|cib| Configuration::new(&without_secrets(&without_status(cib))));
@@ -396,7 +399,8 @@ mod tests {
     }
 
     fn cluster() -> Document {
-        let empty = "<cib validate-with='pacemaker-3.9' epoch='1' num_updates='0' admin_epoch='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>";
+        let empty = "<cib validate-with='pacemaker-3.9' epoch='1' num_updates='0' \
+            admin_epoch='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>";
         let mut cib = Document::parse(empty).unwrap();
         cib_core::crmsh::configure(
             &mut cib,

@@ -144,7 +144,8 @@ impl Relation {
     }
 }
 
-/// The condition in the shell's line of a constraint with one rule: what follows its `$id`, `$role` and score, each of which may be missing.
+/// The condition in the shell's line of a constraint with one rule: what follows its `$id`, `$role` and score, each of
+/// which may be missing.
 fn condition(text: &str) -> Option<&str> {
     let mut rest = text.split_once(" rule ")?.1;
     while let Some((_, more)) = rest.split_once(' ').filter(|(word, _)| word.starts_with('$') || word.ends_with(':')) {
@@ -238,7 +239,8 @@ pub(super) fn read(cib: &Document) -> Vec<Constraint> {
     cib.children(section).filter_map(one).collect()
 }
 
-/// In a set each resource depends on the one before. Of two sets, the later depends on the earlier in an order, and the other way round in a colocation.
+/// In a set each resource depends on the one before. Of two sets, the later depends on the earlier in an order, and the
+/// other way round in a colocation.
 fn ties(cib: &Document, node: XmlNode, verb: &'static Verb) -> Vec<Tie> {
     let ends = if verb.kind == Kind::Order { ["then", "first"] } else { ["rsc", "with-rsc"] };
     let mut pairs: Vec<(&str, &str)> = cib.attr(node, ends[0]).zip(cib.attr(node, ends[1])).into_iter().collect();

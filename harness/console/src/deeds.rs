@@ -84,7 +84,8 @@ impl Deeds {
     }
 }
 
-/// Only what differs is sent, so that what others change at the same time stays. The status of a copy is for the preview alone.
+/// Only what differs is sent, so that what others change at the same time stays. The status of a copy is for the
+/// preview alone.
 fn write(live: &Live, before: &Document, after: &Document) -> Result<(), NotMade> {
     match live.write(&change::without_status(before), &change::without_status(after), "console") {
         Ok(Ok(())) => Ok(()),
@@ -99,7 +100,8 @@ fn finish(live: &Live, before: &Document, after: &Document, orders: Vec<Request>
     Ok(Instant::now())
 }
 
-/// Makes a change of the CIB `before`. If resources have to stop first, it goes on by itself; `deed.sent` tells the end.
+/// Makes a change of the CIB `before`. If resources have to stop first, it goes on by itself; `deed.sent` tells the
+/// end.
 ///
 /// # Errors
 /// Nothing was changed, and why.

@@ -1,5 +1,5 @@
-//! Decides who gets an answer [HC-10.4]: people with the printed token or, if the console is open to other machines, with a name and a password.
-//! Changes are accepted from the console's own pages only.
+//! Decides who gets an answer [HC-10.4]: people with the printed token or, if the console is open to other machines,
+//! with a name and a password. Changes are accepted from the console's own pages only.
 
 use super::exchange::Asked;
 use super::{accounts, locked};
@@ -283,8 +283,8 @@ impl Guard {
         Refusal::Token
     }
 
-    /// Whether the `Host` line has a name that nobody else can give to this machine: an address, or `localhost`. The port may be that of a tunnel.
-    /// With TLS the browser has compared the name with the certificate.
+    /// Whether the `Host` line has a name that nobody else can give to this machine: an address, or `localhost`. The
+    /// port may be that of a tunnel. With TLS the browser has compared the name with the certificate.
     fn is_called_right(&self, asked: &Asked) -> bool {
         let Some(host) = asked.host.as_deref() else { return false };
         let name = match host.strip_prefix('[') {

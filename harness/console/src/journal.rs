@@ -1,4 +1,5 @@
-//! The journals of all nodes as one, kept in memory: each entry is fetched once, and a page never waits long for a node.
+//! The journals of all nodes as one, kept in memory: each entry is fetched once, and a page never waits long for a
+//! node.
 
 use super::pages::parts::milliseconds;
 use super::snapshot::Snapshot;

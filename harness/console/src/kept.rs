@@ -1,4 +1,5 @@
-//! Earlier configurations, from the inputs that coordinators keep of their decisions. Each change leads to a decision, unless the next one overtakes it.
+//! Earlier configurations, from the inputs that coordinators keep of their decisions. Each change leads to a decision,
+//! unless the next one overtakes it.
 
 use super::change;
 use cib_core::xml::{Document, Limits};

@@ -1,8 +1,10 @@
-//! Arranges resources that depend on each other. Each cluster of them is a small graph of its own, so that hundreds of resources stay readable.
+//! Arranges resources that depend on each other. Each cluster of them is a small graph of its own, so that hundreds of
+//! resources stay readable.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Resources that are tied together, in columns: each stands to the right of those that it depends on, where no circle forbids that.
+/// Resources that are tied together, in columns: each stands to the right of those that it depends on, where no circle
+/// forbids that.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Graph {
     /// The column and row of each resource.
@@ -11,7 +13,8 @@ pub(super) struct Graph {
     pub(super) more: usize,
 }
 
-/// The graphs around `wanted` resources, each with at most `most` of those nearest to the first wanted one. A tie is a resource and one that it depends on.
+/// The graphs around `wanted` resources, each with at most `most` of those nearest to the first wanted one. A tie is a
+/// resource and one that it depends on.
 pub(super) fn graphs(ties: &[(usize, usize)], wanted: &[usize], most: usize) -> Vec<Graph> {
     let mut neighbours: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
     let mut needs: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();

@@ -1,5 +1,5 @@
-//! The web console: what a cluster does and why, on pages that are always of this moment or say that they are not, and changes that show what
-//! they would do before they are made.
+//! The web console: what a cluster does and why, on pages that are always of this moment or say that they are not, and
+//! changes that show what they would do before they are made.
 //!
 //! A [`Console`] says which nodes or which report to show, and to whom; [`Running`] is its server.
 //! Whoever starts a console acts with their own rights, as the control socket of the node sees them.
@@ -16,7 +16,8 @@
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
 
-// A `source` gives a `snapshot`, `watch` keeps it young, `pages` are functions from it to HTML, and `server` is a thin adapter around them.
+// A `source` gives a `snapshot`, `watch` keeps it young, `pages` are functions from it to HTML, and `server` is a thin
+// adapter around them.
 mod accounts;
 mod certificate;
 mod change;
@@ -76,7 +77,8 @@ pub struct Console {
 }
 
 impl Console {
-    /// The console of a running cluster, seen through the control socket of one of its nodes: the first that answers, and another when that goes.
+    /// The console of a running cluster, seen through the control socket of one of its nodes: the first that answers,
+    /// and another when that goes.
     pub fn of_nodes(sockets: impl IntoIterator<Item = PathBuf>) -> Console {
         Console::of(source::Place::Nodes(sockets.into_iter().collect()))
     }
@@ -109,8 +111,9 @@ impl Console {
         Console { token: Some(token.into()), ..self }
     }
 
-    /// Lets in people from other machines, too, over TLS: files with the certificate chain and its private key, both PEM, and with a line `NAME:PASSWORD`
-    /// for each person. Only with this or [`for_accounts`](Console::for_accounts) the console listens at an address that other machines reach.
+    /// Lets in people from other machines, too, over TLS: files with the certificate chain and its private key, both
+    /// PEM, and with a line `NAME:PASSWORD` for each person. Only with this or [`for_accounts`](Console::for_accounts)
+    /// the console listens at an address that other machines reach.
     pub fn for_others(
         self,
         certificate: impl Into<PathBuf>,
@@ -120,13 +123,15 @@ impl Console {
         Console { tls: Some((certificate.into(), key.into())), passwords: Some(passwords.into()), ..self }
     }
 
-    /// Lets in the members of this machine's group `haclient`, over TLS, with the passwords of their accounts: files with the certificate chain and its
-    /// private key, both PEM. Their changes are made in their names, so the cluster's access rules hold. Only root can start such a console.
+    /// Lets in the members of this machine's group `haclient`, over TLS, with the passwords of their accounts: files
+    /// with the certificate chain and its private key, both PEM. Their changes are made in their names, so the
+    /// cluster's access rules hold. Only root can start such a console.
     pub fn for_accounts(self, certificate: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Console {
         Console { tls: Some((certificate.into(), key.into())), accounts: true, ..self }
     }
 
-    /// Lets somebody who logs in see everything and change nothing: a name, or `@GROUP` for the members of a group of this machine.
+    /// Lets somebody who logs in see everything and change nothing: a name, or `@GROUP` for the members of a group of
+    /// this machine.
     pub fn read_only(mut self, name: impl Into<String>) -> Console {
         self.read_only.push(name.into());
         self
@@ -146,12 +151,14 @@ impl Console {
     /// Starts it in threads of its own.
     ///
     /// # Errors
-    /// The address is taken, other machines reach it though nobody there could log in, a file cannot be used, or the token is too short.
+    /// The address is taken, other machines reach it though nobody there could log in, a file cannot be used, or the
+    /// token is too short.
     pub fn start(self) -> io::Result<Running> {
         let invalid = |text: &str| Err(io::Error::new(io::ErrorKind::InvalidInput, text));
         if !self.listen.ip().is_loopback() && self.tls.is_none() {
             return invalid(
-                "other machines reach this address: that needs a certificate, its key, and accounts or a file with passwords",
+                "other machines reach this address: that needs a certificate, its key, and accounts or a file with \
+                 passwords",
             );
         }
         if self.accounts {

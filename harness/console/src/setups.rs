@@ -10,7 +10,8 @@ pub(super) struct SetUp {
     /// In addresses.
     pub(super) name: &'static str,
     questions: &'static [Question],
-    /// Lines with `{name}` where the answer to that question stands. One with an optional answer that was not given is left out.
+    /// Lines with `{name}` where the answer to that question stands. One with an optional answer that was not given is
+    /// left out.
     template: &'static str,
 }
 
@@ -155,7 +156,8 @@ mod tests {
     #[test]
     fn every_set_up_is_a_configuration() {
         for setup in ALL {
-            let cib = Document::parse("<cib validate-with='pacemaker-3.9' epoch='1' num_updates='0' admin_epoch='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>").unwrap();
+            let cib = Document::parse("<cib validate-with='pacemaker-3.9' epoch='1' num_updates='0' \
+                admin_epoch='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>").unwrap();
             let text = answered(setup);
             assert!(!text.contains('{'), "{text}");
             let made = draft(&Plan::read(&text).unwrap(), &cib, None, &Default::default());

@@ -1,4 +1,5 @@
-//! One moment of a cluster, as the pages need it: read from a CIB by the status display, with the scheduler's reasons beside it.
+//! One moment of a cluster, as the pages need it: read from a CIB by the status display, with the scheduler's reasons
+//! beside it.
 
 use super::constraints::{self, Constraint};
 use cib_core::options::ClusterOption;
@@ -414,7 +415,8 @@ fn resource(doc: &Document, node: XmlNode, counts: &BTreeMap<String, Vec<(String
     }
 }
 
-/// Adds the scheduler's reasons where something is not as it should be. Of instances that have no place some may be too many.
+/// Adds the scheduler's reasons where something is not as it should be. Of instances that have no place some may be too
+/// many.
 fn explain(resource: &mut Resource, spare: bool, why: &dyn Fn(&str) -> Option<String>) {
     let spare = spare || matches!(resource.form, Form::Clone | Form::Bundle) && resource.is_active();
     let stopped = resource.form == Form::Primitive && !resource.is_active() && !spare;

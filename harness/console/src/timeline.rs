@@ -80,8 +80,8 @@ pub(super) type Now = BTreeSet<(String, String, bool)>;
 /// A thing that lasts: since when, and whether it is promoted.
 type Open = (i64, bool);
 
-/// The picture of a time from entries in their order. What is not told is concluded: what stops had run before, and what runs `now` without having been
-/// started has run all the time.
+/// The picture of a time from entries in their order. What is not told is concluded: what stops had run before, and
+/// what runs `now` without having been started has run all the time.
 pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[String], now: &'e Now) -> Vec<Lane<'e>> {
     let mut lanes: BTreeMap<String, Lane<'e>> = BTreeMap::new();
     for name in members.iter().chain(entries.iter().map(|entry| &entry.node)) {
@@ -167,7 +167,8 @@ fn bar((from, promoted): Open, to: i64) -> Bar {
     Bar { from, to, promoted }
 }
 
-/// What is known of a resource after an operation: whether it runs, and whether it is promoted. `None`: no more than before.
+/// What is known of a resource after an operation: whether it runs, and whether it is promoted. `None`: no more than
+/// before.
 fn after(task: &str, code: i32, status: i32) -> Option<Option<bool>> {
     const RUNNING: i32 = 0;
     const STOPPED: i32 = 7;

@@ -15,7 +15,8 @@ const INTEREST: Duration = Duration::from_secs(10);
 const UNWATCHED: Duration = Duration::from_secs(30);
 /// Data that are older are old, and pages say so.
 const YOUNG: Duration = Duration::from_secs(5);
-/// How long a page waits for a look at a large cluster. After that it shows what is known, with its age, and renews itself.
+/// How long a page waits for a look at a large cluster. After that it shows what is known, with its age, and renews
+/// itself.
 const MOMENT: Duration = Duration::from_millis(150);
 
 /// What is known, and since when.
@@ -94,7 +95,8 @@ impl Watch {
         watch
     }
 
-    /// What is known now. The first look after a while waits a moment for something young; so does one that has to be `fresh`.
+    /// What is known now. The first look after a while waits a moment for something young; so does one that has to be
+    /// `fresh`.
     pub(super) fn view(&self, fresh: bool) -> View {
         let mut seen = self.shared.seen();
         let (begin, rested) = (Instant::now(), fresh || seen.asked.elapsed() > INTEREST);
@@ -198,8 +200,8 @@ mod tests {
         let nodes = all(|n| format!("<node id='{n}' uname='n{n}'/>"));
         let resources = all(|n| format!("<primitive id='r{n}' class='ocf' provider='pacemaker' type='Dummy'/>"));
         let cib = format!(
-            "<cib validate-with='pacemaker-3.9' admin_epoch='0' epoch='1' num_updates='0'><configuration><crm_config/><nodes>{nodes}</nodes>\
-             <resources>{resources}</resources><constraints/></configuration><status/></cib>"
+            "<cib validate-with='pacemaker-3.9' admin_epoch='0' epoch='1' \
+             num_updates='0'><configuration><crm_config/><nodes>{nodes}</nodes><resources>{resources}</resources><constraints/></configuration><status/></cib>"
         );
         let snapshot = Snapshot::of(Document::parse(&cib).unwrap(), None, None).unwrap();
         let source = Arc::new(Slow { snapshot, gate: Mutex::new(()) });

@@ -60,7 +60,8 @@ impl Section {
     }
 }
 
-/// The line without a comment. Comments begin with `#` or `//`, at the beginning or after a blank, because tutorials have them after values.
+/// The line without a comment. Comments begin with `#` or `//`, at the beginning or after a blank, because tutorials
+/// have them after values.
 fn bare(line: &str) -> &str {
     let marks = line.char_indices().filter(|(at, _)| line[*at..].starts_with('#') || line[*at..].starts_with("//"));
     let start = marks.map(|(at, _)| at).find(|at| line[..*at].chars().last().is_none_or(char::is_whitespace));

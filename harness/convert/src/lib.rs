@@ -33,17 +33,18 @@ use clap::Parser;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Converts the configuration of an older cluster: heartbeat (ha.cf, haresources), cman and rgmanager (cluster.conf), keepalived, Corosync 1 with
-/// Pacemaker, and Pacemaker's own configuration of any age.
+/// Converts the configuration of an older cluster: heartbeat (ha.cf, haresources), cman and rgmanager (cluster.conf),
+/// keepalived, Corosync 1 with Pacemaker, and Pacemaker's own configuration of any age.
 ///
-/// Writes corosync.conf, cluster.crm for 'crm configure load', and notes.txt on everything that will be different; for virtual servers
-/// ldirectord.cf. Nothing is installed or started, and the old files stay as they are. Without --to it prints what it would write, with asterisks
-/// for passwords.
+/// Writes corosync.conf, cluster.crm for 'crm configure load', and notes.txt on everything that will be different; for
+/// virtual servers ldirectord.cf. Nothing is installed or started, and the old files stay as they are. Without --to it
+/// prints what it would write, with asterisks for passwords.
 ///
-/// A pair of keepalived that only holds an address in front of services that run everywhere is well served by keepalived: it need not move.
+/// A pair of keepalived that only holds an address in front of services that run everywhere is well served by
+/// keepalived: it need not move.
 ///
-/// Exit code 0: converted, and with --try all went as the old files say; 1: something could not be written, or went otherwise; 2: a file is wrong
-/// or missing.
+/// Exit code 0: converted, and with --try all went as the old files say; 1: something could not be written, or went
+/// otherwise; 2: a file is wrong or missing.
 #[derive(Parser)]
 #[command(name = "metronome convert", bin_name = "metronome convert")]
 #[doc(hidden)]

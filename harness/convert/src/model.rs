@@ -98,7 +98,8 @@ impl Ring {
         Ring { nodes: (1..).zip(names).map(member).collect(), ..Ring::default() }
     }
 
-    /// Sets the token timeout so that a node is declared lost after `dead` milliseconds. Corosync needs 2.2 times the timeout for that [OS-2.3].
+    /// Sets the token timeout so that a node is declared lost after `dead` milliseconds. Corosync needs 2.2 times the
+    /// timeout for that [OS-2.3].
     pub(super) fn dead_after(&mut self, dead: u64) {
         self.token = Some(dead.saturating_mul(5) / 11 / 100 * 100).filter(|token| *token > 3000);
     }
@@ -140,7 +141,8 @@ pub(super) struct Notes {
     pub(super) all: Vec<(Kind, String, String)>,
     /// Further remarks, which become comments: settings that had no effect although they look intended, and guesses.
     pub(super) asides: Vec<String>,
-    /// The names of all other settings that are not in the result, by where they stood. Values are not kept, because they may be secret.
+    /// The names of all other settings that are not in the result, by where they stood. Values are not kept, because
+    /// they may be secret.
     pub(super) skipped: BTreeMap<String, BTreeSet<String>>,
 }
 
@@ -158,7 +160,8 @@ impl Notes {
         self.skipped.entry(place.to_owned()).or_default().insert(name.to_owned());
     }
 
-    /// Accounts for a setting that no reader takes: by a note if it is one of the `losses` and was switched on, otherwise in the list.
+    /// Accounts for a setting that no reader takes: by a note if it is one of the `losses` and was switched on,
+    /// otherwise in the list.
     pub(super) fn unread(&mut self, place: &str, name: &str, value: &str, losses: &Losses) {
         match losses
             .iter()
@@ -282,8 +285,8 @@ impl Cluster {
         id
     }
 
-    /// Makes a group of resources that run on one node and start in this order. Returns the id for constraints, or `None` if there are no resources. A
-    /// group with a single member is not written [OS-2.4].
+    /// Makes a group of resources that run on one node and start in this order. Returns the id for constraints, or
+    /// `None` if there are no resources. A group with a single member is not written [OS-2.4].
     pub(super) fn group(&mut self, name: &str, members: Vec<String>, meta: Pairs) -> Option<String> {
         if let [only] = &members[..] {
             let primitive = self.primitives.iter_mut().find(|primitive| primitive.id == *only)?;

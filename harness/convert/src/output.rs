@@ -112,7 +112,10 @@ pub(super) fn tell(folder: &Path, texts: &[Text], conversion: &Conversion) {
     let names: Vec<&str> = texts.iter().filter(|text| text.text.is_some()).map(|text| text.name).collect();
     let notes = write::without_secrets(&write::notes(&conversion.notes));
     let mut out = format!("Written to {}: {}\n\n{notes}", folder.display(), names.join(", "));
-    out.push_str("\nNext: look at the notes (notes.txt has them, and lists every other setting that was left out), stop the old cluster and disable it and its services at boot,\n");
+    out.push_str(
+        "\nNext: look at the notes (notes.txt has them, and lists every other setting that was left out), \
+        stop the old cluster and disable it and its services at boot,\n",
+    );
     if conversion.ring.is_some() {
         out.push_str("copy corosync.conf and the new key to /etc/corosync on every node, start the new cluster");
     } else {

@@ -1,4 +1,5 @@
-//! `--try`: runs the result in the simulator. Services must start on their preferred nodes. Then each node is lost once.
+//! `--try`: runs the result in the simulator. Services must start on their preferred nodes. Then each node is lost
+//! once.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -91,7 +92,8 @@ fn play(simulation: &mut Simulation, names: &[&str], services: &[Service], dead:
     let mut columns = vec![services.iter().map(|service| place(simulation, service, None)).collect::<Vec<_>>()];
     for lost in names {
         simulation.order_event(Event::Crash((*lost).to_owned()));
-        // A fenced node comes back at once and may take its services back. What counts is where they were in the meantime.
+        // A fenced node comes back at once and may take its services back. What counts is where they were in the
+        // meantime.
         let mut found: Vec<Option<String>> = vec![None; services.len()];
         rest(simulation, dead * 2 + Duration::from_secs(30), &mut |simulation| {
             for (at, service) in services.iter().enumerate() {
@@ -123,7 +125,8 @@ fn rest(simulation: &mut Simulation, least: Duration, look: &mut dyn FnMut(&Simu
     }
 }
 
-/// Services that run on one node: groups, single resources and promoted instances. Fence devices and clones have no home.
+/// Services that run on one node: groups, single resources and promoted instances. Fence devices and clones have no
+/// home.
 fn services(doc: &Document) -> Vec<Service> {
     let all = doc.path(doc.root(), &["configuration", "resources"]);
     let is_off = |node: XmlNode| {

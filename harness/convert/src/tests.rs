@@ -23,8 +23,9 @@ fn a_setting_at_any_place_is_accounted_for() {
     names_the_unknown("node a b\nbcast eth0\n@", "wonder 1\n");
     names_the_unknown("@totem {\n@interface {\n@}\n}\nlogging {\n@}\nquorum {\n@}\namf {\n@}\n", "wonder: 1\n");
     names_the_unknown(
-        "<cluster@><cman@/><totem@/><dlm@/><clusternodes><clusternode name='a'@/></clusternodes><rm@><service name='s'@>\
-         <ip address='10.0.0.1'@><action name='status'@/></ip><mysql name='m'@/></service><vm name='v'@/></rm></cluster>",
+        "<cluster@><cman@/><totem@/><dlm@/><clusternodes><clusternode name='a'@/></clusternodes><rm@><service \
+         name='s'@><ip address='10.0.0.1'@><action name='status'@/></ip><mysql name='m'@/></service><vm \
+         name='v'@/></rm></cluster>",
         " wonder='1'",
     );
     names_the_unknown(
@@ -36,10 +37,16 @@ fn a_setting_at_any_place_is_accounted_for() {
 
 #[test]
 fn every_interface_of_a_gateway_is_watched() {
-    let text = "vrrp_sync_group G {\ngroup { A B C }\ntrack_interface { e3 weight 5 }\n}\n\
-                vrrp_instance A {\ninterface e0\nvirtual_ipaddress { 10.0.0.1 }\n}\n\
-                vrrp_instance B {\ninterface e1\nvirtual_ipaddress { 10.0.1.1 }\nvirtual_ipaddress { 10.0.1.2 }\n}\n\
-                vrrp_instance C {\ninterface e2\ndont_track_primary\nvirtual_routes { 10.9.0.0/16 dev e2 metric 5 }\n}\n";
+    let text = "vrrp_sync_group G {\ngroup { A B C }\n\
+        track_interface { e3 weight 5 }\n\
+        }\nvrrp_instance A {\ninterface e0\n\
+        virtual_ipaddress { 10.0.0.1 }\n\
+        }\nvrrp_instance B {\ninterface e1\n\
+        virtual_ipaddress { 10.0.1.1 }\n\
+        virtual_ipaddress { 10.0.1.2 }\n\
+        }\nvrrp_instance C {\ninterface e2\n\
+        dont_track_primary\nvirtual_routes { 10.9.0.0/16 dev e2 metric 5 }\n\
+        }\n";
     let parts = [
         "-inf: ethmonitor-e0",
         "-inf: ethmonitor-e1",
@@ -54,8 +61,8 @@ fn every_interface_of_a_gateway_is_watched() {
 #[test]
 fn successors_of_old_agents_get_what_they_need() {
     let text = "primitive p ocf:pacemaker:pingd params host_list=gw interval=5 user=root\n\
-                configure primitive ip IPaddr params ip=10.0.0.1 ARP_REPEAT=3 meta resource-failure-stickiness=-INFINITY\n\
-                crm resource stop ip\n";
+        configure primitive ip IPaddr params ip=10.0.0.1 ARP_REPEAT=3 meta resource-failure-stickiness=-INFINITY\n\
+        crm resource stop ip\n";
     says(
         &[text],
         &[
@@ -85,9 +92,10 @@ fn a_subtree_that_was_restarted_alone_is_named() {
 
 #[test]
 fn a_fenced_node_stays_off_and_a_circle_ends() {
-    let text = "<cluster><clusternodes><clusternode name='a'><fence><method><device name='san' action='off'/></method></fence>\
-                <unfence><device name='san' action='on'/></unfence></clusternode></clusternodes>\
-                <fencedevices><fencedevice name='san' agent='fence_brocade'/></fencedevices><rm><resources><script name='spare'/>\
-                <script name='s'><script ref='s'/></script></resources><service name='x'><script ref='s'/></service></rm></cluster>";
+    let text = "<cluster><clusternodes><clusternode name='a'><fence><method><device name='san' \
+        action='off'/></method></fence><unfence><device name='san' \
+        action='on'/></unfence></clusternode></clusternodes><fencedevices><fencedevice name='san' \
+        agent='fence_brocade'/></fencedevices><rm><resources><script name='spare'/><script name='s'><script \
+        ref='s'/></script></resources><service name='x'><script ref='s'/></service></rm></cluster>";
     says(&[text], &["pcmk_reboot_action=off", "provides=unfencing", "contains itself", "script spare"]);
 }

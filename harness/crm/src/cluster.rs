@@ -1,4 +1,5 @@
-//! The commands of level `cluster` that `metronome setup` carries out: add and remove machines, start and stop their nodes [SH-15.4].
+//! The commands of level `cluster` that `metronome setup` carries out: add and remove machines, start and stop their
+//! nodes [SH-15.4].
 
 use super::corosync::nodes_of_file;
 use super::others::absent;

@@ -18,8 +18,8 @@ const NO_FENCING: [&str; 3] = [
 /// The end of messages about outdated settings.
 const DEPRECATED: &str = "is deprecated and will be removed in a future release";
 
-/// Parts of those messages that the released shell has, too. The shell's own names, such as `stonith-enabled` and `master-max`, are outdated for the
-/// scheduler, which is no reason to refuse a commit.
+/// Parts of those messages that the released shell has, too. The shell's own names, such as `stonith-enabled` and
+/// `master-max`, are outdated for the scheduler, which is no reason to refuse a commit.
 const DEPRECATED_BEFORE: [&str; 3] =
     ["Support for 'score' in rsc_order", "group meta-attribute", "Support for require-all in ordering constraints"];
 

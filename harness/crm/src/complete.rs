@@ -273,10 +273,10 @@ mod tests {
     use cib_core::xml::Document;
 
     fn words(levels: &[&'static str], line: &str) -> Vec<String> {
-        let text = "<cib validate-with='pacemaker-3.9'><configuration><crm_config/><nodes><node id='1' uname='n1'/></nodes>\
-            <resources><primitive id='p1' class='ocf' provider='heartbeat' type='Dummy'/><group id='g1'>\
-            <primitive id='p2' class='ocf' provider='heartbeat' type='Dummy'/></group></resources><constraints/>\
-            </configuration></cib>";
+        let text = "<cib validate-with='pacemaker-3.9'><configuration><crm_config/><nodes><node id='1' \
+            uname='n1'/></nodes><resources><primitive id='p1' class='ocf' provider='heartbeat' type='Dummy'/><group \
+            id='g1'><primitive id='p2' class='ocf' provider='heartbeat' \
+            type='Dummy'/></group></resources><constraints/></configuration></cib>";
         let cib = Document::parse(text).expect("XML");
         let copy = Configuration::new(&cib);
         let agents: &'static SystemAgents = Box::leak(Box::default());

@@ -1,4 +1,5 @@
-//! Levels `corosync` and `cluster` [SH-15.3, SH-15.4]: this machine's `corosync.conf`, and the ring of the node that runs here.
+//! Levels `corosync` and `cluster` [SH-15.3, SH-15.4]: this machine's `corosync.conf`, and the ring of the node that
+//! runs here.
 
 mod members;
 
@@ -149,7 +150,8 @@ pub(super) fn set(session: &mut Session, arguments: &[String]) -> bool {
     write(session, &with_value(&text, key, value))
 }
 
-/// The bytes of a text. Lines that have not changed keep those of the `old` file, whose comments may be in any code page.
+/// The bytes of a text. Lines that have not changed keep those of the `old` file, whose comments may be in any code
+/// page.
 fn with_old_bytes(text: &str, old: &[u8]) -> Vec<u8> {
     let coded =
         old.split_inclusive(|byte| *byte == b'\n').filter(|line| str::from_utf8(line).is_err() && !line.contains(&0));
@@ -219,7 +221,8 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
 pub(super) fn elsewhere(session: &mut Session, _arguments: &[String]) -> bool {
     absent(
         session,
-        "`metronome setup --add` and `--remove` change the list of nodes, and so does `crm corosync edit` with `crm corosync push`",
+        "`metronome setup --add` and `--remove` change the list of nodes, and so does `crm corosync edit` with `crm \
+         corosync push`",
     )
 }
 
@@ -275,7 +278,9 @@ pub(super) fn health(session: &mut Session, _arguments: &[String]) -> bool {
 mod tests {
     use super::*;
 
-    const FILE: &str = "totem {\n    version: 2\n    interface {\n        mcastport: 5405\n    }\n}\nnodelist {\n    node {\n        nodeid: 1\n    }\n    node {\n        nodeid: 2\n    }\n}\n";
+    const FILE: &str = "totem {\n    version: 2\n    interface {\n        mcastport: 5405\n    }\n\
+        }\nnodelist {\n    node {\n        nodeid: 1\n    }\n    node {\n        nodeid: 2\n    }\n\
+        }\n";
 
     #[test]
     fn values_are_found_by_their_path() {

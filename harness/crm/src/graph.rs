@@ -65,7 +65,8 @@ fn draw(copy: &Configuration<'_>, object: Object, picture: &mut Picture) {
             let label = format!("{}\\n{}", attr("id"), kind(doc, object.node));
             let _ = writeln!(
                 picture.nodes,
-                "\t{template} [label=\"{label}\",{FONT},fillcolor=\"#ffd457\",color=\"#b9b9b9\",shape=\"box\",style=\"rounded,filled,dashed\"];"
+                "\t{template} \
+                 [label=\"{label}\",{FONT},fillcolor=\"#ffd457\",color=\"#b9b9b9\",shape=\"box\",style=\"rounded,filled,dashed\"];"
             );
             picture.resources.push(template);
         }
@@ -95,7 +96,8 @@ fn primitive_line(copy: &Configuration<'_>, object: Object) -> String {
     let described =
         doc.attr(object.node, "template").and_then(|id| copy.find(id)).map_or(object.node, |found| found.node);
     format!(
-        "{} [label=\"{prefix}{id}\\n{}\",{FONT},fillcolor=\"#e4e5e6\",color=\"{color}\",shape=\"box\",style=\"rounded,filled\"];",
+        "{} \
+         [label=\"{prefix}{id}\\n{}\",{FONT},fillcolor=\"#e4e5e6\",color=\"{color}\",shape=\"box\",style=\"rounded,filled\"];",
         name(id),
         kind(doc, described)
     )
@@ -196,7 +198,8 @@ fn order(copy: &Configuration<'_>, object: Object, picture: &mut Picture) {
         picture.heads.push(head);
         return;
     }
-    // Draws an edge from each resource set to the next. A set that does not require all its members is drawn as a single node.
+    // Draws an edge from each resource set to the next. A set that does not require all its members is drawn as a
+    // single node.
     let mut previous: Option<(String, Option<String>)> = None;
     for set in doc.children_named(object.node, "resource_set") {
         let ids: Vec<&str> = doc.children(set).filter_map(|node| doc.id(node)).collect();
@@ -206,7 +209,10 @@ fn order(copy: &Configuration<'_>, object: Object, picture: &mut Picture) {
             let names: Vec<String> = ids.iter().map(|id| end_primitive(copy, id, false)).collect();
             let _ = writeln!(
                 picture.subgraphs,
-                "\tsubgraph {label} {{\n\t\tfontname=\"Helvetica\";\n\t\tfontsize=\"11\";\n\t\tstyle=\"dotted\";\n\t\t{} [style=\"invis\",constraint=\"false\"];\n\t}}",
+                "\tsubgraph {label} {{\n\t\tfontname=\"Helvetica\";\n\
+                 \t\tfontsize=\"11\";\n\t\tstyle=\"dotted\";\n\
+                 \t\t{} [style=\"invis\",constraint=\"false\"];\n\
+                 \t}}",
                 names.join(" -> ")
             );
         }

@@ -84,7 +84,8 @@ pub const TEXTS: &[(&str, &str, &str, &str)] = &[
     (
         "configure",
         "primitive",
-        "ID [CLASS:[PROVIDER:]]TYPE|@TEMPLATE [params NAME=VALUE...] [meta NAME=VALUE...] [utilization NAME=VALUE...] [op NAME [interval=TIME] [timeout=TIME]...]...",
+        "ID [CLASS:[PROVIDER:]]TYPE|@TEMPLATE [params NAME=VALUE...] [meta NAME=VALUE...] [utilization NAME=VALUE...] \
+         [op NAME [interval=TIME] [timeout=TIME]...]...",
         "a resource",
     ),
     ("configure", "property", "[$id=SET] NAME=VALUE...", "options of the cluster"),
@@ -268,8 +269,10 @@ pub const TEXTS: &[(&str, &str, &str, &str)] = &[
     (
         "history",
         "transition",
-        "[PE] [nograph] [v...] [scores] [actions] [utilization] | log [PE] | tags [PE] | save [PE [NAME]] | showdot [PE]",
-        "decisions with their causes and results. PE is a number, a name as pe-warn-2, or 0 for the last, -1 for the one before",
+        "[PE] [nograph] [v...] [scores] [actions] [utilization] | log [PE] | tags [PE] | save [PE [NAME]] | showdot \
+         [PE]",
+        "decisions with their causes and results. PE is a number, a name as pe-warn-2, or 0 for the last, -1 for the \
+         one before",
     ),
     ("history", "transitions", "", "all decisions, with what changed by them"),
     ("history", "wdiff", "PE|live PE|live [status]", "the same as diff"),

@@ -55,7 +55,8 @@ impl Past {
         Past { source: source.filter(|source| source != "live"), ..Past::default() }
     }
 
-    /// The period to show. Unless the user has set limits, this is everything in a report, and the last day of a running cluster.
+    /// The period to show. Unless the user has set limits, this is everything in a report, and the last day of a
+    /// running cluster.
     fn period(&self) -> Period {
         match self.source {
             None if self.period == Period::default() => {
@@ -301,7 +302,8 @@ pub(super) fn resource(session: &mut Session, arguments: &[String]) -> bool {
 
 // --- transitions -----------------------------------------------------------------------------------------------------
 
-/// Finds a transition by the number of its file, an index (0 is the last, -1 the one before), a name, or part of a path.
+/// Finds a transition by the number of its file, an index (0 is the last, -1 the one before), a name, or part of a
+/// path.
 fn find(session: &mut Session, all: &[Transition], word: Option<&str>) -> Option<usize> {
     let Some(word) = word else {
         return all.len().checked_sub(1).or_else(|| {
@@ -336,7 +338,8 @@ fn find(session: &mut Session, all: &[Transition], word: Option<&str>) -> Option
             None
         }
         (None, [one]) => Some(*one),
-        // If a node has several files with this name, the newest counts. If several nodes have one, the node has to be named.
+        // If a node has several files with this name, the newest counts. If several nodes have one, the node has to be
+        // named.
         (None, [.., last]) if found.iter().all(|&at| all[at].node == all[*last].node) => Some(*last),
         (None, _) => {
             let names: Vec<String> = found.iter().map(|&at| format!("{}/{}", all[at].node, all[at].name())).collect();
@@ -449,7 +452,8 @@ pub(super) fn peinputs(session: &mut Session, arguments: &[String]) -> bool {
     true
 }
 
-/// `transition [PE] [nograph] [v...] [scores] [actions] [utilization]`, and its commands `log`, `tags`, `save`, `showdot`.
+/// `transition [PE] [nograph] [v...] [scores] [actions] [utilization]`, and its commands `log`, `tags`, `save`,
+/// `showdot`.
 pub(super) fn transition(session: &mut Session, arguments: &[String]) -> bool {
     let (command, words) = match arguments.first().map(String::as_str) {
         Some(command @ ("log" | "tags" | "save" | "showdot")) => (command, &arguments[1..]),
@@ -694,8 +698,8 @@ pub(super) fn set_nodes(session: &mut Session, _arguments: &[String]) -> bool {
     true
 }
 
-/// `session [save NAME|load NAME|delete NAME|pack [NAME]|update|list]`. The history of a running cluster is saved with a session, because nodes delete old
-/// entries.
+/// `session [save NAME|load NAME|delete NAME|pack [NAME]|update|list]`. The history of a running cluster is saved with
+/// a session, because nodes delete old entries.
 pub(super) fn session(session: &mut Session, arguments: &[String]) -> bool {
     let folder = cache().join("sessions");
     let name = arguments.get(1).cloned().or_else(|| session.past.name.clone());

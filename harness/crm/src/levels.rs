@@ -22,8 +22,8 @@ pub(super) struct Command {
 }
 
 impl Command {
-    /// Whether this word, which begins with `#`, can begin a comment instead of being an argument. Values may begin with `#`, and for the language a `#`
-    /// alone is an argument, as in the released program [SH-2.3].
+    /// Whether this word, which begins with `#`, can begin a comment instead of being an argument. Values may begin
+    /// with `#`, and for the language a `#` alone is an argument, as in the released program [SH-2.3].
     pub(super) fn takes_remark(&self, word: &str) -> bool {
         let values = ["value", "cmd", "prog"].iter().any(|part| self.arguments.contains(part));
         !(values || (self.makes_object && word == "#"))
@@ -357,7 +357,8 @@ impl Level {
         own.iter().chain(COMMON.iter().filter(move |command| !(root && command.name == "up")))
     }
 
-    /// Finds a command by its exact name or alias; else the only one that begins with the word; else the only one that has the word's letters in this order.
+    /// Finds a command by its exact name or alias; else the only one that begins with the word; else the only one that
+    /// has the word's letters in this order.
     pub(super) fn find(&self, word: &str) -> Option<Child> {
         let word = word.to_ascii_lowercase();
         for command in self.commands() {

@@ -1,8 +1,9 @@
 //! The `crm` shell and the status display.
 //!
-//! The shell works on a CIB in a file, given by `-c FILE`, `--cib FILE` or the environment variable `CIB_file`. Without one, it works on the node that
-//! runs here (`metronome node`), at the socket from `--socket PATH` or the environment variable `METRONOME_SOCKET`. Its commands, messages and exit
-//! statuses are those of the `crm` that administrators know.
+//! The shell works on a CIB in a file, given by `-c FILE`, `--cib FILE` or the environment variable `CIB_file`. Without
+//! one, it works on the node that runs here (`metronome node`), at the socket from `--socket PATH` or the environment
+//! variable `METRONOME_SOCKET`. Its commands, messages and exit statuses are those of the `crm` that administrators
+//! know.
 //!
 //! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
 

@@ -69,7 +69,8 @@ pub(super) fn cleanup(session: &mut Session, arguments: &[String]) -> bool {
     done
 }
 
-/// Makes the cluster forget the state of a node. Resources on a node that is present are probed again, and one that is gone counts as down [SH-13].
+/// Makes the cluster forget the state of a node. Resources on a node that is present are probed again, and one that is
+/// gone counts as down [SH-13].
 pub(super) fn clear_state(session: &mut Session, arguments: &[String]) -> bool {
     let Some(live) = node(session) else { return no_cluster(session, arguments) };
     let name = match (arguments.first(), live.status()) {
@@ -122,7 +123,8 @@ pub(super) fn wait(session: &mut Session) -> bool {
     let mut quiet = 0;
     while timer.elapsed() < REST {
         match live.status() {
-            // The cluster must be idle twice in a row, because it is also idle for a moment between a change and its transition.
+            // The cluster must be idle twice in a row, because it is also idle for a moment between a change and its
+            // transition.
             Ok(report) if report.idle => quiet += 1,
             Ok(_) => quiet = 0,
             Err(error) => return session.fail(&error.to_string()),

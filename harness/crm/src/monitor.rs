@@ -27,8 +27,9 @@ const SECTIONS: &str = "failcounts, failures, fencing, fencing-failed, fencing-p
 #[doc(hidden)]
 pub const TOOL: Tool = Tool {
     name: "crm_mon",
-    about: "Shows the state of a cluster as its CIB has it: that of the node that runs here, of the shadow copy that CIB_shadow names, or of the file\n\
-            that CIB_file names. On a terminal it shows it anew until it is interrupted",
+    about: "Shows the state of a cluster as its CIB has it: that of the node that runs here, of the shadow copy that \
+        CIB_shadow names, or of the file\n\
+        that CIB_file names. On a terminal it shows it anew until it is interrupted",
     parameters: "",
     groups: &[
         Group {
@@ -60,7 +61,9 @@ pub const TOOL: Tool = Tool {
                     "include",
                     Takes::Value,
                     "LIST",
-                    "more sections: all, attributes, bans[:PREFIX], counts, dc, default, failcounts,\nfailures, fencing, fencing-failed, fencing-pending, fencing-succeeded, maint-mode, nodes,\nnone, operations, options, resources, stack, summary, tickets, times",
+                    "more sections: all, attributes, bans[:PREFIX], counts, dc, default, failcounts,\n\
+                     failures, fencing, fencing-failed, fencing-pending, fencing-succeeded, maint-mode, nodes,\n\
+                     none, operations, options, resources, stack, summary, tickets, times",
                 ),
                 Opt('U', "exclude", Takes::Value, "LIST", "fewer sections"),
                 Opt(' ', "node", Takes::Value, "NODE", "only of this node, or of those with this tag"),
@@ -76,7 +79,8 @@ pub const TOOL: Tool = Tool {
                     "fence-history",
                     Takes::Joined,
                     "LEVEL",
-                    "what was fenced: 0 nothing, 1 what failed or is pending (as without it),\n2 all, the latest of each kind, 3 all",
+                    "what was fenced: 0 nothing, 1 what failed or is pending (as without it),\n\
+                     2 all, the latest of each kind, 3 all",
                 ),
                 Opt(
                     'L',
@@ -114,8 +118,8 @@ pub const TOOL: Tool = Tool {
     ],
     synonyms: &[(' ', "xml-legacy", "as-xml")],
     joined: "",
-    examples: "\nExamples:\n\n  crm_mon -1r                   everything that is configured, once\n  \
-               crm_mon -1 --resource=web     one resource\n  crm_mon --output-as=xml       everything there is to know, for programs\n",
+    examples: "\nExamples:\n\n  crm_mon -1r                   everything that is configured, once\n  crm_mon -1 \
+        --resource=web     one resource\n  crm_mon --output-as=xml       everything there is to know, for programs\n",
 };
 
 /// The name of the root element before all tools used the same.
@@ -284,7 +288,8 @@ fn rhythm(args: &Arguments, source: &Source) -> Result<Rhythm, Refused> {
         return Ok(Rhythm::Once);
     }
     if args.has("external-agent") {
-        let text = "--external-agent is not supported: alerts in the configuration (see 'crm configure help alert') tell of each operation and fencing";
+        let text = "--external-agent is not supported: alerts in the configuration (see 'crm configure help alert') \
+            tell of each operation and fencing";
         return Err((3, text.to_owned()));
     }
     if args.has("daemonize") {

@@ -33,7 +33,8 @@ const ELSEWHERE: [(&str, &[&str], &str); 3] = [
     (
         "template",
         &["new", "load", "edit", "delete", "show", "apply"],
-        "`crm configure rsc_template` makes what several resources have in common, `crm configure load update` reads a text",
+        "`crm configure rsc_template` makes what several resources have in common, `crm configure load update` reads a \
+         text",
     ),
 ];
 
@@ -46,7 +47,8 @@ pub(super) fn elsewhere(level: &str, word: &str) -> Option<String> {
 pub(super) fn test_resources(session: &mut Session, _arguments: &[String]) -> bool {
     absent(
         session,
-        "`crm configure validate-all RESOURCE` lets an agent check its parameters, `crm maintenance action` runs its actions",
+        "`crm configure validate-all RESOURCE` lets an agent check its parameters, `crm maintenance action` runs its \
+         actions",
     )
 }
 
@@ -55,7 +57,8 @@ pub(super) fn secret(session: &mut Session, arguments: &[String]) -> bool {
     absent(
         session,
         &format!(
-            "write the value to /var/lib/pacemaker/lrm/secrets/{id}/{name} on every node, then `crm resource param {id} set {name} lrm://`"
+            "write the value to /var/lib/pacemaker/lrm/secrets/{id}/{name} on every node, then `crm resource param \
+             {id} set {name} lrm://`"
         ),
     )
 }

@@ -39,7 +39,10 @@ fn of_file(session: &mut Session, arguments: &[String]) -> bool {
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let state = harness_shell::texts::status_text(&cib).unwrap_or_else(|error| error + "\n");
     let text = format!(
-        "Metronome {version} on {}, {}\n\n== Status\n{state}\n== Configuration\n{configuration}\n== corosync.conf\n{conf}",
+        "Metronome {version} on {}, {}\n\n\
+         == Status\n{state}\n== Configuration\n\
+         {configuration}\n== corosync.conf\n\
+         {conf}",
         host.trim(),
         now.strftime("%Y-%m-%d %H:%M:%S %z"),
     );

@@ -372,8 +372,8 @@ impl Session {
         self.copy = Some(copy);
     }
 
-    /// Tells the working copy which resources run, so that they are not deleted by mistake. With a CIB in a file there are none. Forced commands ignore
-    /// this, unless `always`.
+    /// Tells the working copy which resources run, so that they are not deleted by mistake. With a CIB in a file there
+    /// are none. Forced commands ignore this, unless `always`.
     pub(super) fn protect_running(&mut self, always: bool) {
         let force = self.force() && !always;
         let Some(live) = super::live::node(self).filter(|_| self.store.shadow().is_none()) else { return };

@@ -91,7 +91,8 @@ impl Store {
         self.source().read_configuration().map_err(unread)
     }
 
-    /// The CIB as last read. If it were read again, a later write could undo changes that others have made in the meantime.
+    /// The CIB as last read. If it were read again, a later write could undo changes that others have made in the
+    /// meantime.
     pub(super) fn last_read(&self) -> Option<Document> {
         self.seen.borrow().clone()
     }
@@ -109,7 +110,8 @@ impl Store {
         Ok(())
     }
 
-    /// Changes the CIB from `before` to `after`, without what would overrule the new settings. Changes of others stay, if they are in other places.
+    /// Changes the CIB from `before` to `after`, without what would overrule the new settings. Changes of others stay,
+    /// if they are in other places.
     pub(super) fn change(&self, before: &Document, after: &mut Document) -> Result<(), String> {
         let said = settings::settle(before, after);
         self.source().change(before, after, "crm").map_err(|error| format!("Call failed: {error}"))?;

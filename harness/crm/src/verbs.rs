@@ -1,4 +1,5 @@
-//! Commands on resources, nodes and constraints. [`cib_core::crmsh`] carries them out; this gives them the CIB and prints their messages.
+//! Commands on resources, nodes and constraints. [`cib_core::crmsh`] carries them out; this gives them the CIB and
+//! prints their messages.
 
 use cib_core::crmsh::{Children, Circumstances, Outcome, Said, command};
 use cib_core::xml::Document;
@@ -28,7 +29,8 @@ pub(super) fn run(session: &mut Session, level: &str, verb: &str, arguments: &[S
     outcome.done
 }
 
-/// Carries out the running command of level `resource` on the working copy, and commits that unless it has other changes.
+/// Carries out the running command of level `resource` on the working copy, and commits that unless it has other
+/// changes.
 pub(super) fn on_copy(session: &mut Session, arguments: &[String]) -> bool {
     run_on_copy(session, session.command, arguments)
 }

@@ -22,8 +22,8 @@ pub(crate) struct Calendar {
 }
 
 impl Calendar {
-    /// The calendar time of the clock's origin and the offset from UTC, if the node has to be told: at first, when the clock was set, and when
-    /// summer time begins or ends.
+    /// The calendar time of the clock's origin and the offset from UTC, if the node has to be told: at first, when the
+    /// clock was set, and when summer time begins or ends.
     pub(crate) fn news(&mut self, clock: &Clock) -> Option<(Duration, i32)> {
         let now = clock.now();
         if now < self.next {

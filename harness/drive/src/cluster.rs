@@ -1,5 +1,6 @@
-//! Requests of tools to a whole cluster node over the control socket: the CIB, nodes, resources, fencing, attributes. Requests to its ring are
-//! in [`control`](super::control). A change is answered when it is done, not when it was accepted.
+//! Requests of tools to a whole cluster node over the control socket: the CIB, nodes, resources, fencing, attributes.
+//! Requests to its ring are in [`control`](super::control). A change is answered when it is done, not when it was
+//! accepted.
 
 use serde::{Deserialize, Serialize};
 
@@ -63,7 +64,8 @@ pub enum Request {
         /// The node.
         target: String,
     },
-    /// Forget the state of a node: resources on a node that is present are probed again, and one that is gone counts as down.
+    /// Forget the state of a node: resources on a node that is present are probed again, and one that is gone counts as
+    /// down.
     ClearState {
         /// The node.
         node: String,

@@ -26,7 +26,8 @@ pub struct Desk {
     /// Counters as they were when a tool reset them.
     reset: Cmap,
     reopen_logs: bool,
-    /// The last pauses in which the ring was not served, newest first: when, in milliseconds since 1970, and how many milliseconds.
+    /// The last pauses in which the ring was not served, newest first: when, in milliseconds since 1970, and how many
+    /// milliseconds.
     pauses: VecDeque<(u64, f32)>,
     /// The longest turns of the loops of a whole node, as keys.
     longest: Cmap,
@@ -36,11 +37,13 @@ pub struct Desk {
     for_tools: Vec<Event>,
     /// The same for the clients of Corosync's libraries, if there is a server for them.
     for_clients: Option<Vec<KeyChange>>,
-    /// What a tool that has asked for a shutdown is told when it asks again, while programs are asked or after one has said no.
+    /// What a tool that has asked for a shutdown is told when it asks again, while programs are asked or after one has
+    /// said no.
     shutdown: Option<CsError>,
 }
 
-/// Keys that are 1 while those of a configuration are replaced. Programs read theirs again when they go back to 0 [QG-12.1].
+/// Keys that are 1 while those of a configuration are replaced. Programs read theirs again when they go back to 0
+/// [QG-12.1].
 const RELOADING: [&str; 2] = ["config.totemconfig_reload_in_progress", "config.reload_in_progress"];
 
 /// Options that cannot change once votes are counted [QG-2.2].
@@ -472,7 +475,9 @@ mod tests {
         let node = |i| format!("node {{\nring0_addr: 10.0.0.{i}\nname: n{i}\nnodeid: {i}\n}}\n");
         let nodes: String = (1..=nodes).map(node).collect();
         let text = format!(
-            "totem {{\nversion: 2\ntransport: udpu\n{totem}}}\nquorum {{\nprovider: corosync_votequorum\n}}\nnodelist {{\n{nodes}}}\n"
+            "totem {{\nversion: 2\ntransport: udpu\n\
+             {totem}}}\nquorum {{\nprovider: corosync_votequorum\n\
+             }}\nnodelist {{\n{nodes}}}\n"
         );
         Config::read(&text, Mode::Strict, &Host::new("n1", [])).unwrap()
     }

@@ -1,5 +1,5 @@
-//! Notices that the interface with a certain address was made anew, which takes a socket's multicast groups and its way out (ip(7), `IP_ADD_MEMBERSHIP` and `IP_MULTICAST_IF`:
-//! both are kept by interface).
+//! Notices that the interface with a certain address was made anew, which takes a socket's multicast groups and its way
+//! out (ip(7), `IP_ADD_MEMBERSHIP` and `IP_MULTICAST_IF`: both are kept by interface).
 
 use super::transport::interface_of;
 use crate::sys::InterfaceEvents;

@@ -1,8 +1,8 @@
 //! A code with which one other machine can fetch a secret from this one, once.
 //!
-//! The code names this machine and has 80 random bits. Both ends derive the key of an encrypted connection from it, of the same kind as in
-//! [`remote`](super::remote). Without the code there is no answer, recorded traffic does not help to guess it, and it is worthless once it has been used
-//! or has expired.
+//! The code names this machine and has 80 random bits. Both ends derive the key of an encrypted connection from it, of
+//! the same kind as in [`remote`](super::remote). Without the code there is no answer, recorded traffic does not help
+//! to guess it, and it is worthless once it has been used or has expired.
 
 use super::remote::Key;
 use super::remote::channel::{HandshakeError, Receiver, Sender, accept, connect};
@@ -87,7 +87,8 @@ impl Other {
     }
 }
 
-/// Waits for the one machine that knows the code, and returns its first message. `stranger` is called for others. Afterwards nothing listens any more.
+/// Waits for the one machine that knows the code, and returns its first message. `stranger` is called for others.
+/// Afterwards nothing listens any more.
 ///
 /// # Errors
 /// No machine came in time, or the system refuses.
@@ -104,7 +105,8 @@ pub async fn invite(
             tokio::select! {
                 came = listener.accept(), if tries.len() < AT_ONCE => {
                     let Ok((stream, from)) = came else {
-                        // One that failed before it was accepted ends nothing (accept(2)), and descriptors may be free again soon.
+                        // One that failed before it was accepted ends nothing (accept(2)), and descriptors may be free
+                        // again soon.
                         tokio::time::sleep(Duration::from_millis(100)).await;
                         continue;
                     };
@@ -122,7 +124,8 @@ pub async fn invite(
     timeout(time, first).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
 }
 
-/// Waits for the first message. Only that proves that the other side has the key, since the handshake's first part could be a recording.
+/// Waits for the first message. Only that proves that the other side has the key, since the handshake's first part
+/// could be a recording.
 async fn greeted(stream: TcpStream, key: Key) -> Result<(Vec<u8>, Other), HandshakeError> {
     let (sender, mut receiver) = accept(stream, &key).await?;
     let hello = receiver.receive().await?;
@@ -137,7 +140,10 @@ pub async fn follow(code: &Code, port: u16, hello: &[u8]) -> Result<Other, Strin
     let host = &code.host;
     let reached = timeout(PATIENCE, crate::threads::connect(host.clone(), port)).await;
     let stream = reached.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|error| {
-        format!("{host}, TCP port {port}: {error}. A code is valid for a few minutes and only once; or a firewall may block the connection")
+        format!(
+            "{host}, TCP port {port}: {error}. A code is valid for a few minutes and only once; or a firewall may \
+            block the connection"
+        )
     })?;
     let met = timeout(PATIENCE, async {
         let (sender, receiver) = connect(stream, &code.key()).await?;

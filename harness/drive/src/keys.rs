@@ -45,12 +45,16 @@ pub(super) fn guard(config: &Config, key: Vec<u8>) -> Result<Guard, RingError> {
     guard.map_err(|e| RingError::Config(format!("{e} from {}.", totem.keyfile)))
 }
 
-/// A warning for the administrator if every user of the machine can read or change the key file. Whoever has the key can join the cluster.
+/// A warning for the administrator if every user of the machine can read or change the key file. Whoever has the key
+/// can join the cluster.
 pub fn exposure(path: &Path) -> Option<String> {
     let mode = fs::metadata(path).ok()?.permissions().mode();
     (mode & 0o006 != 0).then(|| {
         let path = path.display();
-        format!("all users of this machine can read {path}: run chmod 400 {path}, and make a new key if others may have read it")
+        format!(
+            "all users of this machine can read {path}: run chmod 400 {path}, and make a new key if others may \
+            have read it"
+        )
     })
 }
 
@@ -69,11 +73,12 @@ pub(super) fn check(member: &Member, protection: Option<&Guard>) -> Result<(), R
     Ok(())
 }
 
-/// Takes over a configuration that was read again: nodes, timers and keys. A change of keys travels in the order of messages, so that every member
-/// makes it at the same point.
+/// Takes over a configuration that was read again: nodes, timers and keys. A change of keys travels in the order of
+/// messages, so that every member makes it at the same point.
 ///
 /// # Errors
-/// If timers are not valid, or the encryption cannot be changed in this way while the ring runs; then everything stays as it was.
+/// If timers are not valid, or the encryption cannot be changed in this way while the ring runs; then everything stays
+/// as it was.
 pub fn apply(member: &mut Member, now: Duration, config: &Config, protection: Option<Guard>) -> Result<(), RingError> {
     check(member, protection.as_ref())?;
     member.reconfigure(now, config).map_err(|error| RingError::Config(error.to_string()))?;
@@ -86,7 +91,8 @@ pub fn apply(member: &mut Member, now: Duration, config: &Config, protection: Op
     Ok(())
 }
 
-/// Takes a message of a change of keys. From phase 1 on, packets are sent with the new keys; phase 2 forgets the old ones.
+/// Takes a message of a change of keys. From phase 1 on, packets are sent with the new keys; phase 2 forgets the old
+/// ones.
 pub fn phase(member: &mut Member, now: Duration, by: NodeId, said: CryptoPhase) {
     let CryptoPhase { phase, key } = said;
     if phase == 1 && member.with_links(now, |links| links.announced(now, by, key)) == Some(true) {

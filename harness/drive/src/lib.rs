@@ -12,9 +12,10 @@
 //! # Ok(()) }
 //! ```
 //!
-//! [`ring`] runs only a ring member, which can also join real Corosync daemons; [`node`] runs a whole cluster node; [`remote`] runs a host that is no
-//! member and runs agents for the cluster. The first two use the same network sockets ([`transport`]), and answer the same tools over the same kind
-//! of control socket ([`control`], and [`cluster`] for requests that only a whole node can answer).
+//! [`ring`] runs only a ring member, which can also join real Corosync daemons; [`node`] runs a whole cluster node;
+//! [`remote`] runs a host that is no member and runs agents for the cluster. The first two use the same network sockets
+//! ([`transport`]), and answer the same tools over the same kind of control socket ([`control`], and [`cluster`] for
+//! requests that only a whole node can answer).
 
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]

@@ -1,9 +1,10 @@
 //! Tells the members of a ring at once when one of them has ended.
 //!
-//! What the network says about a port may come from a router or a firewall, and anybody can forge it. So members with redundant links have *lifelines*: each
-//! keeps a TCP connection to every other one, on which nothing is ever sent. When the last process is gone that holds the other end, the kernel of its
-//! machine closes the connection in order (`FIN`). Then the member is [asked](Member::handle_hang_up) whether it is there, and has ended if it does not answer. A
-//! connection that is reset says nothing. Where a firewall lets no connection through, only silence tells.
+//! What the network says about a port may come from a router or a firewall, and anybody can forge it. So members with
+//! redundant links have *lifelines*: each keeps a TCP connection to every other one, on which nothing is ever sent.
+//! When the last process is gone that holds the other end, the kernel of its machine closes the connection in order
+//! (`FIN`). Then the member is [asked](Member::handle_hang_up) whether it is there, and has ended if it does not
+//! answer. A connection that is reset says nothing. Where a firewall lets no connection through, only silence tells.
 //!
 //! The guardian of a node [holds](Kept) the same ends, because services may run as long as it lives.
 
@@ -26,13 +27,16 @@ use totem_core::link::Knet;
 use totem_core::member::Member;
 use totem_core::wire::NodeId;
 
-/// The most connections of others that are held, and what fits into one message to the guardian (unix(7), `SCM_MAX_FD`).
+/// The most connections of others that are held, and what fits into one message to the guardian (unix(7),
+/// `SCM_MAX_FD`).
 const MOST: usize = 250;
-/// How far the port of a link's connections is above that of its datagrams: `metronome setup` hands out its files at that one, and a node has up to eight links.
+/// How far the port of a link's connections is above that of its datagrams: `metronome setup` hands out its files at
+/// that one, and a node has up to eight links.
 const ABOVE: u16 = 10;
 /// How long an attempt to connect may take.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// How soon a connection that has ended or failed is made again. Each further attempt waits twice as long, up to `SELDOM`.
+/// How soon a connection that has ended or failed is made again. Each further attempt waits twice as long, up to
+/// `SELDOM`.
 const SOON: Duration = Duration::from_millis(200);
 const SELDOM: Duration = Duration::from_secs(10);
 
@@ -75,8 +79,9 @@ pub(super) struct Lifelines {
 }
 
 impl Lifelines {
-    /// Takes connections at the addresses of the links. If they are `guarded`, others hold them, too, who have [`kept`](Self::kept). Then the ports follow those of
-    /// the links, if they are free, so that firewalls can let them through.
+    /// Takes connections at the addresses of the links. If they are `guarded`, others hold them, too, who have
+    /// [`kept`](Self::kept). Then the ports follow those of the links, if they are free, so that firewalls can let them
+    /// through.
     ///
     /// # Errors
     /// Whatever the system refuses.
@@ -183,7 +188,8 @@ fn listen(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     }
     // The ends that a guardian holds do not keep the port from a node that returns.
     socket.set_reuse_address(true)?;
-    // Connections inherit this: they are reset, which says nothing, until it is certain that everybody holds them who has to.
+    // Connections inherit this: they are reset, which says nothing, until it is certain that everybody holds them who
+    // has to.
     socket.set_linger(Some(Duration::ZERO))?;
     socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;
@@ -191,7 +197,8 @@ fn listen(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     Ok(socket.into())
 }
 
-/// Notices when the machine at the other end is gone without a word, and keeps firewalls on the way from forgetting the connection.
+/// Notices when the machine at the other end is gone without a word, and keeps firewalls on the way from forgetting the
+/// connection.
 fn keep_alive(line: &TcpStream) -> io::Result<()> {
     let often =
         TcpKeepalive::new().with_time(Duration::from_secs(10)).with_interval(Duration::from_secs(3)).with_retries(3);
@@ -284,8 +291,8 @@ async fn connect(own: SocketAddr, to: SocketAddr) -> io::Result<TcpStream> {
     Ok(line)
 }
 
-/// Connections that stay open as long as anybody has a copy of `held`. A socket holds the descriptors that were sent to it, even if nobody ever reads them (unix(7),
-/// `SCM_RIGHTS`).
+/// Connections that stay open as long as anybody has a copy of `held`. A socket holds the descriptors that were sent to
+/// it, even if nobody ever reads them (unix(7), `SCM_RIGHTS`).
 struct Kept {
     send: UnixStream,
     held: UnixStream,

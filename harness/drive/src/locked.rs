@@ -4,8 +4,9 @@ use std::fs::{File, TryLockError};
 
 /// A locked file.
 ///
-/// When it is dropped, the lock is given up explicitly. Otherwise it would last until all copies of the descriptor are closed (flock(2)), and a program
-/// that another thread is just starting has one for a moment: then this process could not take the directory again at once.
+/// When it is dropped, the lock is given up explicitly. Otherwise it would last until all copies of the descriptor are
+/// closed (flock(2)), and a program that another thread is just starting has one for a moment: then this process could
+/// not take the directory again at once.
 #[derive(Debug)]
 pub struct Locked(File);
 

@@ -95,8 +95,11 @@ mod tests {
 
     fn read(first: &str, second: &str) -> Result<Config, Invalid> {
         let text = format!(
-            "totem {{\nversion: 2\ntransport: udpu\nip_version: ipv4\n}}\nnodelist {{\nnode {{\nnodeid: 1\nring0_addr: {first}\n}}\n\
-             node {{\nnodeid: 2\nring0_addr: {second}\n}}\n}}\n"
+            "totem {{\nversion: 2\ntransport: udpu\n\
+             ip_version: ipv4\n}}\nnodelist {{\n\
+             node {{\nnodeid: 1\nring0_addr: {first}\n\
+             }}\nnode {{\nnodeid: 2\nring0_addr: {second}\n\
+             }}\n}}\n"
         );
         resolve(parse(&text, Mode::Legacy, &Accounts::default()).unwrap(), Mode::Legacy, &host())
     }

@@ -1,5 +1,5 @@
-//! Tells the machine's service manager when a node is a member of a ring, its status, that it leaves, and that it is alive. The protocol is that of
-//! `sd_notify(3)`: lines in a datagram to the socket in `$NOTIFY_SOCKET`.
+//! Tells the machine's service manager when a node is a member of a ring, its status, that it leaves, and that it is
+//! alive. The protocol is that of `sd_notify(3)`: lines in a datagram to the socket in `$NOTIFY_SOCKET`.
 
 use harness_node::Event;
 use std::ffi::{OsStr, OsString};
@@ -30,7 +30,8 @@ impl Manager {
     pub fn of_environment() -> Option<Manager> {
         let variable = |name: &str| std::env::var_os(name);
         let own = std::process::id();
-        // `$WATCHDOG_USEC` is only for the process in `$WATCHDOG_PID`, and not for a node that was started by its guardian.
+        // `$WATCHDOG_USEC` is only for the process in `$WATCHDOG_PID`, and not for a node that was started by its
+        // guardian.
         let meant =
             variable("WATCHDOG_PID").is_none_or(|pid| pid.to_str().and_then(|pid| pid.parse().ok()) == Some(own));
         let patience = variable("WATCHDOG_USEC").filter(|_| meant);
@@ -92,7 +93,8 @@ impl Manager {
         self.alive_every.map(|_| self.next_alive)
     }
 
-    /// Call this in each turn of the services' loop, with the number of turns of the ring's loop. The node counts as alive only while both turn.
+    /// Call this in each turn of the services' loop, with the number of turns of the ring's loop. The node counts as
+    /// alive only while both turn.
     pub fn turn(&mut self, now: Duration, ring_turns: u64) {
         if let Some(every) = self.alive_every.filter(|_| self.next_alive <= now) {
             self.next_alive = now + every;

@@ -1,6 +1,7 @@
 //! Real-time scheduling, and locking the program in memory, as the section `system` of `corosync.conf` says [QG-9.6].
 //!
-//! A new thread inherits the priority of the one that makes it. Threads that compute, write or start programs drop it by [`ordinary`].
+//! A new thread inherits the priority of the one that makes it. Threads that compute, write or start programs drop it
+//! by [`ordinary`].
 
 use rustix::mm::{MlockAllFlags, mlockall};
 use rustix::process::{getpriority_process, setpriority_process};
@@ -16,23 +17,26 @@ const ORDINARY: ThreadSchedulePolicy = ThreadSchedulePolicy::Normal(NormalThread
 /// The nice value of the highest ordinary priority.
 const HIGHEST: i32 = -20;
 
-/// Sets the priority of the ring's thread, since a node that is late with the token is taken for dead. As in Corosync, the default is real-time, and
-/// where the system refuses that, the highest ordinary priority (corosync.conf(5), `sched_rr`). Returns what it refuses.
+/// Sets the priority of the ring's thread, since a node that is late with the token is taken for dead. As in Corosync,
+/// the default is real-time, and where the system refuses that, the highest ordinary priority (corosync.conf(5),
+/// `sched_rr`). Returns what it refuses.
 pub fn of_ring(config: &Config) -> Option<String> {
     // Without real-time scheduling, the nice value was inherited from the thread that started this one.
     let wanted = ProcessSettings::of(config).round_robin != Some(false);
     let error = wanted.then(|| real_time(ThreadPriority::Max).err()).flatten()?;
     let instead = match setpriority_process(None, HIGHEST) {
         Ok(()) => format!("the ring has the highest ordinary priority (nice {HIGHEST}) instead"),
-        Err(_) => "the ring has ordinary priority, and may lose its place when this machine is busy. The service needs CAP_SYS_NICE or \
-                   LimitRTPRIO=99"
-            .to_owned(),
+        Err(_) => {
+            "the ring has ordinary priority, and may lose its place when this machine is busy. The service needs \
+            CAP_SYS_NICE or LimitRTPRIO=99"
+                .to_owned()
+        }
     };
     Some(format!("system.sched_rr: the system refuses real-time scheduling: {error}; {instead}"))
 }
 
-/// Sets the priority of the thread that serves everything else, only if the configuration says so explicitly. Returns what the system refuses to this
-/// thread or to the ring's, in one line.
+/// Sets the priority of the thread that serves everything else, only if the configuration says so explicitly. Returns
+/// what the system refuses to this thread or to the ring's, in one line.
 pub fn of_process(config: &Config) -> Option<String> {
     let settings = ProcessSettings::of(config);
     match (settings.round_robin, settings.nice) {
@@ -90,7 +94,8 @@ pub(crate) fn low() {
     let _ = setpriority_process(None, 10);
 }
 
-/// Sets the priority of a thread that the ring's has started, and that other programs can keep busy: where the ring is real-time, the highest ordinary one.
+/// Sets the priority of a thread that the ring's has started, and that other programs can keep busy: where the ring is
+/// real-time, the highest ordinary one.
 pub(crate) fn below_ring() {
     if thread_schedule_policy().is_ok_and(|policy| policy != ORDINARY) {
         ordinary();
@@ -107,7 +112,10 @@ mod tests {
 
     fn config(system: &str) -> Config {
         let text = format!(
-            "totem {{\nversion: 2\ntransport: udpu\n}}\nnodelist {{\nnode {{\nnodeid: 1\nname: a\nring0_addr: 127.0.0.1\n}}\n}}\nsystem {{\n{system}\n}}\n"
+            "totem {{\nversion: 2\ntransport: udpu\n\
+             }}\nnodelist {{\nnode {{\nnodeid: 1\n\
+             name: a\nring0_addr: 127.0.0.1\n\
+             }}\n}}\nsystem {{\n{system}\n}}\n"
         );
         Config::read(&text, Mode::Legacy, &Host::new("a", [])).unwrap()
     }

@@ -1,7 +1,8 @@
 //! What connects the loop that serves a ring with the one of its services.
 //!
-//! Orders go to the ring, which waits for its sockets and is woken by a [bell](Orders::wake). Back goes what the ring has heard, and a [`Backlog`]
-//! counts it: if the services are too far behind, the ring stops listening, so that the others go on without this member.
+//! Orders go to the ring, which waits for its sockets and is woken by a [bell](Orders::wake). Back goes what the ring
+//! has heard, and a [`Backlog`] counts it: if the services are too far behind, the ring stops listening, so that the
+//! others go on without this member.
 
 use crate::sys::Waker;
 use std::io;
@@ -100,8 +101,9 @@ impl<T> Ordered<T> {
     /// Call this when the descriptor is readable, and then take all orders.
     pub fn silence(&mut self) {
         self.woken.reset();
-        // This must come after resetting the waker and before reading the orders. Orders given from here on wake the loop again, and earlier ones are read
-        // next. In another order, a wake-up could be lost, and no later order would be noticed.
+        // This must come after resetting the waker and before reading the orders. Orders given from here on wake the
+        // loop again, and earlier ones are read next. In another order, a wake-up could be lost, and no later order
+        // would be noticed.
         self.rung.swap(false, Ordering::AcqRel);
     }
 

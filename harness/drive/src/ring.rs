@@ -113,8 +113,8 @@ impl RingDriver {
         Ok(Self { member, transport, store: Writer::new(store), origin })
     }
 
-    /// Takes over a configuration that was read again: nodes, addresses, links, timers and keys. A change of keys travels in the order of messages, so that every member
-    /// makes it at the same point [LK-14].
+    /// Takes over a configuration that was read again: nodes, addresses, links, timers and keys. A change of keys
+    /// travels in the order of messages, so that every member makes it at the same point [LK-14].
     ///
     /// # Errors
     /// If the new key cannot be read, or an address cannot be used; then everything stays as it was.
@@ -150,8 +150,8 @@ impl RingDriver {
         self.transport.counts()
     }
 
-    /// Waits for datagrams, timers or one of `others`, for `wait` at most, and handles them. `tell` takes the member's news. Returns which of `others` are
-    /// ready.
+    /// Waits for datagrams, timers or one of `others`, for `wait` at most, and handles them. `tell` takes the member's
+    /// news. Returns which of `others` are ready.
     ///
     /// # Errors
     /// If waiting fails or the ring sequence cannot be written.
@@ -167,8 +167,8 @@ impl RingDriver {
         turn::turn(&mut caller, transport).map(|_| caller.ready)
     }
 
-    /// A [turn](Self::turn) with this `attention`. While turns only pass an idle token on, more follow for a millisecond, which spares the caller its own work
-    /// between them.
+    /// A [turn](Self::turn) with this `attention`. While turns only pass an idle token on, more follow for a
+    /// millisecond, which spares the caller its own work between them.
     ///
     /// # Errors
     /// As `turn`.

@@ -23,7 +23,8 @@ const SLOT: usize = 65536;
 const LENT: usize = 32;
 /// Datagrams up to this size are copied out of their slot, so that the slot can be used again.
 const SMALL: usize = 4096;
-/// The most error reports of the network that are read in one turn, and how often a call may fail without any before the socket counts as broken.
+/// The most error reports of the network that are read in one turn, and how often a call may fail without any before
+/// the socket counts as broken.
 const REPORTS: usize = 64;
 /// The size of socket buffers that Corosync asks for [TM-2].
 const BUFFER: usize = 16 * 136_192;
@@ -45,14 +46,16 @@ pub struct RingSocketOptions {
 
 /// The sockets of a ring member, with the batch of outgoing datagrams.
 ///
-/// A call to a socket also fails for what became of earlier datagrams: whatever a router or a firewall has reported (ip(7), `IP_RECVERR`). That says nothing
-/// about the socket. It is broken if it does not even tell its error any more (socket(7), `SO_ERROR`), or fails again and again without a report.
+/// A call to a socket also fails for what became of earlier datagrams: whatever a router or a firewall has reported
+/// (ip(7), `IP_RECVERR`). That says nothing about the socket. It is broken if it does not even tell its error any more
+/// (socket(7), `SO_ERROR`), or fails again and again without a report.
 pub struct RingSockets {
     options: RingSocketOptions,
     /// The multicast socket comes first, because a token must not overtake multicasts ([TM-9.2] step 5).
     receivers: Vec<Socket>,
     sender: Option<Socket>,
-    /// Of the receivers, if others hold their ports, too. Through them the ports can be shared even if a descriptor above is dead.
+    /// Of the receivers, if others hold their ports, too. Through them the ports can be shared even if a descriptor
+    /// above is dead.
     copies: Vec<Socket>,
     queue: Vec<(SocketAddr, Bytes)>,
     /// Whether datagrams to one node are sent as segments; false after the system has refused that.
@@ -96,7 +99,8 @@ fn socket(address: SocketAddr, dscp: u8) -> io::Result<Socket> {
 /// Who else may use the same address and port.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sharing {
-    /// Nobody. If two sockets share a port, only the later one receives (socket(7), `SO_REUSEADDR`), and the other member would be cut off.
+    /// Nobody. If two sockets share a port, only the later one receives (socket(7), `SO_REUSEADDR`), and the other
+    /// member would be cut off.
     Alone,
     /// Other members of a group, on the same machine.
     Group,
@@ -173,14 +177,14 @@ impl RingSockets {
         Self::open_bound(options, false, Sharing::Alone)
     }
 
-    /// The same, if another process holds the port for this one with a socket that allows sharing. From here on this process receives. `early` is as in
-    /// [`open_early`](Self::open_early).
+    /// The same, if another process holds the port for this one with a socket that allows sharing. From here on this
+    /// process receives. `early` is as in [`open_early`](Self::open_early).
     pub(crate) fn open_held(options: &RingSocketOptions, early: bool) -> io::Result<Self> {
         Self::open_bound(options, early, Sharing::Heir)
     }
 
-    /// The same for an address that the machine does not have yet, for instance because a network card is missing. It works once the address is there.
-    /// Only Linux allows that.
+    /// The same for an address that the machine does not have yet, for instance because a network card is missing. It
+    /// works once the address is there. Only Linux allows that.
     ///
     /// # Errors
     /// Whatever the system refuses.
@@ -221,7 +225,8 @@ impl RingSockets {
         })
     }
 
-    /// Opens all sockets again, because they are broken or their interface is another one, which has this number. What they were set to before comes back.
+    /// Opens all sockets again, because they are broken or their interface is another one, which has this number. What
+    /// they were set to before comes back.
     ///
     /// # Errors
     /// Whatever the system refuses. Then there are no sockets until this succeeds.
@@ -255,7 +260,8 @@ impl RingSockets {
         Ok(())
     }
 
-    /// Closes the sockets. A guardian may go on holding the port, which must not keep this member from opening it again.
+    /// Closes the sockets. A guardian may go on holding the port, which must not keep this member from opening it
+    /// again.
     pub(super) fn give_up(mut self) {
         self.flush();
         for socket in &self.receivers {
@@ -302,10 +308,11 @@ impl RingSockets {
         }
     }
 
-    /// Sends the batch. Datagrams that the system refuses are lost, as on any network, and the protocol recovers [TM-6.1].
+    /// Sends the batch. Datagrams that the system refuses are lost, as on any network, and the protocol recovers
+    /// [TM-6.1].
     ///
-    /// Datagrams to one node keep their order. Those of equal length are sent as segments of one packet, which the network card or the receiving system
-    /// splits again.
+    /// Datagrams to one node keep their order. Those of equal length are sent as segments of one packet, which the
+    /// network card or the receiving system splits again.
     pub fn flush(&mut self) {
         if self.queue.is_empty() {
             return;
@@ -354,7 +361,8 @@ impl RingSockets {
         self.queue = queue;
     }
 
-    /// Passes datagrams that have arrived to `hand`: all multicasts first, then one batch of tokens. Returns how many there were.
+    /// Passes datagrams that have arrived to `hand`: all multicasts first, then one batch of tokens. Returns how many
+    /// there were.
     ///
     /// # Errors
     /// None: a socket that is broken is opened again.
@@ -401,7 +409,8 @@ impl RingSockets {
         }
     }
 
-    /// Reads all error reports, because a socket counts as ready as long as there are any. Returns whether there were some.
+    /// Reads all error reports, because a socket counts as ready as long as there are any. Returns whether there were
+    /// some.
     fn look_at_reports(&mut self) -> bool {
         let mut any = false;
         let refused = &mut self.refused;

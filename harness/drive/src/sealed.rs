@@ -1,5 +1,5 @@
-//! Encrypts and signs single datagrams of `udp` and `udpu`, for rings without a node list, which redundant links would need. Whoever has the key can be
-//! a member.
+//! Encrypts and signs single datagrams of `udp` and `udpu`, for rings without a node list, which redundant links would
+//! need. Whoever has the key can be a member.
 
 use bytes::Bytes;
 use rand::rngs::ChaCha20Rng;
@@ -42,7 +42,8 @@ impl Seal {
         if opened.is_none() && !told() {
             self.strangers.insert(from, Instant::now());
             let text = format!(
-                "Unable to decrypt packet from {from}: its node has a different key, or different values of crypto_cipher, crypto_hash or secauth"
+                "Unable to decrypt packet from {from}: its node has a different key, or different values of \
+                 crypto_cipher, crypto_hash or secauth"
             );
             self.log.push(LogLine { level: Level::Error, subsystem: "TOTEM", text });
         }

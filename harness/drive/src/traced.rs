@@ -1,7 +1,8 @@
-//! Gives the lines of a node's log to the crate `tracing`, with fields, so that programs that embed a node see them in their own subscriber.
+//! Gives the lines of a node's log to the crate `tracing`, with fields, so that programs that embed a node see them in
+//! their own subscriber.
 //!
-//! Targets are `metronome::node` and `metronome::ring`. The message is the line's text. Fields are `node`, `kind`, `resource`, `operation`,
-//! `transition` and `subsystem`, as far as a line has them.
+//! Targets are `metronome::node` and `metronome::ring`. The message is the line's text. Fields are `node`, `kind`,
+//! `resource`, `operation`, `transition` and `subsystem`, as far as a line has them.
 
 use harness_node::Event;
 use harness_node::timeline::{Kind, Line};

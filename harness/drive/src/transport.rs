@@ -1,4 +1,5 @@
-//! The sockets of a ring member, one for each link, opened as the configuration says. All drivers of a member use them to send and receive.
+//! The sockets of a ring member, one for each link, opened as the configuration says. All drivers of a member use them
+//! to send and receive.
 
 mod changing;
 mod link_local;
@@ -88,8 +89,8 @@ fn mtu_of(ip: IpAddr) -> Option<u32> {
     fs::read_to_string(format!("/sys/class/net/{name}/mtu")).ok()?.trim().parse().ok()
 }
 
-/// Whether nodes use redundant links. Files for older releases of Corosync ask for redundancy and encryption without knet. Members of this engine then
-/// use these links for both.
+/// Whether nodes use redundant links. Files for older releases of Corosync ask for redundancy and encryption without
+/// knet. Members of this engine then use these links for both.
 #[doc(hidden)]
 pub fn is_linked(config: &Config) -> bool {
     let wanted = config.totem.transport == Configured::Knet || config.links.len() > 1 || config.totem.is_protected();
@@ -106,8 +107,8 @@ pub fn check(config: &Config) -> Result<(), String> {
         return Ok(());
     }
     if config.implicit_nodes {
-        let text = "several interfaces need a node list: name every node in nodelist {}, with ring0_addr, ring1_addr and so on, as `metronome setup` \
-                    writes it; or leave one interface {}";
+        let text = "several interfaces need a node list: name every node in nodelist {}, with ring0_addr, ring1_addr \
+            and so on, as `metronome setup` writes it; or leave one interface {}";
         return Err(text.to_owned());
     }
     // Packets of the links have 16 bits for a node id. Ids made from addresses are longer.
@@ -120,7 +121,8 @@ pub fn check(config: &Config) -> Result<(), String> {
     }
 }
 
-/// Checks that this machine has what a start needs: the address of one link at least, and one interface for each that is link-local.
+/// Checks that this machine has what a start needs: the address of one link at least, and one interface for each that
+/// is link-local.
 ///
 /// # Errors
 /// What is missing.
@@ -149,7 +151,8 @@ fn interface_mtu(config: &Config) -> BTreeMap<u8, u32> {
 
 /// The sockets of one member.
 pub struct Transport {
-    /// One for each link, by number; `udp` and `udpu` have only the first. Numbers above those of links are addresses that the ring is leaving.
+    /// One for each link, by number; `udp` and `udpu` have only the first. Numbers above those of links are addresses
+    /// that the ring is leaving.
     sockets: BTreeMap<u8, RingSockets>,
     /// Whether they were opened for the redundant links of a configuration, and so follow the next one.
     linked: bool,
@@ -200,11 +203,12 @@ impl Transport {
         }
     }
 
-    /// Opens the sockets for a configuration. Also returns the settings of its redundant links if it has any; otherwise the member has to use plain
-    /// datagrams.
+    /// Opens the sockets for a configuration. Also returns the settings of its redundant links if it has any; otherwise
+    /// the member has to use plain datagrams.
     ///
     /// # Errors
-    /// If the configuration asks for something that this transport cannot do, the key cannot be read, or the system refuses.
+    /// If the configuration asks for something that this transport cannot do, the key cannot be read, or the system
+    /// refuses.
     pub fn open(config: &Config) -> Result<(Self, Option<Settings>), RingError> {
         Self::open_shared(config, false)
     }
@@ -268,7 +272,8 @@ impl Transport {
                 Err(error) => return Err(RingError::Sockets(error)),
             }
         }
-        // If only some links fail, a network card may be missing, which is what the others are for. If all fail, the addresses are probably wrong.
+        // If only some links fail, a network card may be missing, which is what the others are for. If all fail, the
+        // addresses are probably wrong.
         for (number, options, error) in missing {
             if sockets.is_empty() {
                 return Err(RingError::Sockets(error));
@@ -319,8 +324,8 @@ impl Transport {
         self.sockets.values().flat_map(RingSockets::readable)
     }
 
-    /// Waits until there is a datagram or one of `others` is ready, for `wait` at most. Without `listening`, datagrams are left in their sockets. Returns
-    /// which of `others` are ready.
+    /// Waits until there is a datagram or one of `others` is ready, for `wait` at most. Without `listening`, datagrams
+    /// are left in their sockets. Returns which of `others` are ready.
     ///
     /// # Errors
     /// If the system cannot wait.
@@ -366,9 +371,9 @@ impl Transport {
         Ok(ready)
     }
 
-    /// The part of a turn that all drivers of a member share. Gives it what has come for it, if it is `listening`: datagrams, hints of the network about those that it
-    /// has sent, and the ends of other members. Then its timers run. `clock` is read for each datagram when it has come out of its socket, and not before
-    /// [SV-12.11].
+    /// The part of a turn that all drivers of a member share. Gives it what has come for it, if it is `listening`:
+    /// datagrams, hints of the network about those that it has sent, and the ends of other members. Then its timers
+    /// run. `clock` is read for each datagram when it has come out of its socket, and not before [SV-12.11].
     #[doc(hidden)]
     pub fn serve(&mut self, member: &mut Member, clock: impl Fn() -> Duration, listening: bool) -> io::Result<()> {
         let is_due = |member: &Member, now| member.poll_timeout().is_some_and(|at| at <= now);

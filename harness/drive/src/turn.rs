@@ -1,7 +1,8 @@
 //! The loop that serves a ring member on real sockets.
 //!
-//! A [turn](fn@turn) waits for datagrams, timers and the descriptors of the [`Driver`], gives the member what has come, and [carries out](carry_out) what it
-//! answers. A member alone, a whole node and a member of a fleet differ only in their `Driver`.
+//! A [turn](fn@turn) waits for datagrams, timers and the descriptors of the [`Driver`], gives the member what has come,
+//! and [carries out](carry_out) what it answers. A member alone, a whole node and a member of a fleet differ only in
+//! their `Driver`.
 //!
 //! If the token is late, the others take the member for lost. So a driver's methods do not wait.
 
@@ -15,7 +16,8 @@ use totem_core::member::{Member, Output};
 /// While the member does not listen, how often the driver is asked whether that still holds.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
-/// What a member attends to during a turn. Datagrams that it does not take stay in their sockets, so that the others go on without it.
+/// What a member attends to during a turn. Datagrams that it does not take stay in their sockets, so that the others go
+/// on without it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Attention {
@@ -29,7 +31,8 @@ pub enum Attention {
 
 /// The owner of a member: what it adds to a turn, in the order of the calls.
 pub trait Driver {
-    /// Whether [`take`](Self::take) only collects outputs. Otherwise datagrams leave before each call, so that the token does not wait for it.
+    /// Whether [`take`](Self::take) only collects outputs. Otherwise datagrams leave before each call, so that the
+    /// token does not wait for it.
     const COLLECTS: bool = false;
 
     /// The member.
@@ -49,8 +52,9 @@ pub trait Driver {
     /// What else to wait for until it is readable.
     fn fds(&self) -> Vec<BorrowedFd<'_>>;
 
-    /// The wait is over, and should have been at `due` at the latest. `ready` says which of [`fds`](Self::fds) are. This is the place for orders and
-    /// requests: what they send leaves with a token that has just come. `Break` ends the loop.
+    /// The wait is over, and should have been at `due` at the latest. `ready` says which of [`fds`](Self::fds) are.
+    /// This is the place for orders and requests: what they send leaves with a token that has just come. `Break` ends
+    /// the loop.
     fn woken(&mut self, transport: &mut Transport, due: Option<Duration>, ready: &[bool]) -> ControlFlow<()>;
 
     /// Offers the member messages that wait for it. Returns whether it took any.
@@ -63,7 +67,8 @@ pub trait Driver {
         self.member().poll_output()
     }
 
-    /// Has a ring sequence written to disk: before it returns, or else later for a member that [keeps a stock](Member::keep_stock).
+    /// Has a ring sequence written to disk: before it returns, or else later for a member that
+    /// [keeps a stock](Member::keep_stock).
     ///
     /// # Errors
     /// If it cannot be written, and the member must not go on.

@@ -38,7 +38,8 @@ pub(super) fn is_owner(tool: &UnixStream) -> bool {
 pub(super) struct RingUsers {
     users: BTreeSet<u32>,
     groups: BTreeSet<u32>,
-    /// Whether the socket was opened to everybody for them. It stays open, and these rules alone decide who may ask for what.
+    /// Whether the socket was opened to everybody for them. It stays open, and these rules alone decide who may ask for
+    /// what.
     open: bool,
 }
 
@@ -79,7 +80,8 @@ pub(super) struct Guest {
     pub(super) cluster: bool,
 }
 
-/// Finds the user of a tool and what that user may ask for. Looking up users may be slow, so this runs in a thread of its own.
+/// Finds the user of a tool and what that user may ask for. Looking up users may be slow, so this runs in a thread of
+/// its own.
 pub(super) async fn guest(tool: &UnixStream, ring: &RingUsers) -> io::Result<Guest> {
     if is_owner(tool) {
         // The name of root needs no look-up.
@@ -110,7 +112,8 @@ fn all_groups(user: &User, gid: Gid) -> Vec<Gid> {
     CString::new(user.name.as_str()).ok().and_then(|name| getgrouplist(&name, gid).ok()).unwrap_or_else(|| vec![gid])
 }
 
-/// The groups that count for access control: those that list the user as a member. The primary group does not count by itself [CB-13.2].
+/// The groups that count for access control: those that list the user as a member. The primary group does not count by
+/// itself [CB-13.2].
 fn groups_that_list(user: &User) -> Vec<String> {
     let group = |gid| Group::from_gid(gid).ok().flatten();
     let lists = |group: &Group| group.gid != user.gid || group.mem.contains(&user.name);

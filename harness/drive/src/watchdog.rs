@@ -1,7 +1,8 @@
 //! The watchdog of this machine: a timer in its hardware or kernel that resets it unless it is fed in time.
 //!
-//! The node's own loop feeds it. So if the node hangs, is stopped or gets no processor time, the machine is reset, and the other nodes can rely on that
-//! (`stonith-watchdog-timeout`). Only a node that has left the cluster closes the watchdog. If a node ends in any other way, it keeps running.
+//! The node's own loop feeds it. So if the node hangs, is stopped or gets no processor time, the machine is reset, and
+//! the other nodes can rely on that (`stonith-watchdog-timeout`). Only a node that has left the cluster closes the
+//! watchdog. If a node ends in any other way, it keeps running.
 //!
 //! Devices differ in what closing does (Documentation/watchdog/watchdog-api.rst of Linux):
 //!
@@ -36,8 +37,8 @@ pub(crate) type LaunchKeeper = Box<dyn Fn() -> io::Result<()> + Send + Sync>;
 
 enum Device {
     Kernel(watchdog_device::Watchdog),
-    /// For tests, a file or pipe that gets what a device would: `.` for each feeding, `V` when it is closed. If /sys/class/watchdog has an entry with the
-    /// name of the file, the stand-in is a device of that kind.
+    /// For tests, a file or pipe that gets what a device would: `.` for each feeding, `V` when it is closed. If
+    /// /sys/class/watchdog has an entry with the name of the file, the stand-in is a device of that kind.
     StandIn(File),
 }
 
@@ -47,12 +48,13 @@ const STAND_IN: &str = "METRONOME_TEST_WATCHDOG";
 const FIRST: (u64, u64) = (10, 130);
 /// `WDIOF_MAGICCLOSE` in the options of a device.
 const MAGIC_CLOSE: u32 = 0x0100;
-/// The time that a machine has to shut down when nobody feeds its watchdog any more. Devices that cannot count so far get the first that they can.
+/// The time that a machine has to shut down when nobody feeds its watchdog any more. Devices that cannot count so far
+/// get the first that they can.
 const LAST: [i32; 4] = [600, 240, 60, 30];
 
 impl Watchdog {
-    /// Starts the watchdog at `path`. It resets the machine when it was not fed for `timeout`, in whole seconds. Some devices choose another time, which
-    /// [`Watchdog::timeout`] returns.
+    /// Starts the watchdog at `path`. It resets the machine when it was not fed for `timeout`, in whole seconds. Some
+    /// devices choose another time, which [`Watchdog::timeout`] returns.
     ///
     /// It must be a character device. Tests can use a file if the environment has `METRONOME_TEST_WATCHDOG=1`.
     ///
@@ -87,7 +89,8 @@ impl Watchdog {
         self.timeout
     }
 
-    /// Whether it resets the machine also if the node's process ends without having left. Only then can other nodes rely on it.
+    /// Whether it resets the machine also if the node's process ends without having left. Only then can other nodes
+    /// rely on it.
     pub fn outlives_node(&self) -> bool {
         let magic_close = match &self.device {
             Device::Kernel(device) => device.is_option_supported(&OptionFlags::MagicClose).ok(),
@@ -108,7 +111,8 @@ impl Watchdog {
         self.next
     }
 
-    /// Feeds it if it is time to and the node is `fit`. A node that is not fit may recover before the watchdog's time is up.
+    /// Feeds it if it is time to and the node is `fit`. A node that is not fit may recover before the watchdog's time
+    /// is up.
     ///
     /// # Errors
     /// It cannot be fed.
@@ -134,8 +138,8 @@ impl Watchdog {
         }
     }
 
-    /// Stops it, after the node has left the cluster and nothing of it runs any more. If it is dropped without this after the first feeding, it resets the
-    /// machine.
+    /// Stops it, after the node has left the cluster and nothing of it runs any more. If it is dropped without this
+    /// after the first feeding, it resets the machine.
     ///
     /// # Errors
     /// It cannot be stopped, and will reset the machine.
@@ -144,7 +148,8 @@ impl Watchdog {
         self.stop()
     }
 
-    /// Gives this machine time to shut down before it is reset, if the device can count so far. For one that cannot be stopped, and is fed no longer.
+    /// Gives this machine time to shut down before it is reset, if the device can count so far. For one that cannot be
+    /// stopped, and is fed no longer.
     #[doc(hidden)]
     pub fn postpone(&mut self) -> Duration {
         if let Device::Kernel(device) = &self.device

@@ -62,11 +62,11 @@ impl Fleet {
         Ok(at)
     }
 
-    /// Verifies a [backup](Fleet::backup), and makes it the state in the empty state directory of `config`. Do so at one
-    /// member or more, give the others empty directories, and [join](Fleet::join) with all of them.
+    /// Verifies a [backup](Fleet::backup), and makes it the state in the empty state directory of `config`. Do so at
+    /// one member or more, give the others empty directories, and [join](Fleet::join) with all of them.
     ///
-    /// They are a new fleet, whose members may have other names and addresses. Nobody holds a lock in it, and its tokens
-    /// are higher than earlier ones if the calendars are right. Make sure first that the old fleet is off.
+    /// They are a new fleet, whose members may have other names and addresses. Nobody holds a lock in it, and its
+    /// tokens are higher than earlier ones if the calendars are right. Make sure first that the old fleet is off.
     ///
     /// # Errors
     /// The backup is damaged, or the directory has a state or cannot be written.

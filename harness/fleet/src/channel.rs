@@ -5,8 +5,9 @@
 //! then frames  length (u32, big endian), sealed: kind (u8), content
 //! ```
 //!
-//! Each direction has a key of its own, by HKDF-SHA-256 from the secret, the fleet's name and both greetings. Frames are sealed with AES-256-GCM-SIV, which
-//! survives a machine that is set back, and with their number as nonce: none can be repeated, left out or taken from another connection.
+//! Each direction has a key of its own, by HKDF-SHA-256 from the secret, the fleet's name and both greetings. Frames
+//! are sealed with AES-256-GCM-SIV, which survives a machine that is set back, and with their number as nonce: none can
+//! be repeated, left out or taken from another connection.
 
 use super::Config;
 use bytes::Bytes;

@@ -18,8 +18,8 @@ const CLOCK: ClockId = ClockId::CLOCK_BOOTTIME;
 #[cfg(target_os = "macos")]
 const CLOCK: ClockId = ClockId::from_raw(nix::libc::CLOCK_MONOTONIC_RAW);
 
-/// The time since this machine was started, the time that it was suspended included: a lease must not last longer because its holder slept.
-/// [SV-12.10]
+/// The time since this machine was started, the time that it was suspended included: a lease must not last longer
+/// because its holder slept. [SV-12.10]
 pub(super) fn now() -> Duration {
     clock_gettime(CLOCK).expect("Linux has had this clock since 2.6.39, macOS since 10.12").into()
 }
@@ -44,8 +44,8 @@ impl Clock {
         }
     }
 
-    /// Waits for this reading. The runtime's timers stand while the machine is suspended, and after a pause it may run a task before it has looked
-    /// at them. So the clock is read whenever this is polled.
+    /// Waits for this reading. The runtime's timers stand while the machine is suspended, and after a pause it may run
+    /// a task before it has looked at them. So the clock is read whenever this is polled.
     pub(super) async fn sleep_until(&self, at: Duration) {
         loop {
             let left = at.saturating_sub(self.now());

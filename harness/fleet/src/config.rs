@@ -30,8 +30,8 @@ const WATCHERS: u16 = 256;
 /// Finds the addresses of a host name.
 type Resolver = Arc<dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync>;
 
-/// Where a member can be reached: one address for each link. An address is an IP address or a host name, with a port where it is not the
-/// usual one: `10.0.0.1`, `db1.example.org`, `127.0.0.1:7001`, `[fd00::1]:7001`.
+/// Where a member can be reached: one address for each link. An address is an IP address or a host name, with a port
+/// where it is not the usual one: `10.0.0.1`, `db1.example.org`, `127.0.0.1:7001`, `[fd00::1]:7001`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Addresses(pub(super) Vec<String>);
 
@@ -67,11 +67,13 @@ pub enum ConfigError {
     #[error("the fleet has no members: name all its processes with .members([(\"n1\", \"10.0.0.1\"), ...])")]
     NoMembers,
     /// More than a ring can have.
-    #[error("{0} members are too many: {max} is the most. Let three or five decide, and make the others read_only", max = MEMBERS)]
+    #[error("{0} members are too many: {max} is the most. Let three or five decide, and make the others \
+        read_only", max = MEMBERS)]
     TooManyMembers(usize),
     /// This process is not in the list.
     #[error(
-        "this process is called '{name}', which is none of the members {members}: give Config::new one of these names, or list it in every process"
+        "this process is called '{name}', which is none of the members {members}: give Config::new one of these names, \
+         or list it in every process"
     )]
     NotListed {
         /// Its name.
@@ -81,7 +83,8 @@ pub enum ConfigError {
     },
     /// A name that cannot be one.
     #[error(
-        "'{0}' cannot be the name of a member: use letters, digits, '-', '_' and '.', 64 of them at most, and no IP address"
+        "'{0}' cannot be the name of a member: use letters, digits, '-', '_' and '.', 64 of them at most, and no IP \
+         address"
     )]
     Name(String),
     /// Two members have one name.
@@ -92,7 +95,8 @@ pub enum ConfigError {
     Collision(String, String),
     /// Text that is no address.
     #[error(
-        "'{text}' is no address for {member}: write an IP address or a host name, with a port if it is a special one, like 10.0.0.1 or 127.0.0.1:7001"
+        "'{text}' is no address for {member}: write an IP address or a host name, with a port if it is a special one, \
+         like 10.0.0.1 or 127.0.0.1:7001"
     )]
     Address {
         /// The member.
@@ -102,7 +106,8 @@ pub enum ConfigError {
     },
     /// Two members cannot be told apart.
     #[error(
-        "{first} and {second} have the same address {address}: on one machine, give each its own port, like 127.0.0.1:7001 and 127.0.0.1:7002"
+        "{first} and {second} have the same address {address}: on one machine, give each its own port, like \
+         127.0.0.1:7001 and 127.0.0.1:7002"
     )]
     SameAddress {
         /// One of them.
@@ -113,7 +118,8 @@ pub enum ConfigError {
         address: String,
     },
     /// One member has more links than another.
-    #[error("{member} has {found} addresses and the others {expected}: every member needs one for each link, {max} at most", max = LINKS)]
+    #[error("{member} has {found} addresses and the others {expected}: every member needs one for each link, {max} at \
+        most", max = LINKS)]
     Links {
         /// The member.
         member: String,
@@ -127,15 +133,18 @@ pub enum ConfigError {
     Families(usize),
     /// Members on other machines, and no secret.
     #[error(
-        "the members speak over a network, and have no secret: anybody there could join. Give all the same .secret(...); `openssl rand -hex 32` makes one"
+        "the members speak over a network, and have no secret: anybody there could join. Give all the same \
+         .secret(...); `openssl rand -hex 32` makes one"
     )]
     NoSecret,
     /// A secret that can be guessed.
-    #[error("a secret of {0} bytes can be guessed: {min} is the least; `openssl rand -hex 32` makes a good one", min = SECRET)]
+    #[error("a secret of {0} bytes can be guessed: {min} is the least; `openssl rand -hex 32` makes a good \
+        one", min = SECRET)]
     Secret(usize),
     /// Placed services need a place for their configuration.
     #[error(
-        "services that are placed share a configuration, which every member keeps: give each a .state_dir(...) of its own"
+        "services that are placed share a configuration, which every member keeps: give each a .state_dir(...) of its \
+         own"
     )]
     NoStateDir,
     /// A silence that no ring can keep, or that nobody wants to wait for.
@@ -159,7 +168,8 @@ pub enum ConfigError {
     Engine(String),
     /// A read-only process has the name of one that votes.
     #[error(
-        "'{0}' is read_only, and one of the members that vote: give it a name of its own, or take it out of .members(...)"
+        "'{0}' is read_only, and one of the members that vote: give it a name of its own, or take it out of \
+         .members(...)"
     )]
     Votes(String),
 }
@@ -243,11 +253,12 @@ impl Config {
         }
     }
 
-    /// All processes of the fleet, this one included, with their addresses; several addresses for one are several links, which stand in for
-    /// each other. More than half of the members must reach each other for anything to be granted or changed: with three, one may be missing;
-    /// with two, none.
+    /// All processes of the fleet, this one included, with their addresses; several addresses for one are several
+    /// links, which stand in for each other. More than half of the members must reach each other for anything to be
+    /// granted or changed: with three, one may be missing; with two, none.
     ///
-    /// Host names need not resolve yet. That of a member which is missing is looked up twice a second, so it may come back at another address.
+    /// Host names need not resolve yet. That of a member which is missing is looked up twice a second, so it may come
+    /// back at another address.
     #[must_use]
     pub fn members<N: Into<String>, A: Into<Addresses>>(mut self, members: impl IntoIterator<Item = (N, A)>) -> Self {
         self.members = members.into_iter().map(|(name, at)| (name.into(), at.into())).collect();
@@ -255,11 +266,13 @@ impl Config {
         self
     }
 
-    /// The members are the first pods of a `StatefulSet` of Kubernetes, and this process is named after its pod. With the name `billing-1`, the headless
-    /// service `billing` and 3 voters they are `billing-0` at `billing-0.billing`, and so on. Pods with higher numbers are [read-only](Self::read_only), so
-    /// the set may be scaled to any size from `voters` up.
+    /// The members are the first pods of a `StatefulSet` of Kubernetes, and this process is named after its pod. With
+    /// the name `billing-1`, the headless service `billing` and 3 voters they are `billing-0` at `billing-0.billing`,
+    /// and so on. Pods with higher numbers are [read-only](Self::read_only), so the set may be scaled to any size from
+    /// `voters` up.
     ///
-    /// The service needs `publishNotReadyAddresses: true`, and the set `podManagementPolicy: Parallel`: no member is ready before it has found others.
+    /// The service needs `publishNotReadyAddresses: true`, and the set `podManagementPolicy: Parallel`: no member is
+    /// ready before it has found others.
     #[must_use]
     pub fn stateful_set(mut self, service: &str, voters: u8) -> Self {
         let pod =
@@ -270,8 +283,9 @@ impl Config {
         self.members((0..voters).map(|n| (format!("{set}-{n}"), format!("{set}-{n}.{service}"))))
     }
 
-    /// The members are somewhere among the addresses of one host name. Each takes the one of its own machine, and asks at the others who is there, over TCP at
-    /// the fleet's [`port`](Self::port). Their names are still needed: a majority of whatever a name server says at the moment could exist twice.
+    /// The members are somewhere among the addresses of one host name. Each takes the one of its own machine, and asks
+    /// at the others who is there, over TCP at the fleet's [`port`](Self::port). Their names are still needed: a
+    /// majority of whatever a name server says at the moment could exist twice.
     #[must_use]
     pub fn members_at<N: Into<String>>(mut self, host: &str, names: impl IntoIterator<Item = N>) -> Self {
         self.watchers.get_or_insert(WATCHERS);
@@ -285,26 +299,29 @@ impl Config {
         self
     }
 
-    /// This process only watches. It is none of the [`members`](Self::members), needs no address and no directory, and may come, go or hang without
-    /// anybody waiting for it. It follows one of the members that serve [`watchers`](Self::watchers), and another when that one fails.
+    /// This process only watches. It is none of the [`members`](Self::members), needs no address and no directory, and
+    /// may come, go or hang without anybody waiting for it. It follows one of the members that serve
+    /// [`watchers`](Self::watchers), and another when that one fails.
     ///
-    /// It reads maps and states, [current](super::Fleet::current) ones too, and hears changes, events and views. Changes and locks are refused with
-    /// [`Refusal::ReadOnly`](super::Refusal::ReadOnly); its turn and its next message never come. It knows the secret, so this is no protection against it.
+    /// It reads maps and states, [current](super::Fleet::current) ones too, and hears changes, events and views.
+    /// Changes and locks are refused with [`Refusal::ReadOnly`](super::Refusal::ReadOnly); its turn and its next
+    /// message never come. It knows the secret, so this is no protection against it.
     #[must_use]
     pub fn read_only(mut self) -> Self {
         self.read_only = true;
         self
     }
 
-    /// This member feeds up to so many [read-only](Self::read_only) ones, over TCP at its first address and port. None unless set, or 256 with
-    /// [`stateful_set`](Self::stateful_set) and [`members_at`](Self::members_at).
+    /// This member feeds up to so many [read-only](Self::read_only) ones, over TCP at its first address and port. None
+    /// unless set, or 256 with [`stateful_set`](Self::stateful_set) and [`members_at`](Self::members_at).
     #[must_use]
     pub fn watchers(mut self, most: u16) -> Self {
         self.watchers = Some(most);
         self
     }
 
-    /// How long a change waits for its outcome, and a [lock](super::Fleet::lock) for a fleet that cannot act; 30 seconds unless set.
+    /// How long a change waits for its outcome, and a [lock](super::Fleet::lock) for a fleet that cannot act; 30
+    /// seconds unless set.
     #[must_use]
     pub fn patience(mut self, patience: Duration) -> Self {
         self.patience = patience;
@@ -319,9 +336,10 @@ impl Config {
         self
     }
 
-    /// The fleet has been founded already. Without a state of its own, this member waits for one that has it, and gives no
-    /// turns before. Members that replace lost ones after [`go_on_without_majority`](super::Fleet::go_on_without_majority)
-    /// need this; it is right for every start but the first.
+    /// The fleet has been founded already. Without a state of its own, this member waits for one that has it, and gives
+    /// no turns before. Members that replace lost ones after
+    /// [`go_on_without_majority`](super::Fleet::go_on_without_majority) need this; it is right for every start but the
+    /// first.
     #[must_use]
     pub fn existing_fleet(mut self) -> Self {
         self.existing = true;
@@ -333,16 +351,18 @@ impl Config {
         self.state_dir.clone().unwrap_or_default().join(name)
     }
 
-    /// What only members know: everything between them is encrypted with it. Not needed where all members are on this machine.
+    /// What only members know: everything between them is encrypted with it. Not needed where all members are on this
+    /// machine.
     #[must_use]
     pub fn secret(mut self, secret: impl AsRef<[u8]>) -> Self {
         self.secret = Some(secret.as_ref().to_vec());
         self
     }
 
-    /// Where this member remembers what must outlive it. Each member needs a directory of its own, which is made if it is missing. Without one,
-    /// replicated state is lost when more than half of the members end at once, and a restarted member counts as new. With one, nothing is kept before every
-    /// member has been here once ([`View::awaited`](super::View)): new directories look like lost ones.
+    /// Where this member remembers what must outlive it. Each member needs a directory of its own, which is made if it
+    /// is missing. Without one, replicated state is lost when more than half of the members end at once, and a
+    /// restarted member counts as new. With one, nothing is kept before every member has been here once
+    /// ([`View::awaited`](super::View)): new directories look like lost ones.
     #[must_use]
     pub fn state_dir(mut self, directory: impl Into<PathBuf>) -> Self {
         self.state_dir = Some(directory.into());
@@ -363,25 +383,26 @@ impl Config {
         self
     }
 
-    /// How long a member may be silent before the others go on without it; 500 ms unless set. Another one takes over the work of a member that
-    /// fails after a little more than twice this time. Choose more where machines are often busy or paused for longer: each false alarm
-    /// interrupts the work of all for that long. The same for all members.
+    /// How long a member may be silent before the others go on without it; 500 ms unless set. Another one takes over
+    /// the work of a member that fails after a little more than twice this time. Choose more where machines are often
+    /// busy or paused for longer: each false alarm interrupts the work of all for that long. The same for all members.
     #[must_use]
     pub fn suspect_after(mut self, silence: Duration) -> Self {
         self.silence = silence;
         self
     }
 
-    /// By which part of the true rate any member's clock may be wrong: "exactly one" holds up to this. 1/12 unless set, the most by which chrony
-    /// corrects a clock; it costs no time with the other defaults. The same for all members.
+    /// By which part of the true rate any member's clock may be wrong: "exactly one" holds up to this. 1/12 unless set,
+    /// the most by which chrony corrects a clock; it costs no time with the other defaults. The same for all members.
     #[must_use]
     pub fn clock_drift(mut self, part: f64) -> Self {
         self.drift = part;
         self
     }
 
-    /// Takes what whoever runs the program wants to know, a sentence at a time: who is here and who is missing, who has a turn, why this member waits or
-    /// is refused. It is called from the member's own threads, and must not block. The feature `tracing` makes events of the same lines.
+    /// Takes what whoever runs the program wants to know, a sentence at a time: who is here and who is missing, who has
+    /// a turn, why this member waits or is refused. It is called from the member's own threads, and must not block. The
+    /// feature `tracing` makes events of the same lines.
     #[must_use]
     pub fn log(mut self, log: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.log = Arc::new(log);

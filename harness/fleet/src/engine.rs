@@ -24,8 +24,8 @@ use totem_core::services::{Standing, Taken, Token, View};
 
 /// How long a member that leaves waits until the others know what it has given up.
 const FAREWELL: Duration = Duration::from_secs(2);
-/// How long whoever drops the last handle waits for that: usually it takes some milliseconds, and a program that ends at once would take its member with
-/// it before it has said a word.
+/// How long whoever drops the last handle waits for that: usually it takes some milliseconds, and a program that ends
+/// at once would take its member with it before it has said a word.
 const LAST_WORDS: Duration = Duration::from_millis(500);
 /// How soon to look again whether the host has paused this machine.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);

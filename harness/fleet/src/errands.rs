@@ -1,4 +1,5 @@
-//! A thread for what waits for other machines outside of the ring: the name service, and connections between members and watchers.
+//! A thread for what waits for other machines outside of the ring: the name service, and connections between members
+//! and watchers.
 
 use harness_drive::threads;
 use std::io;

@@ -115,7 +115,8 @@ impl Loop {
         Some(())
     }
 
-    /// Does what may run users' code, after a look at the machine. It gets the time of its beginning; that of its end is returned.
+    /// Does what may run users' code, after a look at the machine. It gets the time of its beginning; that of its end
+    /// is returned.
     fn timed(&mut self, work: impl FnOnce(&mut Self, Duration)) -> Duration {
         let begun = self.core.clock.now();
         self.look_at_machine(begun);

@@ -1,9 +1,10 @@
 //! Signs that this machine, if it is a virtual one, was paused, moved or set back to a snapshot.
 //!
-//! Its clocks stand meanwhile [SV-12.10], so a lease seems to last. The best sign comes from the host: a page in which it changes a number before the machine
-//! goes on. Linux shows that page as `/dev/vmclock0` from 6.13 on, if the host offers VMClock (`include/uapi/linux/vmclock-abi.h`). Without it there is the
-//! calendar: hosts and time services correct it afterwards, so it jumps against the clock of leases. Administrators set it, too, so that is only a
-//! reason to ask the other members. What their own clocks show, the links notice.
+//! Its clocks stand meanwhile [SV-12.10], so a lease seems to last. The best sign comes from the host: a page in which
+//! it changes a number before the machine goes on. Linux shows that page as `/dev/vmclock0` from 6.13 on, if the host
+//! offers VMClock (`include/uapi/linux/vmclock-abi.h`). Without it there is the calendar: hosts and time services
+//! correct it afterwards, so it jumps against the clock of leases. Administrators set it, too, so that is only a reason
+//! to ask the other members. What their own clocks show, the links notice.
 
 use super::clock;
 use harness_drive::transport::random;
@@ -80,7 +81,8 @@ impl Guest {
         self.news().is_some()
     }
 
-    /// Has something that happened taken into account: leases end. If the machine was set back, its new start has this number.
+    /// Has something that happened taken into account: leases end. If the machine was set back, its new start has this
+    /// number.
     pub(super) fn settle(&self, end_leases: impl FnOnce(Option<u64>)) {
         let Some((known, marks)) = self.news() else { return };
         let start = || random().ok()?.first_chunk().copied().map(u64::from_le_bytes);

@@ -15,9 +15,9 @@ const HUNG: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Health {
-    /// A restart would not help. `false` if the member has left, does not answer within two seconds, is cut off because its name leads elsewhere,
-    /// or has a state that has [stopped](Trouble::Stopped).
-    /// That others are missing is no reason.
+    /// A restart would not help. `false` if the member has left, does not answer within two seconds, is cut off because
+    /// its name leads elsewhere, or has a state that has [stopped](Trouble::Stopped). That others are missing is no
+    /// reason.
     pub live: bool,
     /// It has the state, also on a disk that works, and is with enough others to change it; a
     /// [read-only](super::Config::read_only) one follows such a member. Whether it has

@@ -1,7 +1,8 @@
 //! How the [loop](super::engine) waits for what handles ask.
 //!
-//! Waking a thread costs as much as a datagram. So handles ring the bell only while the loop waits at its sockets, and the loop stays awake for a moment
-//! after it has answered a lone request: a program that sends one after the other is back by then.
+//! Waking a thread costs as much as a datagram. So handles ring the bell only while the loop waits at its sockets, and
+//! the loop stays awake for a moment after it has answered a lone request: a program that sends one after the other is
+//! back by then.
 
 use super::clock;
 use super::engine::Input;
@@ -65,7 +66,8 @@ impl Inbox {
     }
 }
 
-/// Whether staying awake pays. It does not for programs that take their time, nor on a machine without a free processor.
+/// Whether staying awake pays. It does not for programs that take their time, nor on a machine without a free
+/// processor.
 #[derive(Default)]
 struct Habit {
     /// Occasions that were to be left out after the last try, and how many of them are still to come.

@@ -1,4 +1,5 @@
-//! States that take their time: each has a task or a thread of its own, which works off what the services have put in order. [SV-17.5]
+//! States that take their time: each has a task or a thread of its own, which works off what the services have put in
+//! order. [SV-17.5]
 
 use super::engine::{Core, Post};
 use super::{Bytes, CodecError, Context, Outcome, Position, Refusal, Snapshot, State};
@@ -12,8 +13,9 @@ use totem_core::wire::NodeId;
 /// What a kept command takes beside its bytes.
 const OVERHEAD: usize = 96;
 
-/// A [`State`] whose `apply` may await, for [`Fleet::replicated_async`](super::Fleet::replicated_async). The rules are the same: whatever it waits for,
-/// the same commands give the same state and answers at every member. After [`restore`](Self::restore), the commands since that snapshot come again.
+/// A [`State`] whose `apply` may await, for [`Fleet::replicated_async`](super::Fleet::replicated_async). The rules are
+/// the same: whatever it waits for, the same commands give the same state and answers at every member. After
+/// [`restore`](Self::restore), the commands since that snapshot come again.
 pub trait AsyncState: Send + 'static {
     /// As [`State::apply`]. The next command begins when this one has ended.
     ///
@@ -150,7 +152,8 @@ impl<S: LaneState> Lane<S> {
     async fn work_off(&mut self) -> Result<(), Failure> {
         let initial = self.snapshot()?;
         let (mut replies, mut steps) = (VecDeque::new(), 0);
-        // A snapshot is due when the commands since the last one are as large as that was. So snapshots cost each command a constant time.
+        // A snapshot is due when the commands since the last one are as large as that was. So snapshots cost each
+        // command a constant time.
         let (mut room, mut fingerprint) = (0, Fingerprint::default());
         while let Some(work) = self.work.recv().await {
             steps += u64::from(matches!(work, Work::Step(Step::Restore(_) | Step::Apply(..))));

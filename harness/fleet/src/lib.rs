@@ -1,8 +1,8 @@
-//! Exactly one, replicated state, locks, queues and events among the processes of a program, without a server. This is the crate `harness-fleet`, and
-//! `harness::fleet` is the same.
+//! Exactly one, replicated state, locks, queues and events among the processes of a program, without a server. This is
+//! the crate `harness-fleet`, and `harness::fleet` is the same.
 //!
-//! Every process [joins](Fleet::join) with the same [`Config`]; what it gets is `Clone + Send` and belongs to no runtime. The ring is served by a
-//! thread of its own, whatever the program is busy with.
+//! Every process [joins](Fleet::join) with the same [`Config`]; what it gets is `Clone + Send` and belongs to no
+//! runtime. The ring is served by a thread of its own, whatever the program is busy with.
 //!
 //! ```no_run
 //! use harness_fleet::{Config, Fleet};
@@ -79,12 +79,14 @@
 //!
 //! # What holds, and what you must do
 //!
-//! - Things change only where more than half of the members reach each other. Elsewhere requests are refused, and locks are given up in time.
-//! - Every change ends in one of three ways: [`Outcome::Done`], [`Outcome::Refused`] (certainly without effect), [`Outcome::Unknown`] (it may have
-//!   taken effect, or still may). Treat the last one as what it is: look, or repeat what is harmless to repeat. [`Outcome::done`] is for `?`.
-//!   Typed requests return the last two as a [`RequestError`].
-//! - No lock can stop a write that is already on its way. Hand the [`Token`] on with each write to the outside, and let whoever is written to keep the
-//!   highest one and refuse lower ones. [SV-13]
+//! - Things change only where more than half of the members reach each other. Elsewhere requests are refused, and locks
+//!   are given up in time.
+//! - Every change ends in one of three ways: [`Outcome::Done`], [`Outcome::Refused`] (certainly without effect),
+//!   [`Outcome::Unknown`] (it may have taken effect, or still may). Treat the last one as what it is: look, or repeat
+//!   what is harmless to repeat. [`Outcome::done`] is for `?`. Typed requests return the last two as a
+//!   [`RequestError`].
+//! - No lock can stop a write that is already on its way. Hand the [`Token`] on with each write to the outside, and let
+//!   whoever is written to keep the highest one and refuse lower ones. [SV-13]
 //!
 //! # Cancellation
 //!
@@ -101,11 +103,12 @@
 //!
 //! # Logs and metrics
 //!
-//! With the feature `tracing`, each line of the [log](Config::log) is an event of the target `metronome::fleet`, with the fields `fleet` and `member`. The
-//! work in [`Turn::run`] has the span `turn`, with `member`, `turn` and `token`; a change has the span `request`, at the level debug.
+//! With the feature `tracing`, each line of the [log](Config::log) is an event of the target `metronome::fleet`, with
+//! the fields `fleet` and `member`. The work in [`Turn::run`] has the span `turn`, with `member`, `turn` and `token`; a
+//! change has the span `request`, at the level debug.
 //!
-//! With the feature `metrics`, these go to the recorder that the program has installed for the crate `metrics` 0.25. All have the labels `fleet` and
-//! `member`; gauges are half a second old at most.
+//! With the feature `metrics`, these go to the recorder that the program has installed for the crate `metrics` 0.25.
+//! All have the labels `fleet` and `member`; gauges are half a second old at most.
 //!
 //! | Name | Kind | What |
 //! | --- | --- | --- |
@@ -270,8 +273,9 @@ macro_rules! debug_as_sentence {
 
 debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, BackupError, Why, CodecError, RequestError);
 
-/// A fleet as one of its members sees it: cheap to clone, and free to move between threads and runtimes. The member leaves when the last clone and the
-/// last handle that was made from one are dropped; [`leave`](Fleet::leave) waits for it.
+/// A fleet as one of its members sees it: cheap to clone, and free to move between threads and runtimes. The member
+/// leaves when the last clone and the last handle that was made from one are dropped; [`leave`](Fleet::leave) waits for
+/// it.
 #[derive(Clone)]
 pub struct Fleet {
     line: Arc<Line>,
@@ -285,8 +289,9 @@ impl fmt::Debug for Fleet {
 }
 
 impl Fleet {
-    /// Opens the member's sockets and begins to look for the others. Nobody is waited for: handles made from the fleet do that.
-    /// Only this member's own host name, if it has one, must lead to this machine first; that may take two minutes.
+    /// Opens the member's sockets and begins to look for the others. Nobody is waited for: handles made from the fleet
+    /// do that. Only this member's own host name, if it has one, must lead to this machine first; that may take two
+    /// minutes.
     ///
     /// # Errors
     /// The configuration is wrong, or the system refuses the address or the directory.
@@ -305,8 +310,9 @@ impl Fleet {
         &self.name
     }
 
-    /// Sends a request to the services below these handles, and waits for its end. Until the members have found each other for the first time it waits
-    /// for that, up to ten seconds after the first request; later, a member that does not reach enough others refuses at once.
+    /// Sends a request to the services below these handles, and waits for its end. Until the members have found each
+    /// other for the first time it waits for that, up to ten seconds after the first request; later, a member that does
+    /// not reach enough others refuses at once.
     pub async fn request(&self, request: Request) -> Outcome {
         if !self.line.shared.keeping.load(Ordering::Acquire) {
             // In a box, because its timer would make every request's future larger.
@@ -406,7 +412,8 @@ fn listen(
     let (transport, mut links) = Transport::open(&plan.engine)
         .map_err(|error| if let RingError::Sockets(error) = error { unusable(error) } else { error })?;
     if let Some(links) = links.as_mut().filter(|links| cfg!(debug_assertions) && links.protection.is_some()) {
-        // Links try the largest packets that may pass, on loopback 64 KiB. Unoptimised ciphers take so long for these that turns are lost.
+        // Links try the largest packets that may pass, on loopback 64 KiB. Unoptimised ciphers take so long for these
+        // that turns are lost.
         for link in &plan.engine.links {
             links.interface_mtu.entry(link.number).and_modify(|mtu| *mtu = ETHERNET.min(*mtu)).or_insert(ETHERNET);
         }

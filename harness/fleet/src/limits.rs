@@ -3,8 +3,8 @@
 use super::{Fleet, Limits, Outcome, Request, Services};
 
 impl Fleet {
-    /// The limits in force; `None` when the member has left. What goes beyond one is refused with [`Refusal::Limit`](super::Refusal::Limit), which
-    /// names both numbers.
+    /// The limits in force; `None` when the member has left. What goes beyond one is refused with
+    /// [`Refusal::Limit`](super::Refusal::Limit), which names both numbers.
     ///
     /// | What | At most, unless set | Field |
     /// | --- | --- | --- |

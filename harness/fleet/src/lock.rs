@@ -129,7 +129,8 @@ impl Drop for Hold {
     }
 }
 
-/// Ends when this member must stop acting: its lease has run out, or the lock is gone. It belongs to no lifetime: hand it on with the work.
+/// Ends when this member must stop acting: its lease has run out, or the lock is gone. It belongs to no lifetime: hand
+/// it on with the work.
 pub struct UntilLost(Pin<Box<dyn Future<Output = ()> + Send>>);
 
 impl Future for UntilLost {
@@ -165,19 +166,20 @@ impl Turn<'_> {
         !matches!(*self.hold().stands.borrow(), Claim::Granted { .. })
     }
 
-    /// Greater than that of everybody who was the one before. Hand it on with each write: whoever is written to keeps the highest one that it has
-    /// seen, together with the data, and refuses lower ones. [SV-13]
+    /// Greater than that of everybody who was the one before. Hand it on with each write: whoever is written to keeps
+    /// the highest one that it has seen, together with the data, and refuses lower ones. [SV-13]
     pub fn token(&self) -> Token {
         self.token
     }
 
-    /// How long this member may still act, by its own clock, unless that is prolonged in time: it is several times a second while the others are
-    /// reached. Zero when it must not act any more.
+    /// How long this member may still act, by its own clock, unless that is prolonged in time: it is several times a
+    /// second while the others are reached. Zero when it must not act any more.
     pub fn remaining(&self) -> Duration {
         self.hold().remaining()
     }
 
-    /// Whether this member may act at this moment. The answer is old when it is read: prefer [`run`](Turn::run), and hand on the token.
+    /// Whether this member may act at this moment. The answer is old when it is read: prefer [`run`](Turn::run), and
+    /// hand on the token.
     pub fn is_mine(&self) -> bool {
         !self.remaining().is_zero()
     }
@@ -187,10 +189,12 @@ impl Turn<'_> {
         self.hold().until_lost()
     }
 
-    /// Asks the others whether this member is still the one, which takes a round or two of the token. `false` means that it must stop acting.
+    /// Asks the others whether this member is still the one, which takes a round or two of the token. `false` means
+    /// that it must stop acting.
     ///
-    /// A lease is measured with a clock, and those of a virtual machine stand while it is paused. So before something that cannot be undone, and that no
-    /// [`token`](Turn::token) protects, ask: the answer is true of a moment after the call. What is left is a pause between the answer and the act.
+    /// A lease is measured with a clock, and those of a virtual machine stand while it is paused. So before something
+    /// that cannot be undone, and that no [`token`](Turn::token) protects, ask: the answer is true of a moment after
+    /// the call. What is left is a pause between the answer and the act.
     ///
     /// Without asking:
     ///
@@ -203,8 +207,10 @@ impl Turn<'_> {
     /// | is set back to a snapshot, with its memory | as after a pause. Then the member comes back as a new one, with the data of the others, and its log says what to do. What your program keeps in memory is as old as the snapshot: restart it |
     /// | is copied, and both run | as after a pause. With a secret, the others listen to only one of them, and say `runs twice` and the address of the other |
     ///
-    /// - VMClock is `/dev/vmclock0`, from Linux 6.13 on, if the host offers it and your program may read it. Hosts change its mark when they move a machine; whether they do so after a mere pause is up to them.
-    /// - When the calendar jumps forward, as it does when a time service finds out about the pause, the member asks the others. Setting the clock by hand ends no turn.
+    /// - VMClock is `/dev/vmclock0`, from Linux 6.13 on, if the host offers it and your program may read it. Hosts
+    ///   change its mark when they move a machine; whether they do so after a mere pause is up to them.
+    /// - When the calendar jumps forward, as it does when a time service finds out about the pause, the member asks the
+    ///   others. Setting the clock by hand ends no turn.
     pub async fn confirm(&self) -> bool {
         let line = &self.hold().line;
         let asked = line.shared.clock.now();
@@ -240,8 +246,8 @@ impl Turn<'_> {
         }
     }
 
-    /// Hands over to the next one at once; this member is back in the queue when it asks for its next turn. Stop acting first. Returns when the others
-    /// know.
+    /// Hands over to the next one at once; this member is back in the queue when it asks for its next turn. Stop acting
+    /// first. Returns when the others know.
     pub async fn hand_over(self) {
         // A member that has left holds nothing.
         let _ = self.hold().release().await;
@@ -261,8 +267,8 @@ pub struct ExactlyOne {
 }
 
 impl ExactlyOne {
-    /// Waits until this member is the one, or goes on being it: at once while it is. `None` when the member has left the fleet. It may be given up and
-    /// called again; the place in the queue stays.
+    /// Waits until this member is the one, or goes on being it: at once while it is. `None` when the member has left
+    /// the fleet. It may be given up and called again; the place in the queue stays.
     pub async fn turn(&mut self) -> Option<Turn<'_>> {
         let (token, poisoned) = loop {
             if self.hold.is_none() {
@@ -287,8 +293,8 @@ impl ExactlyOne {
         self.fleet.why(&self.name).await
     }
 
-    /// Hands over to the next one at once, and is back in the queue with the next [`turn`](ExactlyOne::turn). Stop acting first. Returns when the others
-    /// know.
+    /// Hands over to the next one at once, and is back in the queue with the next [`turn`](ExactlyOne::turn). Stop
+    /// acting first. Returns when the others know.
     pub async fn resign(&mut self) {
         if let Some(hold) = self.hold.take() {
             let known = hold.release();
@@ -301,18 +307,20 @@ impl ExactlyOne {
 pub type Lock = Turn<'static>;
 
 impl Fleet {
-    /// At most one member of the fleet does what goes by this name, and whenever one ends another takes its place. Many names cost no more than one.
+    /// At most one member of the fleet does what goes by this name, and whenever one ends another takes its place. Many
+    /// names cost no more than one.
     pub fn exactly_one(&self, name: impl Into<String>) -> ExactlyOne {
         ExactlyOne { fleet: self.clone(), name: name.into(), hold: None }
     }
 
     /// Waits for a lock. It is given up when the [`Turn`] is dropped, and lost with the connection to the others.
     ///
-    /// It waits for its holders as long as they take; [`lock_within`](Fleet::lock_within) does not. For a fleet that cannot act it waits as long as a change
-    /// does: [`Config::patience`](super::Config::patience), 30 seconds.
+    /// It waits for its holders as long as they take; [`lock_within`](Fleet::lock_within) does not. For a fleet that
+    /// cannot act it waits as long as a change does: [`Config::patience`](super::Config::patience), 30 seconds.
     ///
     /// # Errors
-    /// [`Refusal::Overdue`] after that time, with who is missing. Or the member has left, or is over a [limit](Fleet::limits).
+    /// [`Refusal::Overdue`] after that time, with who is missing. Or the member has left, or is over a
+    /// [limit](Fleet::limits).
     pub async fn lock(&self, name: impl Into<String>) -> Result<Lock, Refusal> {
         self.claim(Request::lock(name)).await
     }
@@ -320,7 +328,8 @@ impl Fleet {
     /// Waits for a lock, for this time at most.
     ///
     /// # Errors
-    /// [`Refusal::Overdue`] after that time, with who holds it or who is missing. Or the member has left, or is over a [limit](Fleet::limits).
+    /// [`Refusal::Overdue`] after that time, with who holds it or who is missing. Or the member has left, or is over a
+    /// [limit](Fleet::limits).
     pub async fn lock_within(&self, name: impl Into<String>, time: Duration) -> Result<Lock, Refusal> {
         self.claim_until(Request::lock(name), tokio::time::sleep(time), time).await
     }

@@ -3,7 +3,8 @@
 use super::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, feed};
 use bytes::{BufMut, Bytes, BytesMut};
 
-/// A map that all members share. Values are bytes; each entry has the place in the order of all changes at which it was written as its version.
+/// A map that all members share. Values are bytes; each entry has the place in the order of all changes at which it was
+/// written as its version.
 #[derive(Clone, Debug)]
 pub struct Map {
     fleet: Fleet,
@@ -21,7 +22,8 @@ pub struct Change {
     pub entry: Option<Entry>,
     /// Where in the order of all changes.
     pub at: Position,
-    /// The reader was 16 MiB of changes behind, so some were left out here. It still gets the latest value of every entry.
+    /// The reader was 16 MiB of changes behind, so some were left out here. It still gets the latest value of every
+    /// entry.
     pub lagged: bool,
 }
 
@@ -35,8 +37,8 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// The next change; `None` when the member has left. A member that was given the whole state, because it came late or had been cut off, hears only of
-    /// the latest value of each entry.
+    /// The next change; `None` when the member has left. A member that was given the whole state, because it came late
+    /// or had been cut off, hears only of the latest value of each entry.
     pub async fn next(&mut self) -> Option<Change> {
         self.changes.next().await.map(|change| Change { key: change.key.slice(self.prefix..), ..change })
     }
@@ -88,8 +90,8 @@ impl Map {
         }
     }
 
-    /// An entry as this member knows it, which may be older than what others have read: see [`Map::current`].
-    /// Like [`Replicated::read`](super::Replicated::read) it waits for the state, and finds nothing if that does not come.
+    /// An entry as this member knows it, which may be older than what others have read: see [`Map::current`]. Like
+    /// [`Replicated::read`](super::Replicated::read) it waits for the state, and finds nothing if that does not come.
     pub async fn get(&self, key: impl AsRef<[u8]>) -> Option<Entry> {
         let key = self.key(key);
         self.fleet.read(move |core| core.services.get(&key).cloned()).await.flatten()
@@ -112,7 +114,8 @@ impl Map {
         self.fleet.current().await.map(|()| self)
     }
 
-    /// Tells of all entries whose keys begin so: those that are there first, then each change. An empty beginning means all.
+    /// Tells of all entries whose keys begin so: those that are there first, then each change. An empty beginning means
+    /// all.
     pub async fn watch(&self, beginning: impl AsRef<[u8]>) -> Watch {
         let (tell, changes) = feed::channel();
         let prefix = self.key(beginning);

@@ -1,7 +1,7 @@
 //! Members that go by host names: where this one is when it starts, and where the others are as long as it runs.
 //!
-//! Only members that are missing are looked up. So a healthy fleet asks nothing, and neither a name server that is down nor an old answer from a cache
-//! can take a member away.
+//! Only members that are missing are looked up. So a healthy fleet asks nothing, and neither a name server that is down
+//! nor an old answer from a cache can take a member away.
 
 use super::channel;
 use super::engine::Post;

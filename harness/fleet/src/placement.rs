@@ -16,8 +16,8 @@ const PROVIDER: &str = "fleet";
 /// How soon it is looked again whether the cluster takes a configuration.
 const AGAIN: Duration = Duration::from_millis(200);
 
-/// Services that depend on each other, prefer some members, or are to be restarted: all members describe the same, and the policy engine decides what runs
-/// where.
+/// Services that depend on each other, prefer some members, or are to be restarted: all members describe the same, and
+/// the policy engine decides what runs where.
 ///
 /// ```no_run
 /// use agents::native::{Agent, Context, Progress};
@@ -47,8 +47,9 @@ const AGAIN: Duration = Duration::from_millis(200);
 ///
 /// It is a cluster of its own beside that of a [`Fleet`](super::Fleet): give it a directory and ports of its own.
 ///
-/// A member that is cut off stops its services when it notices, and the others start them after `suspect_after`, without a lease in between: for what must never
-/// run twice, let the service wait for [`exactly_one`](super::Fleet::exactly_one), or configure fencing.
+/// A member that is cut off stops its services when it notices, and the others start them after `suspect_after`,
+/// without a lease in between: for what must never run twice, let the service wait for
+/// [`exactly_one`](super::Fleet::exactly_one), or configure fencing.
 pub struct Placement {
     config: Config,
     agents: Registry,
@@ -63,7 +64,8 @@ impl Placement {
         Placement { config, agents: Registry::default(), text, rules: String::new() }
     }
 
-    /// A service that runs on one member, and is looked at every ten seconds. `make` is called on each member that is to look for it or run it.
+    /// A service that runs on one member, and is looked at every ten seconds. `make` is called on each member that is
+    /// to look for it or run it.
     #[must_use]
     pub fn service<A: Agent + 'static>(mut self, name: &str, mut make: impl FnMut() -> A + Send + 'static) -> Self {
         self.agents.register(PROVIDER, name, move |_| Box::new(make()));
@@ -72,7 +74,8 @@ impl Placement {
         self
     }
 
-    /// Everything else in the language of `crm configure`: `location`, `colocation`, `order`, `group`, `clone ... meta promotable=true`, `property`.
+    /// Everything else in the language of `crm configure`: `location`, `colocation`, `order`, `group`,
+    /// `clone ... meta promotable=true`, `property`.
     #[must_use]
     pub fn rules(mut self, text: &str) -> Self {
         self.rules += text;
@@ -80,8 +83,8 @@ impl Placement {
         self
     }
 
-    /// Joins the cluster. Where it has another configuration, this one is put in its place as soon as more than half of the members are there; what it does not
-    /// name stays.
+    /// Joins the cluster. Where it has another configuration, this one is put in its place as soon as more than half of
+    /// the members are there; what it does not name stays.
     ///
     /// # Errors
     /// The configuration or a rule is wrong, or the system refuses the address or the directory.

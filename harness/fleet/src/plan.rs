@@ -64,7 +64,8 @@ impl Endpoint {
         Some(SocketAddr::new(self.host.parse().ok()?, self.port))
     }
 
-    /// Its addresses, one at least, or what the name service says. IPv4 comes first: that is most likely what all members have in common.
+    /// Its addresses, one at least, or what the name service says. IPv4 comes first: that is most likely what all
+    /// members have in common.
     pub(super) async fn look_up(&self, config: &Config) -> Result<Vec<SocketAddr>, String> {
         if let Some(address) = self.address() {
             return Ok(vec![address]);
@@ -160,13 +161,14 @@ impl Plan {
             .as_ref()
             .map_or_else(String::new, |secret| format!(" crypto_model: metronome\n key: {}\n", stretched(secret)));
         let text = format!(
-            "totem {{\n version: 2\n transport: knet\n cluster_name: {}\n token: {}\n token_coefficient: 0\n{protection}{interfaces}}}\n\
-             quorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n{nodes}}}\n",
+            "totem {{\n version: 2\n transport: knet\n cluster_name: {}\n token: {}\n token_coefficient: 0\n\
+             {protection}{interfaces}}}\nquorum {{\n provider: corosync_votequorum\n\
+             }}\nnodelist {{\n{nodes}}}\n",
             config.cluster,
             config.silence.as_millis(),
         );
-        // Names are compared first, so no address of this host is needed to find its entry. The released reader does not know this engine's own
-        // protection of links.
+        // Names are compared first, so no address of this host is needed to find its entry. The released reader does
+        // not know this engine's own protection of links.
         let host = Host::new(config.name.as_str(), []);
         let engine = engine::Config::read(&text, Mode::Legacy, &host);
         Ok(Plan { engine: engine.map_err(|error| ConfigError::Engine(error.to_string()))?, ports, addresses })

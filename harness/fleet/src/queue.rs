@@ -6,7 +6,8 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 use totem_core::services::Taken;
 
-/// A queue that all members share. Each message is given to one receiver at a time, until one has confirmed it: so it is worked on at least once.
+/// A queue that all members share. Each message is given to one receiver at a time, until one has confirmed it: so it
+/// is worked on at least once.
 #[derive(Clone, Debug)]
 pub struct Queue {
     fleet: Fleet,
@@ -37,7 +38,8 @@ impl Job {
         self.taken.attempts
     }
 
-    /// The work is done: nobody gets the message again. Refused if the others have given this member up meanwhile, and the message to somebody else.
+    /// The work is done: nobody gets the message again. Refused if the others have given this member up meanwhile, and
+    /// the message to somebody else.
     pub async fn done(mut self) -> Outcome {
         self.settled = true;
         self.fleet.request(Request::confirm(self.taken.queue.clone(), self.taken.message)).await
@@ -81,8 +83,8 @@ impl Queue {
         self.fleet.request(Request::send(self.name.clone(), payload)).await
     }
 
-    /// The next message, when there is one; `None` when the member has left. Cancelled, it loses no message and counts no
-    /// attempt.
+    /// The next message, when there is one; `None` when the member has left. Cancelled, it loses no message and counts
+    /// no attempt.
     pub async fn next(&self) -> Option<Job> {
         loop {
             let ((taker, taken), name) = (oneshot::channel(), self.name.clone());

@@ -16,7 +16,8 @@ use std::task::{Context, Wake};
 use std::thread::{self, Thread};
 use tokio::sync::{mpsc, oneshot};
 
-/// A copy of some state that all members keep equal. Commands change it everywhere in the same order; reads look at the copy of this member.
+/// A copy of some state that all members keep equal. Commands change it everywhere in the same order; reads look at the
+/// copy of this member.
 pub struct Replicated<S> {
     of: Arc<Named>,
     state: PhantomData<fn() -> S>,
@@ -47,7 +48,8 @@ impl<S> fmt::Debug for Replicated<S> {
 }
 
 impl<S: Any> Replicated<S> {
-    /// Changes the state at all members. [`Outcome::Done`] has what the state answered, and its place in the order of all changes.
+    /// Changes the state at all members. [`Outcome::Done`] has what the state answered, and its place in the order of
+    /// all changes.
     pub async fn command(&self, command: impl Into<Bytes>) -> Outcome {
         self.of.fleet.request(Request::command(self.of.name.clone(), command)).await
     }
@@ -62,8 +64,8 @@ impl<S: Any> Replicated<S> {
     /// Looks at this member's copy, which may be older than what others have read, by as long as a message takes; on a
     /// member that is cut off, by as long as it has been. It runs where `apply` does, and may take as long.
     ///
-    /// A member without a copy waits for it while it is on its way, or for the first ten seconds after its start. `None`
-    /// if it does not come, the state has [stopped](super::Trouble::Stopped), or the member has left.
+    /// A member without a copy waits for it while it is on its way, or for the first ten seconds after its start.
+    /// `None` if it does not come, the state has [stopped](super::Trouble::Stopped), or the member has left.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
         let name = self.of.name.clone();
         self.of.fleet.read(move |core| look(core, &name, read)).await?.await.ok().flatten()
@@ -109,14 +111,16 @@ fn look<S: Any, T: Send + 'static>(
 }
 
 impl Fleet {
-    /// Replicates a state under a name that is the same at all members, beginning with the same value everywhere. A member that comes later, or back,
-    /// receives the state of the others in its place.
+    /// Replicates a state under a name that is the same at all members, beginning with the same value everywhere. A
+    /// member that comes later, or back, receives the state of the others in its place.
     ///
     /// This is the layer below [`state`](Fleet::state), for an encoding of your own or snapshots in pieces.
     ///
-    /// Its `apply` shares a thread with this member's maps, locks and leases, which is fastest. One that takes more than milliseconds belongs in
-    /// [`replicated_slow`](Fleet::replicated_slow) or [`replicated_async`](Fleet::replicated_async). Members may differ in which of the three they use.
-    /// Here, senders wait for a member that falls behind, and ten seconds of delay take its member out of the fleet until it has ended.
+    /// Its `apply` shares a thread with this member's maps, locks and leases, which is fastest. One that takes more
+    /// than milliseconds belongs in [`replicated_slow`](Fleet::replicated_slow) or
+    /// [`replicated_async`](Fleet::replicated_async). Members may differ in which of the three they use. Here, senders
+    /// wait for a member that falls behind, and ten seconds of delay take its member out of the fleet until it has
+    /// ended.
     ///
     /// # Errors
     /// The state does not take the snapshot that others made of it: the members run different versions of it.
@@ -137,9 +141,10 @@ impl Fleet {
         }
     }
 
-    /// As [`replicated`](Fleet::replicated), for a state that may block for any time. It has a thread of its own, and only its own commands and reads at this
-    /// member wait for it: no turn, no map, no other state, no other member. Commands that it has not come to yet wait in memory, and so does its last
-    /// snapshot; if they exceed that by 256 MiB, it [stops](super::Trouble::Stopped).
+    /// As [`replicated`](Fleet::replicated), for a state that may block for any time. It has a thread of its own, and
+    /// only its own commands and reads at this member wait for it: no turn, no map, no other state, no other member.
+    /// Commands that it has not come to yet wait in memory, and so does its last snapshot; if they exceed that by 256
+    /// MiB, it [stops](super::Trouble::Stopped).
     ///
     /// # Errors
     /// As `replicated`, or the name is in use at this member.
@@ -161,7 +166,8 @@ impl Fleet {
         self.in_lane(name, state, start).await
     }
 
-    /// As [`replicated_slow`](Fleet::replicated_slow), for a state that awaits. It is a task of the tokio runtime in which this is called.
+    /// As [`replicated_slow`](Fleet::replicated_slow), for a state that awaits. It is a task of the tokio runtime in
+    /// which this is called.
     ///
     /// # Errors
     /// As `replicated_slow`.

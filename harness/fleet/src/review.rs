@@ -1,4 +1,5 @@
-//! A member's look at itself, twice a second and after each change of the view: what is new goes to the log, and the numbers to the metrics.
+//! A member's look at itself, twice a second and after each change of the view: what is new goes to the log, and the
+//! numbers to the metrics.
 
 use super::engine::{Core, Shared};
 use super::roster::Roster;
@@ -239,7 +240,8 @@ impl Core {
         if round > silence / 2 {
             self.config.measure("fleet_late_rounds_total", None, Reading::Count(1));
             self.complain("round", |_| format!(
-                "a round of the members took {round:.0?}, and suspect_after is {silence:?}: a machine or the network is too busy for that"
+                "a round of the members took {round:.0?}, and suspect_after is {silence:?}: a machine or the network \
+                 is too busy for that"
             ));
         }
     }
@@ -248,7 +250,8 @@ impl Core {
     pub(super) fn note_busy(&mut self, time: Duration) {
         if time > self.config.silence / 2 {
             self.complain("busy", |_| format!(
-                "this member was held up for {time:.0?}, and its turns with it. If a state's apply or read takes that long, use replicated_slow"
+                "this member was held up for {time:.0?}, and its turns with it. If a state's apply or read takes that \
+                 long, use replicated_slow"
             ));
         }
     }

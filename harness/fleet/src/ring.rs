@@ -1,7 +1,8 @@
 //! The member's place in the ring, served [turn](harness_drive::turn) by turn.
 //!
-//! The [services' loop](super::engine) serves it between its own steps, so a command changes threads only at its sender. But these steps run what users have
-//! written, and a token that is late costs a member its place. So while one of them takes long, a deputy serves the ring, and keeps what it hears.
+//! The [services' loop](super::engine) serves it between its own steps, so a command changes threads only at its
+//! sender. But these steps run what users have written, and a token that is late costs a member its place. So while one
+//! of them takes long, a deputy serves the ring, and keeps what it hears.
 
 use super::clock;
 use super::engine::Log;
@@ -30,11 +31,13 @@ use totem_core::ring::{Guarantee, Visit};
 use totem_core::services::Services;
 use totem_core::wire::NodeId;
 
-/// How long one thing may keep the services busy before the ring listens no more: others wait for this member's word when somebody comes or goes.
+/// How long one thing may keep the services busy before the ring listens no more: others wait for this member's word
+/// when somebody comes or goes.
 pub(super) const STUCK: Duration = Duration::from_secs(10);
 /// How often the others are told of a changed secret, until all know it.
 const REKEY: Duration = Duration::from_secs(1);
-/// The deputy looks this many times in each member's share of the token timeout, and comes at its second look at the latest.
+/// The deputy looks this many times in each member's share of the token timeout, and comes at its second look at the
+/// latest.
 const LOOKS: u32 = 32;
 /// The longest time between two looks. A member that leaves waits for the next.
 const GRACE: Duration = Duration::from_millis(10);
@@ -132,8 +135,8 @@ pub(super) struct Parts {
 /// Wakes whoever waits at the sockets.
 pub(super) type Bell = Orders<()>;
 
-/// The services' end. Dropped, the member has left in order: its last datagram is sent, and its address is free. So it is when somebody's state has
-/// panicked, and the others need not wait for a member that says nothing more.
+/// The services' end. Dropped, the member has left in order: its last datagram is sent, and its address is free. So it
+/// is when somebody's state has panicked, and the others need not wait for a member that says nothing more.
 pub(super) struct Ring {
     place: Arc<Mutex<Place>>,
     shared: Arc<Shared>,
@@ -143,7 +146,8 @@ pub(super) struct Ring {
 }
 
 impl Ring {
-    /// Takes the place. `rung` ends the services' waits, and `disk` gets the numbers of rings to keep; `stored` are the two ends of its answers.
+    /// Takes the place. `rung` ends the services' waits, and `disk` gets the numbers of rings to keep; `stored` are the
+    /// two ends of its answers.
     pub(super) fn start(
         Parts { mut member, transport, log }: Parts,
         connection: Option<ConnectionId>,
@@ -151,7 +155,8 @@ impl Ring {
         disk: Option<mpsc::Sender<Job>>,
         stored: (Orders<u64>, Ordered<u64>),
     ) -> io::Result<Ring> {
-        // Whoever has ended is missed at once. What it held is safe: the others wait for the end of its lease, however they know. [SV-12.3]
+        // Whoever has ended is missed at once. What it held is safe: the others wait for the end of its lease, however
+        // they know. [SV-12.3]
         let mut signs = Signs::default();
         signs.closed_ports = true;
         member.heed(signs);
@@ -179,8 +184,8 @@ impl Ring {
         Ok(Ring { place, shared, stored: stored.0, deputy: Some(deputy) })
     }
 
-    /// Sends what the services have to send and obeys the orders. Then it waits for datagrams or the bell, until `due` at most, which is asked last. `None` if
-    /// there is no ring any more.
+    /// Sends what the services have to send and obeys the orders. Then it waits for datagrams or the bell, until `due`
+    /// at most, which is asked last. `None` if there is no ring any more.
     pub(super) fn wait(
         &self,
         services: &mut Services,
@@ -197,7 +202,8 @@ impl Ring {
         })
     }
 
-    /// Takes the datagrams that have come. One datagram to each member answers them and carries what the services have to send.
+    /// Takes the datagrams that have come. One datagram to each member answers them and carries what the services have
+    /// to send.
     pub(super) fn serve(&self, services: &mut Services, woken: Woken) -> Option<Vec<News>> {
         self.with_place(|place| {
             place.driver.send(services);
@@ -268,7 +274,8 @@ impl Drop for Ring {
     }
 }
 
-/// The deputy's life: it serves the ring whenever the services are away for too long. Each time that they leave, they unpark it.
+/// The deputy's life: it serves the ring whenever the services are away for too long. Each time that they leave, they
+/// unpark it.
 fn stand_by(place: &Mutex<Place>, shared: &Shared) {
     loop {
         thread::park();
@@ -493,7 +500,8 @@ impl Loop {
         self.news.push(News::Secret(changed));
     }
 
-    /// The services hear of the last token before anything that came after it, of the last one of each ring, and of the last one of all.
+    /// The services hear of the last token before anything that came after it, of the last one of each ring, and of the
+    /// last one of all.
     fn note_visit(&mut self) {
         let Some(visit) = self.member.visit().filter(|visit| self.visit != Some(visit.number)) else { return };
         if self.untold.is_some_and(|untold| untold.ring != visit.ring) {

@@ -1,7 +1,7 @@
 //! Who belongs to the fleet, and what they share as a secret: both can change while it runs.
 //!
-//! The list begins with the [`Config`] of each process. Changes are entries of the replicated state, so that one member is told and all follow, those
-//! included that are away for a moment; each loop hears of them and tells its ring.
+//! The list begins with the [`Config`] of each process. Changes are entries of the replicated state, so that one member
+//! is told and all follow, those included that are away for a moment; each loop hears of them and tells its ring.
 
 use super::engine::Core;
 use super::plan::{Endpoint, Plan};
@@ -21,7 +21,8 @@ use totem_core::wire::NodeId;
 
 /// How soon a member asks again that was not given a vote.
 const AGAIN: Duration = Duration::from_secs(1);
-/// How often whoever removes a member looks whether it has stopped, and for how long: without others to ask nobody can tell.
+/// How often whoever removes a member looks whether it has stopped, and for how long: without others to ask nobody can
+/// tell.
 const LOOK: Duration = Duration::from_millis(20);
 const PATIENCE: Duration = Duration::from_secs(30);
 /// What the keys of these entries begin with: no map has an empty name.
@@ -50,7 +51,8 @@ pub enum ChangeError {
     Unknown,
     /// It counts no more, but nobody can say yet when it stops.
     #[error(
-        "'{0}' is removed, but may be at work until the others are reached again: more than half of them are needed to tell that it has stopped"
+        "'{0}' is removed, but may be at work until the others are reached again: more than half of them are needed to \
+         tell that it has stopped"
     )]
     AtWork(String),
     /// Without a secret from the beginning there can be none later.
@@ -148,7 +150,8 @@ impl Roster {
         self.guests.clone().into_iter().filter(free).chain(self.addresses.clone()).collect()
     }
 
-    /// Takes in members that only others were started with, unless they were removed, and the silence that most members allow. Returns whether anything is another now.
+    /// Takes in members that only others were started with, unless they were removed, and the silence that most members
+    /// allow. Returns whether anything is another now.
     fn fit(&mut self, lists: &Lists, removed: impl Fn(&str) -> bool) -> bool {
         let own = self.own().len();
         let lacking = lists.lacking().into_iter().filter(|(node, listed)| {
@@ -257,7 +260,8 @@ impl Core {
         }
     }
 
-    /// Members were started with these lists. This one fits in, so that a process that was told too little costs the others nothing, and a change of the list may go from process to process.
+    /// Members were started with these lists. This one fits in, so that a process that was told too little costs the
+    /// others nothing, and a change of the list may go from process to process.
     pub(super) fn compare(&mut self, lists: Lists) {
         let mut roster = (**self.roster.borrow()).clone();
         let alone = roster.config.members.len() == 1 && self.leaves.is_none();
@@ -271,7 +275,8 @@ impl Core {
         }
         if alone && let Some(from) = lists.callers().next() {
             (self.log)(&format!(
-                "this process lists nobody but itself, and {from} counts it to a fleet: it leaves before there are two that are the one. Start it with all members, or at another port"
+                "this process lists nobody but itself, and {from} counts it to a fleet: it leaves before there are two \
+                 that are the one. Start it with all members, or at another port"
             ));
             self.leave(None);
         }
@@ -357,12 +362,12 @@ impl Fleet {
         self.line.roster()
     }
 
-    /// Lets one more process into the fleet, while it runs: any member is told, and all follow. Then start the process, with a [`Config`] that names
-    /// all members and itself; from then on it counts for the majority. A member that is known already gets another address: a new machine may take the
-    /// name of one that is gone.
+    /// Lets one more process into the fleet, while it runs: any member is told, and all follow. Then start the process,
+    /// with a [`Config`] that names all members and itself; from then on it counts for the majority. A member that is
+    /// known already gets another address: a new machine may take the name of one that is gone.
     ///
-    /// Add the member to the `Config` of the others too: it is what they begin with at their next start, unless they have a
-    /// [`state_dir`](Config::state_dir), which remembers it.
+    /// Add the member to the `Config` of the others too: it is what they begin with at their next start, unless they
+    /// have a [`state_dir`](Config::state_dir), which remembers it.
     ///
     /// # Errors
     /// The name or address cannot be, or more than half of the members cannot be reached.
@@ -375,8 +380,8 @@ impl Fleet {
         self.write_member(&name, addresses.chain(written).collect::<Vec<_>>().join(" ")).await
     }
 
-    /// Goes on without a member for good: it counts no more for the majority. If its process still runs, it leaves. When this returns it holds no lock,
-    /// and gets no more turns.
+    /// Goes on without a member for good: it counts no more for the majority. If its process still runs, it leaves.
+    /// When this returns it holds no lock, and gets no more turns.
     ///
     /// # Errors
     /// Nobody has this name, or too few of the others are here.
@@ -405,7 +410,8 @@ impl Fleet {
         Ok(())
     }
 
-    /// One member takes the place of another that is gone for good: [`remove_member`](Fleet::remove_member), then [`add_member`](Fleet::add_member).
+    /// One member takes the place of another that is gone for good: [`remove_member`](Fleet::remove_member), then
+    /// [`add_member`](Fleet::add_member).
     ///
     /// # Errors
     /// As for these two. What cannot be is refused before anything changes.
@@ -430,8 +436,9 @@ impl Fleet {
         done(self.request(Request::write(Batch::new().put(key, addresses))).await)
     }
 
-    /// Changes the secret without an interruption. Tell every process, in any order and within any time: the old one is used until all members that are
-    /// here know the new one. Returns when this member uses it. Who starts later needs the new one in its [`Config`].
+    /// Changes the secret without an interruption. Tell every process, in any order and within any time: the old one is
+    /// used until all members that are here know the new one. Returns when this member uses it. Who starts later needs
+    /// the new one in its [`Config`].
     ///
     /// # Errors
     /// It can be guessed, or the fleet has none so far.
@@ -446,12 +453,13 @@ impl Fleet {
         }
     }
 
-    /// More than half of the members are gone for good, with their state directories: those that are here go on as the whole fleet, with the best state
-    /// that is left. What only the others knew is lost.
+    /// More than half of the members are gone for good, with their state directories: those that are here go on as the
+    /// whole fleet, with the best state that is left. What only the others knew is lost.
     ///
-    /// **Make sure first that the others are off**, and stay off until their state directories are removed: if they live, there are two fleets, and two
-    /// are "the one". **Start their replacements with [`Config::existing_fleet`]**, or these give turns among themselves
-    /// until they reach the others. Nothing happens where more than half are here that remember the state; where none of them remembers anything, everything is kept from here on
+    /// **Make sure first that the others are off**, and stay off until their state directories are removed: if they
+    /// live, there are two fleets, and two are "the one". **Start their replacements with [`Config::existing_fleet`]**,
+    /// or these give turns among themselves until they reach the others. Nothing happens where more than half are here
+    /// that remember the state; where none of them remembers anything, everything is kept from here on
     /// ([`View::awaited`](super::View)). [`Fleet::view`] tells when it has taken effect.
     pub async fn go_on_without_majority(&self) {
         self.ask(|core| {

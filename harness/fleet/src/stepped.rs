@@ -1,4 +1,5 @@
-//! A member without threads and sockets: a simulation gives it the time and its datagrams, and its handles are those of a real one.
+//! A member without threads and sockets: a simulation gives it the time and its datagrams, and its handles are those of
+//! a real one.
 
 use super::clock::Clock;
 use super::engine::{Core, Input, Line, Post};
@@ -21,7 +22,8 @@ use totem_core::wire::NodeId;
 /// Bytes that a simulated socket holds.
 const ROOM: usize = 4 << 20;
 
-/// Rounds without a message after which the token rests. Real members make 30, which shows a program nothing and would be most of a simulation's work.
+/// Rounds without a message after which the token rests. Real members make 30, which shows a program nothing and would
+/// be most of a simulation's work.
 const IDLE_ROUNDS: u32 = 2;
 
 /// A start of a member's process.

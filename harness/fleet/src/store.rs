@@ -108,7 +108,8 @@ pub(super) struct Store {
     /// The name of the fleet, until the directory has it.
     cluster: Option<String>,
     /// `None` until the first snapshot, and after a failure: Linux marks pages as clean that it could not write, so a
-    /// second sync would succeed without them (`Documentation/filesystems/vfs.rst`, "Handling errors during writeback").
+    /// second sync would succeed without them (`Documentation/filesystems/vfs.rst`, "Handling errors during
+    /// writeback").
     state: Option<File>,
     /// The file of the commit record, its location, and the last record.
     commit: Option<(File, u64, Commit)>,
@@ -170,7 +171,8 @@ impl Store {
             return Err(StoreError::Foreign { path: path.to_owned(), found, configured: cluster.to_owned() });
         }
         let ring = text(RING)?.map_or(Ok(0), |text| text.parse()).map_err(|_| {
-            let text = "no number: the member could enter a ring twice. Check the calendar of this machine, and delete the file";
+            let text = "no number: the member could enter a ring twice. Check the calendar of this machine, and delete \
+                the file";
             StoreError::at(&path.join(RING))(io::Error::new(io::ErrorKind::InvalidData, text))
         })?;
         // The name is written after the first commit record, so that was lost if only the name is here.
@@ -299,7 +301,8 @@ impl Store {
     }
 }
 
-/// The thread that waits for the disk. Dropped, all that can be is written and the directory free, unless the disk hangs.
+/// The thread that waits for the disk. Dropped, all that can be is written and the directory free, unless the disk
+/// hangs.
 pub(super) struct Writer {
     jobs: Option<mpsc::Sender<Job>>,
     /// Disconnected when the thread has ended.

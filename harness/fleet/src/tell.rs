@@ -1,4 +1,5 @@
-//! Where a member's words and numbers go: to the program's own log, and to the crates `tracing` and `metrics` if these features are on.
+//! Where a member's words and numbers go: to the program's own log, and to the crates `tracing` and `metrics` if these
+//! features are on.
 
 use super::Config;
 use super::engine::Log;
@@ -77,7 +78,8 @@ impl Roster {
     }
 }
 
-/// The ring writes for administrators of Corosync. This is such a line with the members' names; `None` if the view says it, or it concerns no fleet.
+/// The ring writes for administrators of Corosync. This is such a line with the members' names; `None` if the view says
+/// it, or it concerns no fleet.
 fn reworded(line: &str, name: impl Fn(NodeId) -> String) -> Option<String> {
     let Some((part, text)) = line.strip_prefix('[').and_then(|line| line.split_once("] ")) else {
         return Some(line.to_owned());

@@ -9,7 +9,8 @@ use totem_core::member::{Difference, Unreachable};
 use totem_core::services;
 use totem_core::wire::NodeId;
 
-/// Who is here. Printed, it also says why nothing can be done, which processes were started differently, and what this one waits for.
+/// Who is here. Printed, it also says why nothing can be done, which processes were started differently, and what this
+/// one waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct View {
@@ -23,10 +24,12 @@ pub struct View {
     pub can_act: bool,
     /// The same in detail.
     pub standing: Primary,
-    /// Members that have to be here once before anything is kept; none as a rule. Most are here for the first time, or have lost their state directories; these may remember more. Turns and
-    /// events work all the same. If they will not come, [`Fleet::go_on_without_majority`] says so.
+    /// Members that have to be here once before anything is kept; none as a rule. Most are here for the first time, or
+    /// have lost their state directories; these may remember more. Turns and events work all the same. If they will not
+    /// come, [`Fleet::go_on_without_majority`] says so.
     pub awaited: Vec<String>,
-    /// What processes were told differently: each needs the same [`Config`](super::Config), but for its name and directory.
+    /// What processes were told differently: each needs the same [`Config`](super::Config), but for its name and
+    /// directory.
     pub differences: Vec<Difference>,
     /// Names of the members that count for the majority and are not here; ascending.
     pub missing: Vec<String>,
@@ -35,8 +38,8 @@ pub struct View {
     pub unanswered: Vec<Unreachable>,
     /// What else stands in the way.
     pub troubles: Vec<Trouble>,
-    /// Why the turns and locks that this member has waited for longest do not come, in a fleet that can act: sixteen at most, and up to half a second old.
-    /// [`Views`] does not wake for them.
+    /// Why the turns and locks that this member has waited for longest do not come, in a fleet that can act: sixteen at
+    /// most, and up to half a second old. [`Views`] does not wake for them.
     pub waits: Vec<Why>,
 }
 
@@ -62,12 +65,13 @@ impl fmt::Display for View {
                 }
                 Primary::NoMemory { remember, needed } => write!(
                     f,
-                    "they cannot act: {needed} members that remember the state are needed, and {remember} of them are here. Start the others; if they are lost for good, call go_on_without_majority"
+                    "they cannot act: {needed} members that remember the state are needed, and {remember} of them are \
+                     here. Start the others; if they are lost for good, call go_on_without_majority"
                 )?,
                 Primary::Damaged { lost, voters, .. } => write!(
                     f,
-                    "they cannot act: {lost} of {voters} state directories are damaged or empty, so acknowledged changes \
-                     may be lost. Restore a backup, or accept the loss with go_on_without_majority"
+                    "they cannot act: {lost} of {voters} state directories are damaged or empty, so acknowledged \
+                     changes may be lost. Restore a backup, or accept the loss with go_on_without_majority"
                 )?,
                 _ => f.write_str("they cannot act")?,
             }
@@ -99,8 +103,8 @@ fn setting(difference: &Difference) -> &'static str {
 /// Why nothing is kept, and what to do.
 fn awaited(names: &[String]) -> String {
     format!(
-        "turns are given, but nothing is kept yet: no state directory here remembers anything, and {} may remember more. Start what is missing; if it will not come, call \
-         go_on_without_majority",
+        "turns are given, but nothing is kept yet: no state directory here remembers anything, and {} may remember \
+         more. Start what is missing; if it will not come, call go_on_without_majority",
         names.join(", ")
     )
 }
@@ -170,7 +174,8 @@ pub struct Views {
 }
 
 impl Views {
-    /// The present view at first, then each new one; several that follow each other quickly become one. `None` when the member has left.
+    /// The present view at first, then each new one; several that follow each other quickly become one. `None` when the
+    /// member has left.
     pub async fn next(&mut self) -> Option<View> {
         if !std::mem::take(&mut self.fresh) || self.views.borrow().is_none() {
             loop {

@@ -123,7 +123,8 @@ impl Core {
 }
 
 impl Fleet {
-    /// Why the turn or lock of this name does not come, as things stand: who is missing, or who holds it and for how long.
+    /// Why the turn or lock of this name does not come, as things stand: who is missing, or who holds it and for how
+    /// long.
     pub async fn why(&self, name: impl Into<String>) -> Why {
         self.why_not(vec![name.into()]).await
     }
@@ -132,7 +133,8 @@ impl Fleet {
         self.ask(move |core| core.why(&names)).await.unwrap_or(Why::Refused(Refusal::Withdrawn))
     }
 
-    /// A refusal with the names behind it, as things stand: who is missing for a majority, or who has the lock that was not free.
+    /// A refusal with the names behind it, as things stand: who is missing for a majority, or who has the lock that was
+    /// not free.
     pub async fn explain(&self, refusal: Refusal) -> Why {
         let plain = Why::Refused(refusal.clone());
         self.ask(move |core| core.explain(refusal)).await.unwrap_or(plain)

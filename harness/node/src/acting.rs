@@ -1,4 +1,5 @@
-//! Passes the controller's requests to the executor, to executors of remote hosts and to the fencer, and their results back.
+//! Passes the controller's requests to the executor, to executors of remote hosts and to the fencer, and their results
+//! back.
 
 use super::remote::ToRemote;
 use super::timeline::ATTENTION;

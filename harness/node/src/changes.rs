@@ -1,4 +1,5 @@
-//! Who changed the configuration, on which node; and how operations on other nodes ended. Both go into the journal, which outlives those nodes.
+//! Who changed the configuration, on which node; and how operations on other nodes ended. Both go into the journal,
+//! which outlives those nodes.
 
 use super::{Event, Services};
 use cib_core::patch::{Operation, Patch};

@@ -35,7 +35,8 @@ pub struct NodeConfig {
     pub initial_cib: Option<String>,
     /// The feature set to announce.
     pub feature_set: FeatureSet,
-    /// Whether the node is in standby (`true`) or online (`false`) from its first join on; `None` leaves that as it was ([CT-4.4]).
+    /// Whether the node is in standby (`true`) or online (`false`) from its first join on; `None` leaves that as it was
+    /// ([CT-4.4]).
     pub start_state: Option<bool>,
     /// Redundant or protected links for the ring; `None`: plain datagrams.
     pub links: Option<Settings>,
@@ -43,16 +44,18 @@ pub struct NodeConfig {
     pub ports: BTreeMap<(NodeId, u8), u16>,
     /// Size of the driver's receive buffers in bytes, if it is limited.
     pub receive_room: Option<usize>,
-    /// The driver feeds a watchdog that resets this machine after this time without feeding. It asks [`super::Node::may_go_on`] before each feeding.
+    /// The driver feeds a watchdog that resets this machine after this time without feeding. It asks
+    /// [`super::Node::may_go_on`] before each feeding.
     pub watchdog: Option<Duration>,
     /// The process id that the node shows in process groups.
     pub process_id: u32,
     /// The release of its program, as [`upgrade`] shows it.
     pub release: String,
-    /// Features of the program that embeds the engine: [`upgrade::Status::lacks`] tells which nodes do not have one yet.
+    /// Features of the program that embeds the engine: [`upgrade::Status::lacks`] tells which nodes do not have one
+    /// yet.
     pub features: Vec<String>,
-    /// Message formats that it speaks. Only tests change this, to play another release; `1..=1` is the first one, and `0..=0` a node of Pacemaker: it speaks
-    /// that protocol from its start, and is in no other group.
+    /// Message formats that it speaks. Only tests change this, to play another release; `1..=1` is the first one, and
+    /// `0..=0` a node of Pacemaker: it speaks that protocol from its start, and is in no other group.
     pub formats: RangeInclusive<u32>,
     /// Reports every message and change of the ring as [`super::Event::Order`].
     pub observed: bool,
@@ -70,7 +73,8 @@ pub enum NodeError {
     InitialCib(String),
     /// The cluster was upgraded to a message format that this release does not speak.
     #[error(
-        "the cluster was upgraded to message format {confirmed}, but this release supports at most {newest}: install the release of the other nodes"
+        "the cluster was upgraded to message format {confirmed}, but this release supports at most {newest}: install \
+         the release of the other nodes"
     )]
     TooOld {
         /// The format that the state directory names.

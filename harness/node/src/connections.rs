@@ -1,4 +1,5 @@
-//! The cluster node's side of connections to remote hosts: turns requests of the controller into messages, and answers back.
+//! The cluster node's side of connections to remote hosts: turns requests of the controller into messages, and answers
+//! back.
 
 use super::remote::{FromRemote, Introduction, Later, RemoteEvent, RemoteOutput, ToRemote, Unread, decode, encode};
 use super::{Event, Output, Services};
@@ -76,7 +77,8 @@ impl Services {
         }
     }
 
-    /// The remote hosts that this node is connected to, by name, with what they said of themselves; `None` for hosts of the first release, which say nothing.
+    /// The remote hosts that this node is connected to, by name, with what they said of themselves; `None` for hosts of
+    /// the first release, which say nothing.
     pub fn remote_hosts(&self) -> impl Iterator<Item = (&str, Option<&Introduction>)> {
         self.remote_hosts.0.iter().map(|(name, host)| (name.as_str(), host.introduction.as_ref()))
     }

@@ -1,4 +1,5 @@
-//! Holds back what must not leave this node before a write is on disk, while everything else goes on. For drivers that report when a write is stored.
+//! Holds back what must not leave this node before a write is on disk, while everything else goes on. For drivers that
+//! report when a write is stored.
 
 use super::services::{Services, Writer};
 use super::trouble::Trouble;
@@ -12,11 +13,13 @@ use std::time::Duration;
 const AGAIN: Duration = Duration::from_secs(1);
 /// A write that takes longer counts as failed until it is done.
 const STALLED: Duration = Duration::from_secs(5);
-/// How long tools wait for a disk from when this node cannot store, if no other member can. Then they get their answers, because their changes are made.
+/// How long tools wait for a disk from when this node cannot store, if no other member can. Then they get their
+/// answers, because their changes are made.
 const NOWHERE: Duration = Duration::from_secs(3);
 
-/// The writes that wait, given out one at a time. A newer document replaces one that still waits, so a disk that hangs costs the memory of three
-/// documents, however much changes meanwhile. Numbers are written apart from the document: there is room for them when there is none for a document.
+/// The writes that wait, given out one at a time. A newer document replaces one that still waits, so a disk that hangs
+/// costs the memory of three documents, however much changes meanwhile. Numbers are written apart from the document:
+/// there is room for them when there is none for a document.
 #[derive(Debug, Default)]
 pub(super) struct Durable {
     /// The driver reports when a write is stored. Otherwise each step counts as done when the next output is asked for.
@@ -197,8 +200,8 @@ impl Services {
         self.durable.directory = Some(directory.to_owned());
     }
 
-    /// The next write, once the one before is stored. Carry out its steps in order, then call [`Services::handle_stored`], or
-    /// [`Services::handle_unstored`] if one has failed.
+    /// The next write, once the one before is stored. Carry out its steps in order, then call
+    /// [`Services::handle_stored`], or [`Services::handle_unstored`] if one has failed.
     ///
     /// [`Services::poll`] gives writes too. This is for finishing them after the node has ended.
     pub fn poll_write(&mut self) -> Option<Vec<Persist>> {
@@ -219,8 +222,8 @@ impl Services {
         self.durable.given.is_some()
     }
 
-    /// All steps of the last write are done, and durable. Returns the ring sequence if it was part of the write, to be passed to
-    /// [`RingMember::handle_stored`](super::RingMember::handle_stored).
+    /// All steps of the last write are done, and durable. Returns the ring sequence if it was part of the write, to be
+    /// passed to [`RingMember::handle_stored`](super::RingMember::handle_stored).
     pub fn handle_stored(&mut self, now: Duration) -> Option<u64> {
         let sequence = self.take_stored(now);
         self.pump(now);
@@ -244,8 +247,9 @@ impl Services {
         sequence
     }
 
-    /// A step of the last write has failed, because the disk is full or fails: `why` says it to an administrator, with the directory and what to do. The
-    /// write comes again from [`Services::poll`] after a second. Until then the other members do not wait for this disk, and all tools show `why`.
+    /// A step of the last write has failed, because the disk is full or fails: `why` says it to an administrator, with
+    /// the directory and what to do. The write comes again from [`Services::poll`] after a second. Until then the other
+    /// members do not wait for this disk, and all tools show `why`.
     pub fn handle_unstored(&mut self, now: Duration, why: &str) {
         self.take_unstored(now, why);
         self.pump(now);
@@ -258,7 +262,8 @@ impl Services {
         self.cannot_store(now, why);
     }
 
-    /// The first steps of a node were not carried out, because its disk was full or failed already. The document is written as soon as there is room.
+    /// The first steps of a node were not carried out, because its disk was full or failed already. The document is
+    /// written as soon as there is room.
     #[doc(hidden)]
     pub fn begin_unstored(&mut self, now: Duration, steps: Vec<Persist>, why: &str) {
         steps.into_iter().filter(stored::is_of_document).for_each(|step| self.durable.step(step));
@@ -278,8 +283,9 @@ impl Services {
         self.answer_unstored(now);
     }
 
-    /// Lets go what waits for this node's disk although that takes no writes. Other members have been told, so they know what a confirmation is worth. Tools
-    /// get their answer when all members that can store have the change; if there are none, after a while.
+    /// Lets go what waits for this node's disk although that takes no writes. Other members have been told, so they
+    /// know what a confirmation is worth. Tools get their answer when all members that can store have the change; if
+    /// there are none, after a while.
     pub(super) fn answer_unstored(&mut self, now: Duration) {
         if !self.durable.trouble.is_known() {
             return;
@@ -292,8 +298,8 @@ impl Services {
         });
     }
 
-    /// Fails the changes that are on no disk yet. Call this before nodes join: their CIB may replace this one, and then neither their disks nor the next
-    /// write would have those changes.
+    /// Fails the changes that are on no disk yet. Call this before nodes join: their CIB may replace this one, and then
+    /// neither their disks nor the next write would have those changes.
     pub(super) fn fail_unstored(&mut self, now: Duration) {
         if self.others_store() {
             return;
@@ -335,7 +341,8 @@ impl Services {
         }
     }
 
-    /// Takes an output of this node's copy of the CIB: steps of writing go to the disk, and outputs that rely on them wait.
+    /// Takes an output of this node's copy of the CIB: steps of writing go to the disk, and outputs that rely on them
+    /// wait.
     pub(super) fn on_replica(&mut self, now: Duration, output: replica::Output) {
         if !self.durable.confirmed {
             return self.take_replica(now, output);
@@ -361,8 +368,8 @@ impl Services {
         matches!(self.writing.get(&id.0), Some(Writer::Tool { .. }))
     }
 
-    /// Whether an output acknowledges a change, to the client that asked for it or to the member whose client waits for all disks. The cluster's own
-    /// parts write their status again after a crash, so they wait for no disk.
+    /// Whether an output acknowledges a change, to the client that asked for it or to the member whose client waits for
+    /// all disks. The cluster's own parts write their status again after a crash, so they wait for no disk.
     fn relies_on_disk(&self, output: &replica::Output) -> bool {
         match output {
             replica::Output::Broadcast(message) => tells_of_disk(message),
@@ -374,7 +381,8 @@ impl Services {
     }
 }
 
-/// Whether a message between copies of the CIB says that something is on its sender's disk. It must not leave before that is true.
+/// Whether a message between copies of the CIB says that something is on its sender's disk. It must not leave before
+/// that is true.
 fn tells_of_disk(message: &[u8]) -> bool {
     message.starts_with(b"<cib_stored ")
 }

@@ -23,8 +23,8 @@ impl Services {
         self.heed_signs();
     }
 
-    /// Tells the fencer which devices this node may use. Their rules may ask for the time and for attributes that are no part of the
-    /// configuration, so this is done anew whenever the devices are about to be used.
+    /// Tells the fencer which devices this node may use. Their rules may ask for the time and for attributes that are
+    /// no part of the configuration, so this is done anew whenever the devices are about to be used.
     pub(super) fn configure_devices(&mut self, now: Duration) {
         let sources = fencing::sources(self.cib());
         if sources.is_none() || sources != self.devices.sources {
@@ -56,7 +56,8 @@ pub(super) struct Stays {
     since: BTreeMap<u32, Duration>,
     /// A member has left at some time, so this node may have been cut off.
     parted: bool,
-    /// Nodes that were back in the group before their fencing had ended, with the time of that end. They stay here until they show that they are alive.
+    /// Nodes that were back in the group before their fencing had ended, with the time of that end. They stay here
+    /// until they show that they are alive.
     doubtful: BTreeMap<u32, (Duration, FencingOutcome)>,
 }
 
@@ -65,8 +66,8 @@ impl Stays {
         Self { born, ..Self::default() }
     }
 
-    /// A fencing operation has ended after its target was back in the group. Either the target had rebooted by then, or it was reset just now and the
-    /// ring has yet to notice.
+    /// A fencing operation has ended after its target was back in the group. Either the target had rebooted by then, or
+    /// it was reset just now and the ring has yet to notice.
     pub(super) fn doubt(&mut self, now: Duration, node: u32, outcome: FencingOutcome) {
         self.doubtful.insert(node, (now, outcome));
     }
@@ -76,8 +77,9 @@ impl Stays {
         self.doubtful.remove(&node);
     }
 
-    /// The fencing that explains why a node is gone, if it has said nothing since. The ring notices a reset machine within `missed`. A node that was
-    /// still there after that time had survived the fencing, and is gone for another reason.
+    /// The fencing that explains why a node is gone, if it has said nothing since. The ring notices a reset machine
+    /// within `missed`. A node that was still there after that time had survived the fencing, and is gone for another
+    /// reason.
     pub(super) fn reset_of(&mut self, now: Duration, node: u32, missed: Duration) -> Option<FencingOutcome> {
         let (ended, outcome) = self.doubtful.remove(&node)?;
         (now < ended + missed).then_some(outcome)
@@ -102,8 +104,8 @@ impl Services {
         timers.token + 2 * timers.consensus
     }
 
-    /// Whether the target of a successful fencing operation has rebooted since. A machine that boots before the ring misses it receives the result of
-    /// its own reset, and must not end because of it.
+    /// Whether the target of a successful fencing operation has rebooted since. A machine that boots before the ring
+    /// misses it receives the result of its own reset, and must not end because of it.
     pub(super) fn has_booted_since(&self, now: Duration, record: &Record) -> bool {
         let Some((&id, _)) = self.names.iter().find(|(_, name)| name.eq_ignore_ascii_case(&record.target)) else {
             return false;
@@ -112,8 +114,8 @@ impl Services {
             let began = self.fencer.began(&record.id);
             return began.is_some_and(|began| self.stays.since.get(&id).is_some_and(|&since| since > began));
         }
-        // A node that was up when the operation began, or may have been cut off then, was meant to be reset and was not. A human who confirms that a
-        // node is down means the present.
+        // A node that was up when the operation began, or may have been cut off then, was meant to be reset and was
+        // not. A human who confirms that a node is down means the present.
         let by_device = record.delegate.as_deref().is_some_and(|by| by != A_HUMAN);
         let young = now.saturating_sub(self.stays.born) < Duration::from_millis(record.timeout_ms);
         by_device && !self.fencer.witnessed(&record.id) && !self.stays.parted && young

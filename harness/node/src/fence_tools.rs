@@ -43,7 +43,8 @@ pub enum FencingQuestion {
         /// The device.
         device: String,
     },
-    /// Use a fencing level that is not in the configuration. Only the asked node knows it, until it ends, and uses it for operations that it directs.
+    /// Use a fencing level that is not in the configuration. Only the asked node knows it, until it ends, and uses it
+    /// for operations that it directs.
     RegisterLevel {
         /// `NAME`, `@PATTERN` or `ATTRIBUTE=VALUE`.
         target: String,
@@ -179,7 +180,8 @@ impl Services {
                 self.fencer.request(now, request);
                 return Ok(None);
             }
-            // A user who may fence any node may also see the devices. The rest needs the right to write it into the configuration.
+            // A user who may fence any node may also see the devices. The rest needs the right to write it into the
+            // configuration.
             _ => self.permit_fencing(None)?,
         }
         self.configure_devices(now);
@@ -217,7 +219,8 @@ impl Services {
         Ok(Some(FencingReply::Accepted))
     }
 
-    /// Keeps the result of an operation for the client that ordered it by [`FencingQuestion::Fence`]. Returns whether there is one.
+    /// Keeps the result of an operation for the client that ordered it by [`FencingQuestion::Fence`]. Returns whether
+    /// there is one.
     pub(super) fn ended_for_tool(&mut self, verdict: &fencer::Verdict) -> bool {
         let number = verdict.token.strip_prefix(TOKEN).and_then(|number| number.parse().ok());
         let Some(number) = number else { return false };

@@ -1,4 +1,5 @@
-//! Changes that administrators make to the histories of resources: simulated failures and clean-ups ([CT-6.7], [CT-6.8]).
+//! Changes that administrators make to the histories of resources: simulated failures and clean-ups ([CT-6.7],
+//! [CT-6.8]).
 
 use super::services::Writer;
 use super::{RequestError, Services};

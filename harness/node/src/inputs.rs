@@ -1,7 +1,7 @@
 //! Keeps the inputs of the coordinator's decisions, so that each can be examined later [HC-1].
 //!
-//! Each document that the scheduler was given goes into one of three series of files, so that a thousand harmless ones do not push out the one
-//! that led to a fencing. `crm_simulate -x FILE` computes the same plan from it again.
+//! Each document that the scheduler was given goes into one of three series of files, so that a thousand harmless ones
+//! do not push out the one that led to a fencing. `crm_simulate -x FILE` computes the same plan from it again.
 
 use super::Services;
 use super::schedule::Plan;

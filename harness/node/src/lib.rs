@@ -252,8 +252,9 @@ impl Node {
         Ok(node)
     }
 
-    /// Splits the node in two, for a driver whose ring thread must never wait. From here on the driver reports when a write is stored
-    /// ([`Node::confirm_writes`]), and does long computations for the services ([`ServicesOutput::Work`]).
+    /// Splits the node in two, for a driver whose ring thread must never wait. From here on the driver reports when a
+    /// write is stored ([`Node::confirm_writes`]), and does long computations for the services
+    /// ([`ServicesOutput::Work`]).
     ///
     /// Poll all outputs first: those that are left are lost.
     pub fn into_parts(mut self) -> (RingMember, Services) {
@@ -268,8 +269,9 @@ impl Node {
         self.services.lend_work();
     }
 
-    /// From here on the driver reports when a write is on disk, and the node goes on meanwhile. Writes come from [`Node::poll_write`] instead of
-    /// [`Output::Persist`], and outputs that rely on one are held back until [`Node::handle_stored`].
+    /// From here on the driver reports when a write is on disk, and the node goes on meanwhile. Writes come from
+    /// [`Node::poll_write`] instead of [`Output::Persist`], and outputs that rely on one are held back until
+    /// [`Node::handle_stored`].
     ///
     /// Without this, every step counts as done when the next output is asked for.
     pub fn confirm_writes(&mut self) {
@@ -282,7 +284,8 @@ impl Node {
         self.services.poll_write()
     }
 
-    /// All steps of the write that was given out last are done, and durable. If one has failed, call [`Node::handle_unstored`] instead.
+    /// All steps of the write that was given out last are done, and durable. If one has failed, call
+    /// [`Node::handle_unstored`] instead.
     pub fn handle_stored(&mut self, now: Duration) {
         if let Some(sequence) = self.services.take_stored(now) {
             self.ring.handle_stored(sequence);
@@ -296,7 +299,8 @@ impl Node {
         self.pump(now);
     }
 
-    /// The two parts of a node that was [parted](Node::part), for a simulation, which drives them apart and looks at them as one.
+    /// The two parts of a node that was [parted](Node::part), for a simulation, which drives them apart and looks at
+    /// them as one.
     #[doc(hidden)]
     pub fn parts(&mut self) -> (&mut RingMember, &mut Services) {
         (&mut self.ring, &mut self.services)
@@ -334,9 +338,9 @@ impl Node {
         self.pump(now);
     }
 
-    /// Sets the clock: `calendar` is the time since 1970 at `now`, `utc_offset` the offset of local time from UTC in seconds, positive to the east.
-    /// Call it at the start, when the clock was set, and when summer time begins or ends: rules, records and alerts go by it. Without it, the node
-    /// counts in UTC from [`NodeConfig::epoch`].
+    /// Sets the clock: `calendar` is the time since 1970 at `now`, `utc_offset` the offset of local time from UTC in
+    /// seconds, positive to the east. Call it at the start, when the clock was set, and when summer time begins or
+    /// ends: rules, records and alerts go by it. Without it, the node counts in UTC from [`NodeConfig::epoch`].
     pub fn handle_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
         self.services.take_calendar(now, calendar, utc_offset);
         self.pump(now);
@@ -577,8 +581,8 @@ impl Node {
         self.services.last_patch()
     }
 
-    /// Number of inputs so far that concerned more than the ring. While it stays the same, so does everything that [`Node`] shows, except timers of the
-    /// ring.
+    /// Number of inputs so far that concerned more than the ring. While it stays the same, so does everything that
+    /// [`Node`] shows, except timers of the ring.
     pub fn turns(&self) -> u64 {
         self.services.turns()
     }
@@ -608,7 +612,8 @@ impl Node {
         self.services.status_text(now)
     }
 
-    /// The actions that the scheduler would order now, as operation keys with nodes; empty if the cluster is as configured.
+    /// The actions that the scheduler would order now, as operation keys with nodes; empty if the cluster is as
+    /// configured.
     pub fn wanted(&self, now: Duration) -> Vec<String> {
         self.services.wanted(now)
     }

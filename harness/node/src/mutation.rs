@@ -5,9 +5,11 @@
 pub enum Mutation {
     /// On node 2, two ordered messages change places from time to time.
     OutOfOrder,
-    /// Power switches report that they have cut the power when they have not. So resources are recovered before their node is fenced.
+    /// Power switches report that they have cut the power when they have not. So resources are recovered before their
+    /// node is fenced.
     RecoverUnfenced,
-    /// The controller of the node with the highest id and those of the others do not get each other's messages. So each side has a coordinator.
+    /// The controller of the node with the highest id and those of the others do not get each other's messages. So each
+    /// side has a coordinator.
     Deaf,
     /// Monitors that fail are reported as successful.
     ForgetFailures,
@@ -17,6 +19,7 @@ pub enum Mutation {
     StartAnywhere,
     /// The results of single operations are lost from time to time.
     LoseResults,
-    /// In every second join round, the coordinator counts the node with the highest id as joined although that node never got the confirmation.
+    /// In every second join round, the coordinator counts the node with the highest id as joined although that node
+    /// never got the confirmation.
     HalfJoined,
 }

@@ -1,7 +1,8 @@
-//! Names of nodes that `corosync.conf` does not name. Names are optional there, and a file with a multicast group does not even list the nodes.
+//! Names of nodes that `corosync.conf` does not name. Names are optional there, and a file with a multicast group does
+//! not even list the nodes.
 //!
-//! Such a node goes by its host name. The others learn it from the first message of its attribute manager ([CT-8.3]), and the CIB keeps it. Until
-//! then a node is called by its number.
+//! Such a node goes by its host name. The others learn it from the first message of its attribute manager ([CT-8.3]),
+//! and the CIB keeps it. Until then a node is called by its number.
 
 use super::wire::Envelope;
 use super::{NodeConfig, Services};

@@ -1,6 +1,7 @@
 //! Sends the coordinator's orders for one node together.
 //!
-//! Every member has to receive each message, although only one acts on an order, and a first start needs an order for each resource on each node.
+//! Every member has to receive each message, although only one acts on an order, and a first start needs an order for
+//! each resource on each node.
 
 use super::Services;
 use super::wire::{Envelope, Message, Stamp};
@@ -9,7 +10,8 @@ use policy_core::coordinator::controller::{self, NodeId, Receiver};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// Requests for operations on one node, which it takes as if each had come alone. They are sent only if all members have said that they read them.
+/// Requests for operations on one node, which it takes as if each had come alone. They are sent only if all members
+/// have said that they read them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[doc(hidden)]

@@ -36,7 +36,8 @@ impl Services {
         }
     }
 
-    /// Whether an output is an order for another node, which concerns no part of this one. Most messages of a large cluster are.
+    /// Whether an output is an order for another node, which concerns no part of this one. Most messages of a large
+    /// cluster are.
     fn passes_by(&mut self, output: &member::Output) -> bool {
         let member::Output::Message { group, from, ring, seq, payload, .. } = output else { return false };
         let stamp = Message::order_for_another(payload, self.config.id).filter(|_| Group::named(group).is_none());
@@ -158,7 +159,8 @@ impl Services {
         self.names.get(&id).cloned().unwrap_or_else(|| format!("node{id}"))
     }
 
-    /// Sends to the group. Changes of the CIB are delivered only when every member has them, so that no member acknowledges one that could be lost with it.
+    /// Sends to the group. Changes of the CIB are delivered only when every member has them, so that no member
+    /// acknowledges one that could be lost with it.
     pub(super) fn broadcast(&mut self, envelope: Envelope) {
         if self.is_beside_pacemaker() {
             return self.tell_peers(self.durable.now, &envelope);
@@ -300,7 +302,8 @@ impl Services {
         self.show_view(now);
     }
 
-    /// Tells the CIB whether there is quorum. With `no-quorum-policy=ignore`, changes of the configuration do not wait for it.
+    /// Tells the CIB whether there is quorum. With `no-quorum-policy=ignore`, changes of the configuration do not wait
+    /// for it.
     pub(super) fn quorum_of_cib(&mut self, now: Duration) {
         let ignored = self.controller.options().ignores_quorum;
         match self.coming {
@@ -309,7 +312,8 @@ impl Services {
         }
     }
 
-    /// A number for the present membership of the group: the same on all its members, and another one for each other membership.
+    /// A number for the present membership of the group: the same on all its members, and another one for each other
+    /// membership.
     fn view_number(&self) -> u32 {
         let ring = self.ring.map_or([0, 0], |r| [u64::from(r.rep.0), r.seq]);
         let numbers = ring.into_iter().chain(self.in_group.iter().map(|&id| u64::from(id)));
@@ -320,7 +324,8 @@ impl Services {
         (hash ^ (hash >> 32)) as u32
     }
 
-    /// Takes a change of the group. A node that left and came back within one change has missed messages in between, so it is treated as leaving first.
+    /// Takes a change of the group. A node that left and came back within one change has missed messages in between, so
+    /// it is treated as leaving first.
     fn group_changed(&mut self, now: Duration, change: &member::GroupChange) {
         let ids = |of: &[totem_core::groups::Address]| of.iter().map(|m| m.node.0).collect::<Vec<NodeId>>();
         let (members, away, back) = (ids(&change.members), ids(&change.left), ids(&change.joined));
@@ -345,8 +350,9 @@ impl Services {
         }
     }
 
-    /// Deals with nodes that left the ring and came back before the services had synchronised without them. The group has not noticed, but the two
-    /// sides have received different messages in between, and the other side may have seen this node leave. So such a node leaves and joins again.
+    /// Deals with nodes that left the ring and came back before the services had synchronised without them. The group
+    /// has not noticed, but the two sides have received different messages in between, and the other side may have seen
+    /// this node leave. So such a node leaves and joins again.
     fn returned(&mut self, now: Duration) {
         let departed = std::mem::take(&mut self.departed);
         if self.is_beside_pacemaker() {
@@ -359,7 +365,8 @@ impl Services {
             self.regroup(now, rest, &[], &back);
             self.regroup(now, all, &back, &[]);
         } else if self.compared != self.ring && !self.in_group.is_empty() {
-            // Other nodes may have lost each other while this node lost nobody, so in each new ring all compare their copies.
+            // Other nodes may have lost each other while this node lost nobody, so in each new ring all compare their
+            // copies.
             self.compare_copies(now);
         }
     }
@@ -472,7 +479,8 @@ impl Services {
                 assert!(!self.config.observed, "{operation:?} panicked: {why}");
                 let (from, what) = (self.name_of(origin.0), operation.wire_name());
                 self.tell(Event::Warning(format!(
-                    "{ATTENTION}a request of {from} ({what}) hit a bug in this program and was refused by all nodes: {why}. Please report it"
+                    "{ATTENTION}a request of {from} ({what}) hit a bug in this program and was refused by all nodes: \
+                     {why}. Please report it"
                 )));
             }
             replica::Output::Synchronized { version, owner } => {

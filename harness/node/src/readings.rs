@@ -1,5 +1,5 @@
-//! Lets the nodes of one process read a request for the CIB once between them. Reading it depends on its bytes alone, so each node does what it would do
-//! without this. In a simulation of many members it is a fifth of the work.
+//! Lets the nodes of one process read a request for the CIB once between them. Reading it depends on its bytes alone,
+//! so each node does what it would do without this. In a simulation of many members it is a fifth of the work.
 
 use super::Services;
 use cib_core::replica::{Decoded, MemberId, MessageError};
@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// So many bytes of messages are kept for each sharer; then all are forgotten. A member of a ring gets at once what all others have sent in a round.
+/// So many bytes of messages are kept for each sharer; then all are forgotten. A member of a ring gets at once what all
+/// others have sent in a round.
 const KEPT: usize = 64 << 10;
 
 /// The latest messages between copies of the CIB, by their bytes. Clones share them.

@@ -1,7 +1,8 @@
 //! Lets every node read what another one keeps: its journal, the inputs of its decisions, its configuration.
 //!
-//! A node reads no files itself: it asks its driver ([`Services::poll`]), which answers by [`Services::give_record`]. Questions and answers go
-//! through the ring in small parts, one at a time for each asker, so a report costs the cluster no more than a few changes do.
+//! A node reads no files itself: it asks its driver ([`Services::poll`]), which answers by [`Services::give_record`].
+//! Questions and answers go through the ring in small parts, one at a time for each asker, so a report costs the
+//! cluster no more than a few changes do.
 
 use super::wire::Message;
 use super::{Services, upgrade};
@@ -223,7 +224,11 @@ mod tests {
 
     #[test]
     fn nodes_answer_what_is_asked_of_them() {
-        let conf = "totem {\n version: 2\n transport: udpu\n}\nquorum {\n provider: corosync_votequorum\n}\nnodelist {\n node {\n  ring0_addr: 10.0.0.1\n  nodeid: 1\n  name: n1\n }\n node {\n  ring0_addr: 10.0.0.2\n  nodeid: 2\n  name: n2\n }\n}\n";
+        let conf = "totem {\n version: 2\n transport: udpu\n\
+            }\nquorum {\n provider: corosync_votequorum\n\
+            }\nnodelist {\n node {\n  ring0_addr: 10.0.0.1\n  nodeid: 1\n  name: n1\n }\n node {\n  ring0_addr: \
+            10.0.0.2\n  nodeid: 2\n  name: n2\n }\n\
+            }\n";
         let config = NodeConfig::new("n1", &["10.0.0.1".parse().unwrap()], conf, Duration::ZERO).unwrap();
         let mut node = Node::new(config, Stored::default(), Duration::ZERO).unwrap().services;
         // A node that has not introduced itself is away, or runs a release that does not know such questions.

@@ -19,9 +19,9 @@ use std::time::Duration;
 pub enum Request {
     /// Apply configuration text in the crm language.
     Configure(String),
-    /// One command of the crm shell: every one in [`cib_core::crmsh::command`], such as `resource move R N` and `node standby N`, and those
-    /// that need a running cluster: `resource cleanup|refresh [R [N]]`, `site ticket grant|revoke|standby|activate T`,
-    /// `resource fail R N`, `node fence N`, `node clearstate N`.
+    /// One command of the crm shell: every one in [`cib_core::crmsh::command`], such as `resource move R N` and
+    /// `node standby N`, and those that need a running cluster: `resource cleanup|refresh [R [N]]`,
+    /// `site ticket grant|revoke|standby|activate T`, `resource fail R N`, `node fence N`, `node clearstate N`.
     Crm(String),
     /// Set or clear standby of a node.
     Standby {
@@ -43,8 +43,8 @@ pub enum Request {
         /// Whether it outlives a reboot: it is written to `nodes` instead of `status`.
         permanent: bool,
     },
-    /// Set a transient attribute. [`super::Event::Acknowledged`] with this number says when it is known here or everywhere, or that this will not
-    /// happen.
+    /// Set a transient attribute. [`super::Event::Acknowledged`] with this number says when it is known here or
+    /// everywhere, or that this will not happen.
     AttributeAndWait {
         /// The change.
         update: Update,
@@ -69,7 +69,8 @@ pub enum Request {
         /// `off`, `reboot` or `on`.
         action: String,
     },
-    /// An administrator has checked that a node is down, because fencing cannot ([CT-9.13]). Answered like [`Request::Fence`].
+    /// An administrator has checked that a node is down, because fencing cannot ([CT-9.13]). Answered like
+    /// [`Request::Fence`].
     ConfirmDown {
         /// The asker's number; 0 if nobody waits.
         number: u64,
@@ -94,7 +95,8 @@ pub enum Request {
     },
     /// Forget finished fencing operations of a target, or of all.
     ForgetFencing(Option<String>),
-    /// Query or change the CIB. [`super::Output::Reply`] with this number has the answer; for a change it comes once that is durable on this node.
+    /// Query or change the CIB. [`super::Output::Reply`] with this number has the answer; for a change it comes once
+    /// that is durable on this node.
     Cib {
         /// The asker's number.
         number: u64,
@@ -210,7 +212,8 @@ impl Services {
         self.on_behalf(now, asker, |services| services.clear_state(now, node))
     }
 
-    /// Passes a request to the attribute manager. With `wait`, [`super::Event::Acknowledged`] with that number says when it has come that far.
+    /// Passes a request to the attribute manager. With `wait`, [`super::Event::Acknowledged`] with that number says
+    /// when it has come that far.
     ///
     /// # Errors
     /// It was refused, and nothing is changed.
@@ -336,7 +339,8 @@ impl Services {
         self.change_configuration(now, &doc)
     }
 
-    /// Writes only the differences between `doc` and this node's copy, so that changes others have made in the meantime stay.
+    /// Writes only the differences between `doc` and this node's copy, so that changes others have made in the meantime
+    /// stay.
     fn change_configuration(&mut self, now: Duration, doc: &Document) -> Result<(), RequestError> {
         let Some(patch) = cib_core::patch::diff_without_version(self.cib(), doc, Ordered::Yes) else { return Ok(()) };
         let request = CibRequest::new(Operation::Patch).input(patch.document().clone());
@@ -394,7 +398,8 @@ impl Services {
         Ok(())
     }
 
-    /// Unsets an attribute that lasts until the node's reboot, if there is one, because it would overrule the lasting one.
+    /// Unsets an attribute that lasts until the node's reboot, if there is one, because it would overrule the lasting
+    /// one.
     fn end_transient(&mut self, node: &str, name: &str) -> Result<(), RequestError> {
         match self.attributes().get(name).and_then(|attribute| attribute.values.get(&node.to_lowercase())) {
             Some(_) => self.change_attributes(attributes::Request::update(name, None, node)),
@@ -402,7 +407,8 @@ impl Services {
         }
     }
 
-    /// Makes the cluster forget the state of a node: one that is present is probed again, one that is gone counts as down.
+    /// Makes the cluster forget the state of a node: one that is present is probed again, one that is gone counts as
+    /// down.
     fn clear_state(&mut self, now: Duration, node: &str) -> Result<(), RequestError> {
         let node = &*self.canonical_name(node);
         let target = node.to_owned();

@@ -8,7 +8,8 @@ use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::CibWrite;
 use serde::{Deserialize, Serialize};
 
-/// The user who asks a node for something. By default that is the program that embeds the node, which may do everything.
+/// The user who asks a node for something. By default that is the program that embeds the node, which may do
+/// everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Asker {
     /// Name of the user; `None`: the program that embeds the node.
@@ -65,8 +66,8 @@ impl Services {
         self.permit_writes(&self.attributes.writes_of(request))
     }
 
-    /// To have a node fenced, or to confirm that it is down, a user must have the right to change the node's state in the CIB. The released fencer
-    /// lets everybody who can reach it do so.
+    /// To have a node fenced, or to confirm that it is down, a user must have the right to change the node's state in
+    /// the CIB. The released fencer lets everybody who can reach it do so.
     pub(super) fn permit_fencing(&self, target: Option<&str>) -> Result<(), RequestError> {
         let doc = self.cib();
         let known = |&n: &XmlNode| target.is_none_or(|name| doc.attr(n, "uname") == Some(name));

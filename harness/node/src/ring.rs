@@ -84,14 +84,15 @@ pub enum RingOutput {
     },
     /// Pass this to the services.
     Tell(member::Output),
-    /// Make this ring sequence durable, then call [`RingMember::handle_stored`]. Outputs that follow need not wait for it.
+    /// Make this ring sequence durable, then call [`RingMember::handle_stored`]. Outputs that follow need not wait for
+    /// it.
     Store(u64),
     /// Something worth a line in the log.
     Event(Event),
 }
 
-/// A member of the ring, with the messages that wait until the ring takes them. A driver can run it in a loop apart from the
-/// [`Services`](super::Services), so that nothing there can delay it.
+/// A member of the ring, with the messages that wait until the ring takes them. A driver can run it in a loop apart
+/// from the [`Services`](super::Services), so that nothing there can delay it.
 pub struct RingMember {
     pub(super) member: Member,
     /// Messages that the ring has not taken yet, in order.
@@ -233,10 +234,12 @@ impl RingMember {
         Some(RingOutput::Tell(member::Output::Group(change)))
     }
 
-    /// All that the node knows is of the past, and the services that ran then may run elsewhere. It says nothing more and ends, so that its guardian stops them.
+    /// All that the node knows is of the past, and the services that ran then may run elsewhere. It says nothing more
+    /// and ends, so that its guardian stops them.
     fn end_set_back(&mut self) {
         if !std::mem::replace(&mut self.set_back, true) {
-            let text = "this machine was set back to a snapshot: the node ends, and its services are stopped. Start it again to join the cluster";
+            let text = "this machine was set back to a snapshot: the node ends, and its services are stopped. Start it \
+                again to join the cluster";
             self.outputs.push_back(RingOutput::Event(Event::Warning(format!("{ATTENTION}{text}"))));
             self.outputs.push_back(RingOutput::Tell(member::Output::Stop));
         }
@@ -276,8 +279,8 @@ impl RingMember {
         }
     }
 
-    /// Sends messages that wait, in order, as far as the ring takes them. The rest has to be tried again later: no output says when the ring has room.
-    /// Returns whether anything was sent.
+    /// Sends messages that wait, in order, as far as the ring takes them. The rest has to be tried again later: no
+    /// output says when the ring has room. Returns whether anything was sent.
     pub(super) fn send(&mut self, reports: &mut VecDeque<Output>) -> bool {
         let waiting = self.unsent.len();
         if waiting == 0 {

@@ -16,8 +16,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Whether an action cancels an operation that has long ended: only its failure is left in the history. Like the released scheduler, ours orders
-/// that each time as long as the resource is not managed.
+/// Whether an action cancels an operation that has long ended: only its failure is left in the history. Like the
+/// released scheduler, ours orders that each time as long as the resource is not managed.
 fn is_over(cib: &Document, element: &policy_core::scheduler::graph::Element) -> bool {
     let Some(place) = element.node.as_ref().filter(|_| element.operation == "cancel") else { return false };
     let mut states = cib.path(cib.root(), &["status"]).into_iter().flat_map(|s| cib.children_named(s, "node_state"));
@@ -83,7 +83,8 @@ pub(super) fn plan(
     }
     graph.header.transition_id = request.transition;
     let expires = model.next_expiry();
-    // Other warnings do not count: the released coordinator, too, keeps a plain `pe-input` when it warns that it may not fence unseen nodes.
+    // Other warnings do not count: the released coordinator, too, keeps a plain `pe-input` when it warns that it may
+    // not fence unseen nodes.
     let series = match () {
         () if model.messages.iter().any(|m| matches!(m.level, Level::ConfigError | Level::Error)) => Series::Wrong,
         () if graph.steps.iter().any(|s| s.action.element.operation == "stonith") => Series::Warned,
@@ -112,8 +113,8 @@ impl Services {
         self.lend(now, Task::Schedule { request: Box::new(request), stored, newcomers, options });
     }
 
-    /// Where two partitions may act at once, a listed node that the CIB lacks may be in the other one. With an entry, it
-    /// is fenced before anything starts.
+    /// Where two partitions may act at once, a listed node that the CIB lacks may be in the other one. With an entry,
+    /// it is fenced before anything starts.
     fn add_unseen_nodes(&mut self, cib: &mut Document) {
         let Some(nodes) = cib.path(cib.root(), &["configuration", "nodes"]) else { return };
         let known: BTreeSet<u32> = cib.children(nodes).filter_map(|node| cib.id(node)?.parse().ok()).collect();
@@ -157,7 +158,8 @@ impl Services {
             }
             Err(reason) => {
                 let text = format!(
-                    "{ATTENTION}the configuration is invalid, so the cluster takes no action until it is changed: {reason}"
+                    "{ATTENTION}the configuration is invalid, so the cluster takes no action until it is changed: \
+                     {reason}"
                 );
                 self.tell(super::Event::Warning(text));
                 let mut nothing = CompactGraph::default();
@@ -214,7 +216,8 @@ impl Services {
         report.output()
     }
 
-    /// The actions that the scheduler would order now, as operation keys with nodes; empty if the cluster is as configured.
+    /// The actions that the scheduler would order now, as operation keys with nodes; empty if the cluster is as
+    /// configured.
     pub fn wanted(&self, now: Duration) -> Vec<String> {
         self.snapshot(now).wanted()
     }

@@ -50,8 +50,9 @@ pub(super) enum Writer {
 
 /// Everything of a node above its ring: its copy of the CIB, controller, attribute manager, executor and fencer.
 ///
-/// A [`Node`](super::Node) drives these and a [`RingMember`](super::RingMember) as one. A driver that runs them apart passes the member's
-/// outputs to [`handle_ring`](Services::handle_ring), and the services' [wishes](crate::ServicesOutput::Ring) to the member.
+/// A [`Node`](super::Node) drives these and a [`RingMember`](super::RingMember) as one. A driver that runs them apart
+/// passes the member's outputs to [`handle_ring`](Services::handle_ring), and the services'
+/// [wishes](crate::ServicesOutput::Ring) to the member.
 pub struct Services {
     pub(super) config: NodeConfig,
     pub(super) replica: Replica,
@@ -242,7 +243,8 @@ impl Services {
             services.tell(stored::event_of(&finding));
         }
         if services.config.totem.quorum.provider.is_none() {
-            let text = "corosync.conf has no 'quorum { provider: corosync_votequorum }': this node never has quorum, and starts no resources";
+            let text = "corosync.conf has no 'quorum { provider: corosync_votequorum }': this node never has quorum, \
+                and starts no resources";
             services.tell(Event::Warning(format!("{ATTENTION}{text}")));
         }
         services.controller.handle_cib(now, services.replica.cib().document(), &[], None);
@@ -437,7 +439,8 @@ impl Services {
         self.last_patch.as_ref()
     }
 
-    /// Number of inputs so far that concerned more than the ring. While it stays the same, so does everything that a node shows, except timers of the ring.
+    /// Number of inputs so far that concerned more than the ring. While it stays the same, so does everything that a
+    /// node shows, except timers of the ring.
     pub fn turns(&self) -> u64 {
         self.turns
     }
@@ -477,7 +480,9 @@ mod tests {
     fn a_node_that_can_never_have_quorum_says_so() {
         let warnings = |quorum: &str| {
             let text = format!(
-                "totem {{\n version: 2\n transport: udpu\n}}\n{quorum}nodelist {{\n node {{\n  ring0_addr: 10.0.0.1\n  nodeid: 1\n  name: n1\n }}\n}}\n"
+                "totem {{\n version: 2\n transport: udpu\n\
+                 }}\n{quorum}nodelist {{\n node {{\n  ring0_addr: 10.0.0.1\n  nodeid: 1\n  name: n1\n }}\n\
+                 }}\n"
             );
             let config = NodeConfig::new("n1", &["10.0.0.1".parse().unwrap()], &text, Duration::ZERO).unwrap();
             let mut node = Node::new(config, Stored::default(), Duration::ZERO).unwrap();

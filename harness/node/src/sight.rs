@@ -69,8 +69,8 @@ impl<'a> Sight<'a> {
         }
     }
 
-    /// Limits a change of the CIB to what the user may see. Otherwise a user without any right to write could guess at hidden text, and the answer
-    /// would say whether the guess was right.
+    /// Limits a change of the CIB to what the user may see. Otherwise a user without any right to write could guess at
+    /// hidden text, and the answer would say whether the guess was right.
     ///
     /// # Errors
     /// The change would write something hidden, whether or not that makes a difference.
@@ -201,8 +201,9 @@ mod tests {
         for value in ["SECRET", "wrong"] {
             let input = Document::parse(&format!("<nvpair id='p' value='{value}'/>")).unwrap();
             let change = format!(
-                "<diff format='2'><change operation='modify' path=\"/cib/configuration/resources/primitive[@id='db']/instance_attributes[@id='i']/nvpair[@id='p']\">\
-                 <change-list><change-attr name='value' operation='set' value='{value}'/></change-list></change></diff>"
+                "<diff format='2'><change operation='modify' \
+                 path=\"/cib/configuration/resources/primitive[@id='db']/instance_attributes[@id='i']/nvpair[@id='p']\"><change-list><change-attr \
+                 name='value' operation='set' value='{value}'/></change-list></change></diff>"
             );
             let patch = Document::parse(&change).unwrap();
             assert_eq!(sight.blind(CibRequest::new(Operation::Modify).input(input)).err(), Some(Code::Eacces));

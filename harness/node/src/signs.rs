@@ -5,7 +5,8 @@ use super::{Services, fence};
 use cib_core::rules::is_true;
 use totem_core::member::Signs;
 
-/// Members that speak this format have a guardian: while services run without their node, it holds the node's connections and ports.
+/// Members that speak this format have a guardian: while services run without their node, it holds the node's
+/// connections and ports.
 const GUARDED: u32 = 2;
 
 impl Services {
@@ -15,9 +16,10 @@ impl Services {
 
     /// Tells the ring which signs to act on, after a change of the group or the configuration.
     ///
-    /// With fencing, nothing is started elsewhere before the lost machine is off. So silence counts as soon as it takes links down, and before that if
-    /// answers are long overdue, except where an administrator has set `token` or the links' pings to say how long silence may last, or where machines are
-    /// reset by watchdogs, which needs its own time. Without fencing only the word of the machine itself counts, because a guardian with running services keeps
+    /// With fencing, nothing is started elsewhere before the lost machine is off. So silence counts as soon as it takes
+    /// links down, and before that if answers are long overdue, except where an administrator has set `token` or the
+    /// links' pings to say how long silence may last, or where machines are reset by watchdogs, which needs its own
+    /// time. Without fencing only the word of the machine itself counts, because a guardian with running services keeps
     /// it from saying that its node has ended.
     pub(super) fn heed_signs(&mut self) {
         let fencing = self.is_fencing_enabled();

@@ -49,8 +49,9 @@ impl Stored {
         self.ring_sequence
     }
 
-    /// For a node that cannot store numbers of rings, because its disk is full or fails. No two rings may have one number ([TM-8.3]), so each start takes
-    /// higher ones than the one before: milliseconds since 1970, and there are never as many rings.
+    /// For a node that cannot store numbers of rings, because its disk is full or fails. No two rings may have one
+    /// number ([TM-8.3]), so each start takes higher ones than the one before: milliseconds since 1970, and there are
+    /// never as many rings.
     #[doc(hidden)]
     pub fn counted_by_clock(self, since_1970: std::time::Duration) -> Stored {
         let clock = u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX / 2);
@@ -94,8 +95,8 @@ pub(super) fn event_of(finding: &Finding) -> Event {
         Finding::Backup { name, version } => {
             let [admin, epoch, updates] = version.fields();
             Event::Warning(format!(
-                "{ATTENTION}this node starts with an older copy of the configuration, {name} of version {admin}.{epoch}.{updates}: \
-                 changes after it are lost unless another member still has them"
+                "{ATTENTION}this node starts with an older copy of the configuration, {name} of version \
+                 {admin}.{epoch}.{updates}: changes after it are lost unless another member still has them"
             ))
         }
         finding => Event::CibLoaded(format!("{finding:?}")),

@@ -61,8 +61,8 @@ impl Kind {
 /// Warnings that begin with this need an administrator to act; the others are details.
 pub(crate) const ATTENTION: &str = "Attention: ";
 
-/// What an event is about, and the words for it. `is_dc` says whether it comes from the coordinator: what all nodes notice alike is reported by
-/// the coordinator only.
+/// What an event is about, and the words for it. `is_dc` says whether it comes from the coordinator: what all nodes
+/// notice alike is reported by the coordinator only.
 pub fn headline(event: &Event, is_dc: bool) -> (Kind, String) {
     match event {
         Event::Ring { id, members } => (Kind::Ring, format!("ring {id} formed: {}", members.join(" "))),

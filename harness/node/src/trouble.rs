@@ -1,5 +1,5 @@
-//! A node whose disk takes no writes says so, in a node attribute that every release knows. So the other members do not wait for that disk, all tools show
-//! what is wrong, and another node coordinates.
+//! A node whose disk takes no writes says so, in a node attribute that every release knows. So the other members do not
+//! wait for that disk, all tools show what is wrong, and another node coordinates.
 
 use super::timeline::ATTENTION;
 use super::{Event, Services};
@@ -41,7 +41,8 @@ impl Services {
             if before.is_none() {
                 self.durable.trouble.since = now;
                 self.tell(Event::Warning(format!(
-                    "{ATTENTION}this node cannot store changes: {why}. It goes on and tries again, and those nodes that can store them do so meanwhile"
+                    "{ATTENTION}this node cannot store changes: {why}. It goes on and tries again, and those nodes \
+                     that can store them do so meanwhile"
                 )));
             }
         }

@@ -1,8 +1,9 @@
 //! Relying on watchdogs [CT-9.8].
 //!
-//! With `stonith-watchdog-timeout`, a lost node counts as reset by its own watchdog after that time. That is true only of nodes that feed a watchdog, know
-//! of the setting, and stop feeding when they have lost their cluster. So each such node promises it, by the attribute [`PROMISE`] in the configuration,
-//! and only nodes that have promised are taken for reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
+//! With `stonith-watchdog-timeout`, a lost node counts as reset by its own watchdog after that time. That is true only
+//! of nodes that feed a watchdog, know of the setting, and stop feeding when they have lost their cluster. So each such
+//! node promises it, by the attribute [`PROMISE`] in the configuration, and only nodes that have promised are taken for
+//! reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
 
 use super::guardian::Farewell;
 use super::services::Writer;
@@ -60,7 +61,8 @@ impl Services {
         self.watchdog_setting().0 != Setting::Off
     }
 
-    /// How soon this machine is reset after it was cut off. Its node stops feeding at once, but may notice the loss somewhat later than the others.
+    /// How soon this machine is reset after it was cut off. Its node stops feeding at once, but may notice the loss
+    /// somewhat later than the others.
     fn own_promise(&self) -> Option<Duration> {
         Some(self.config.watchdog? * 2)
     }
@@ -103,7 +105,8 @@ impl Services {
         self.pump(now);
     }
 
-    /// Tells the fencer which nodes count as reset and when, writes this node's own promise, and warns if the setting cannot work.
+    /// Tells the fencer which nodes count as reset and when, writes this node's own promise, and warns if the setting
+    /// cannot work.
     pub(super) fn rely_on_watchdogs(&mut self, now: Duration) {
         // Only the cluster can say that it has stopped relying on them.
         let relies = self.relies_on_watchdogs();
@@ -125,7 +128,10 @@ impl Services {
             return self.rely_like_pacemaker(now, setting, refusal);
         }
         let refusal = refusal.map(|why| {
-            format!("stonith-watchdog-timeout={text} has no effect for this node: {why}. If the node is lost, its resources can be recovered only after a fence device has switched it off")
+            format!(
+                "stonith-watchdog-timeout={text} has no effect for this node: {why}. If the node is lost, its \
+                resources can be recovered only after a fence device has switched it off"
+            )
         });
         if self.watchdogs.refusal != refusal {
             refusal.iter().for_each(|text| self.tell(Event::Warning(format!("{ATTENTION}{text}"))));
@@ -149,12 +155,14 @@ impl Services {
         self.fencer.set_watchdog(now, wait);
     }
 
-    /// Pacemaker's nodes take every lost node for reset, and promise nothing: one that cannot keep to the setting leaves the cluster. So does this one.
+    /// Pacemaker's nodes take every lost node for reset, and promise nothing: one that cannot keep to the setting
+    /// leaves the cluster. So does this one.
     fn rely_like_pacemaker(&mut self, now: Duration, setting: Setting, refusal: Option<String>) {
         // A stored copy may have a setting that the cluster has given up.
         if let Some(why) = refusal.as_ref().filter(|_| self.cib_is_synchronized() && self.watchdogs.refusal.is_none()) {
             self.tell(Event::Warning(format!(
-                "{ATTENTION}stonith-watchdog-timeout is set, so Pacemaker's nodes would take this one for reset if it is lost, but {why}. It leaves the cluster"
+                "{ATTENTION}stonith-watchdog-timeout is set, so Pacemaker's nodes would take this one for reset if it \
+                 is lost, but {why}. It leaves the cluster"
             )));
             self.watchdogs.refusal.clone_from(&refusal);
             if !self.controller.status().shutting_down {
@@ -198,7 +206,8 @@ impl Services {
         }
     }
 
-    /// Whether to feed the watchdog of this machine. Not if others may count it as reset while it still runs something of the cluster.
+    /// Whether to feed the watchdog of this machine. Not if others may count it as reset while it still runs something
+    /// of the cluster.
     pub fn may_go_on(&self) -> bool {
         (self.quorate && !self.watchdogs.quorum_expired)
             || !self.tracking.watchdog_fencing

@@ -7,27 +7,31 @@
 //! | 1 | commit 4bdb6c3 | a [`Stamp`] and an [`Envelope`], as postcard writes them; `wire/format-1.txt` holds every kind of it, byte for byte |
 //! | 2 | the commit that adds this table | a [`Stamp`], the number 4, and a [`Frame`]: format, kind by its name, length, body |
 //!
-//! A node that speaks format 1 ignores what it cannot read, and it knows no envelope with the number 4. So everything new begins with that number.
-//! A node sends format 2 when the cluster was confirmed for it ([`upgrade`](super::upgrade)) and every member of the group speaks it. Elections
-//! and joins stay in format 1 for ever, so that a node that is refused can read the refusal.
+//! A node that speaks format 1 ignores what it cannot read, and it knows no envelope with the number 4. So everything
+//! new begins with that number. A node sends format 2 when the cluster was confirmed for it
+//! ([`upgrade`](super::upgrade)) and every member of the group speaks it. Elections and joins stay in format 1 for
+//! ever, so that a node that is refused can read the refusal.
 //!
-//! In a large group whose members all say in their [`Introduction`] that they read it, a long message of either format travels inside one of the kind
-//! `packed`.
+//! In a large group whose members all say in their [`Introduction`] that they read it, a long message of either format
+//! travels inside one of the kind `packed`.
 //!
 //! # Rules
 //!
-//! **A new kind of message** gets a `#[non_exhaustive]` type of its own, like [`Introduction`] and [`Confirmation`], because the enums of the core
-//! crates are closed. It also gets a variant of [`Message`], and a name in [`Message::decode`] that no other kind ever had. It may be sent at
-//! once: older members ignore it, and those newer than 4bdb6c3 log one line about it. If they must not miss it, its sender first asks
+//! **A new kind of message** gets a `#[non_exhaustive]` type of its own, like [`Introduction`] and [`Confirmation`],
+//! because the enums of the core crates are closed. It also gets a variant of [`Message`], and a name in
+//! [`Message::decode`] that no other kind ever had. It may be sent at once: older members ignore it, and those newer
+//! than 4bdb6c3 log one line about it. If they must not miss it, its sender first asks
 //! [`Status::lacks`](super::upgrade::Status::lacks), and reports the answer.
 //!
-//! **To change a kind**, append a new field to its body. It is read as an `Option`, because older senders leave it out ([`Fields::next`]). Fields
-//! are never removed, reordered, or given another type. A change that needs more than that is a new kind.
+//! **To change a kind**, append a new field to its body. It is read as an `Option`, because older senders leave it out
+//! ([`Fields::next`]). Fields are never removed, reordered, or given another type. A change that needs more than that
+//! is a new kind.
 //!
 //! **To retire a kind**, stop sending it. Keep reading it until [`OLDEST`] is a format in which nobody sends it.
 //!
-//! **A new format** is needed only if known kinds are to be written differently. [`NEWEST`] grows by one, the table gets a row, and
-//! [`Message::encode`] writes as the format says that it is given. `wire/format-N.txt` pins the format before.
+//! **A new format** is needed only if known kinds are to be written differently. [`NEWEST`] grows by one, the table
+//! gets a row, and [`Message::encode`] writes as the format says that it is given. `wire/format-N.txt` pins the format
+//! before.
 
 mod packed;
 
@@ -100,7 +104,8 @@ mod block {
     }
 }
 
-/// The number of a message among those of its sender, which tells messages of equal content apart. Every message of every format begins with it.
+/// The number of a message among those of its sender, which tells messages of equal content apart. Every message of
+/// every format begins with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct Stamp {
@@ -112,7 +117,8 @@ pub struct Stamp {
     pub(super) safe: bool,
 }
 
-/// The kind and length of a message, so that a node that does not know the kind can name it and skip it. Every format from 2 on begins like this.
+/// The kind and length of a message, so that a node that does not know the kind can name it and skip it. Every format
+/// from 2 on begins like this.
 #[derive(Serialize, Deserialize)]
 struct Frame<'a> {
     format: u32,
@@ -125,7 +131,8 @@ struct Frame<'a> {
 struct Fields<'a>(&'a [u8]);
 
 impl<'a> Fields<'a> {
-    /// The next field; `None` if the sender's release did not have it yet. Fields that a newer sender has appended are never read.
+    /// The next field; `None` if the sender's release did not have it yet. Fields that a newer sender has appended are
+    /// never read.
     fn next<T: Deserialize<'a>>(&mut self) -> Result<Option<T>, postcard::Error> {
         if self.0.is_empty() {
             return Ok(None);
@@ -203,7 +210,8 @@ impl Message {
         packed::pack(stamp, orders_for, self.encode(stamp, format))
     }
 
-    /// Reads a message, as a node does whose newest format is `newest`. Gives the stamp as well, unless not even that can be read.
+    /// Reads a message, as a node does whose newest format is `newest`. Gives the stamp as well, unless not even that
+    /// can be read.
     #[doc(hidden)]
     pub fn decode(bytes: &[u8], newest: u32) -> (Option<Stamp>, Result<Message, Unread>) {
         Self::decode_layer(bytes, newest, Layer::Outer)

@@ -46,7 +46,8 @@ impl Done {
 }
 
 impl Work {
-    /// The result to pass on if the computation panicked, so that the cluster, or the client that asked, is told instead of waiting for ever.
+    /// The result to pass on if the computation panicked, so that the cluster, or the client that asked, is told
+    /// instead of waiting for ever.
     pub fn given_up(&self) -> Done {
         Done(match &self.0 {
             Task::Schedule { request, .. } => {

@@ -63,8 +63,8 @@ pub enum Takes {
     Joined,
 }
 
-/// An option: its letter or a blank, its name, whether it takes a value, the name of the value, and what the option does. The help leaves out options
-/// without a description.
+/// An option: its letter or a blank, its name, whether it takes a value, the name of the value, and what the option
+/// does. The help leaves out options without a description.
 #[doc(hidden)]
 pub struct Opt(pub char, pub &'static str, pub Takes, pub &'static str, pub &'static str);
 
@@ -96,7 +96,8 @@ const PAGE: &[Opt] = &[
 ];
 const WITH_PAGES: [&str; 2] = ["crm_mon", "stonith_admin"];
 /// What `--help-KEY` may ask for in Pacemaker's tools. A tool without such a group shows all options.
-const TOPICS: &str = "additional artifact command commands definition fence operation operations output queries required source synthetic xml";
+const TOPICS: &str = "additional artifact command commands definition fence operation operations output queries \
+    required source synthetic xml";
 
 /// Whether a word is no option. `-` as a file name, scores and numbers are none, either.
 fn is_plain(word: &str) -> bool {
@@ -365,7 +366,8 @@ impl Tool {
         text
     }
 
-    /// Warnings about values that seem to come from a web page. They are taken as they are, because programs pass any text to the tools.
+    /// Warnings about values that seem to come from a web page. They are taken as they are, because programs pass any
+    /// text to the tools.
     fn pasted(&self, args: &Arguments) -> String {
         let warning = |(name, value): &(&str, Option<String>)| {
             let what = cib_core::crmsh::pasted_character(value.as_deref()?)?;
@@ -374,7 +376,8 @@ impl Tool {
         args.options.iter().filter_map(warning).collect()
     }
 
-    /// Reads the command line and prepares the output. Returns an error if there is nothing more to do, after help or a wrong command line.
+    /// Reads the command line and prepares the output. Returns an error if there is nothing more to do, after help or a
+    /// wrong command line.
     #[doc(hidden)]
     pub fn begin(&self, words: &[String]) -> Result<(Arguments, Output), Finished> {
         let mut notes = String::new();

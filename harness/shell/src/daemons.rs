@@ -1,6 +1,8 @@
-//! What other programs ask the daemons of Pacemaker: `pacemaker-fenced metadata`, `pacemakerd --features` and the like [TD-7.7].
+//! What other programs ask the daemons of Pacemaker: `pacemaker-fenced metadata`, `pacemakerd --features` and the like
+//! [TD-7.7].
 //!
-//! pcs, crmsh and hawk learn from the answers which options there are. No daemon is started here: a node is one process.
+//! pcs, crmsh and hawk learn from the answers which options there are. No daemon is started here: a node is one
+//! process.
 
 use crate::cib_tools::tool::Finished;
 use crate::command_line::USAGE;
@@ -62,7 +64,8 @@ struct Parameter {
     long: String,
 }
 
-/// The cluster options of these readers, each under all its names. pcs recognises those for experts by the mark in their short description.
+/// The cluster options of these readers, each under all its names. pcs recognises those for experts by the mark in
+/// their short description.
 fn read_by(readers: &[Reader]) -> Vec<Parameter> {
     let called = |option: &ClusterOption, name: &str| Parameter {
         name: name.to_owned(),

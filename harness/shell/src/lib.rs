@@ -1,4 +1,5 @@
-//! The commands of Metronome for administrators. `harness::shell` has them all, with the cluster shell and the simulator, in one table.
+//! The commands of Metronome for administrators. `harness::shell` has them all, with the cluster shell and the
+//! simulator, in one table.
 //!
 //! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
 

@@ -91,8 +91,8 @@ impl Output {
         self.document.set_attr(self.document.root(), "api-version", version);
     }
 
-    /// Removes everything that is newer than this version of the interface. Call it last. Programs such as `pcs` check the output against the schema of
-    /// their distribution, and refuse anything that it does not know.
+    /// Removes everything that is newer than this version of the interface. Call it last. Programs such as `pcs` check
+    /// the output against the schema of their distribution, and refuse anything that it does not know.
     #[doc(hidden)]
     pub fn keep_to_api(&mut self, version: &str) {
         self.set_api(version);
@@ -266,7 +266,8 @@ fn harmless(xml: String) -> String {
     text
 }
 
-/// Writes each element on its own line. An element with a text is on one line with it, so that no space is added to the text.
+/// Writes each element on its own line. An element with a text is on one line with it, so that no space is added to the
+/// text.
 fn write(document: &Document, element: XmlNode, level: usize, out: &mut String) {
     let indent = "  ".repeat(level);
     out.push_str(&indent);
@@ -319,8 +320,10 @@ mod tests {
     fn xml_is_one_document() {
         let Finished { stdout, stderr, .. } = output(Form::Xml).refuse("no", 5);
         let wanted = "<pacemaker-result api-version=\"2.42\" request=\"tool -v 'a b'\">\n  <thing value=\"7\"/>\n  \
-                      <whole><![CDATA[<a>]]]]><![CDATA[></a>\n]]></whole>\n  <status code=\"5\" message=\"Not installed\">\n    \
-                      <errors>\n      <error>oh</error>\n      <error>tool: no</error>\n    </errors>\n  </status>\n</pacemaker-result>\n";
+            <whole><![CDATA[<a>]]]]><![CDATA[></a>\n\
+            ]]></whole>\n  <status code=\"5\" message=\"Not installed\">\n    <errors>\n      <error>oh</error>\n      \
+            <error>tool: no</error>\n    </errors>\n  </status>\n\
+            </pacemaker-result>\n";
         assert_eq!((stdout.as_str(), stderr.as_str()), (wanted, ""));
     }
 

@@ -36,7 +36,10 @@ pub(super) fn page(head: &Head, text: &str) -> String {
         .as_ref()
         .map_or_else(String::new, |uri| format!("<link rel=\"stylesheet\" href=\"{}\">\n", escape(uri)));
     let mut page = format!(
-        "{header}{DOCTYPE}\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<title>{title}</title>\n{style}</head>\n<body>\n",
+        "{header}{DOCTYPE}\n<html lang=\"en\">\n\
+         <head>\n<meta charset=\"utf-8\">\n\
+         <title>{title}</title>\n{style}</head>\n\
+         <body>\n",
     );
     while let Some((_, line)) = lines.next() {
         let element = if lines.peek().is_some_and(|next| next.0 > 0) { "h2" } else { "p" };

@@ -1,4 +1,5 @@
-//! Shadows: copies of the CIB to try changes on, each in a file of its own [CB-15.4]. `crm cib` and `crm_shadow` word the answers.
+//! Shadows: copies of the CIB to try changes on, each in a file of its own [CB-15.4]. `crm cib` and `crm_shadow` word
+//! the answers.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -36,7 +37,8 @@ pub enum Part {
 }
 
 impl Shadow {
-    /// The shadow of this name. Released programs and earlier releases of this shell keep them in different folders, so an existing file counts.
+    /// The shadow of this name. Released programs and earlier releases of this shell keep them in different folders, so
+    /// an existing file counts.
     pub fn named(around: &Surroundings, name: &str) -> Shadow {
         let files: Vec<PathBuf> = folders(around).iter().map(|folder| folder.join(format!("shadow.{name}"))).collect();
         let file = files.iter().find(|file| around.directory.join(file).exists()).or(files.first());

@@ -1,8 +1,9 @@
-//! The signals that a service gets in its life. All commands that run as one take them alike: SIGTERM, SIGINT and SIGQUIT end it in order, SIGHUP has it
-//! read its configuration again if it has one, and SIGUSR1 and SIGUSR2, which make other cluster daemons write down what they know, change nothing.
+//! The signals that a service gets in its life. All commands that run as one take them alike: SIGTERM, SIGINT and
+//! SIGQUIT end it in order, SIGHUP has it read its configuration again if it has one, and SIGUSR1 and SIGUSR2, which
+//! make other cluster daemons write down what they know, change nothing.
 //!
-//! Programs that it starts get all signals as usual, since handlers end with `execve(2)`; SIGPIPE is ignored by every Rust program, and is given back to
-//! the programs that it starts.
+//! Programs that it starts get all signals as usual, since handlers end with `execve(2)`; SIGPIPE is ignored by every
+//! Rust program, and is given back to the programs that it starts.
 
 use std::future::Future;
 use std::io;
@@ -12,7 +13,8 @@ use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::Instant;
 
-/// Signals that come within this time are one request: `timeout(1)` and terminals send theirs to a process and to its whole group.
+/// Signals that come within this time are one request: `timeout(1)` and terminals send theirs to a process and to its
+/// whole group.
 const TOGETHER: Duration = Duration::from_millis(100);
 
 /// What a signal asks for.

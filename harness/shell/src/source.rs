@@ -1,5 +1,5 @@
-//! Decides which CIB a tool uses [TD-9.1]: a shadow copy, a file, or that of the node that runs here. All tools use this, so that a tool that is to work on
-//! a copy never changes the running cluster.
+//! Decides which CIB a tool uses [TD-9.1]: a shadow copy, a file, or that of the node that runs here. All tools use
+//! this, so that a tool that is to work on a copy never changes the running cluster.
 
 use std::cell::RefCell;
 use std::io;
@@ -38,7 +38,8 @@ pub struct Stored {
     around: Surroundings,
     /// The document from standard input, with later changes, because that can be read only once.
     kept: RefCell<Option<Document>>,
-    /// The document that a missing file stands for. With one, a file that breaks its schema is read, too, so that it can be mended.
+    /// The document that a missing file stands for. With one, a file that breaks its schema is read, too, so that it
+    /// can be mended.
     first: Option<Document>,
 }
 
@@ -200,7 +201,8 @@ impl Source {
         Ok(cib)
     }
 
-    /// Changes it from `before` to `after` in the name of the tool `client`. Changes of others in the meantime stay, if they are in other places.
+    /// Changes it from `before` to `after` in the name of the tool `client`. Changes of others in the meantime stay, if
+    /// they are in other places.
     #[doc(hidden)]
     pub fn change(&self, before: &Document, after: &Document, client: &str) -> Result<(), Unavailable> {
         if let Source::Node(live) = self {
@@ -219,7 +221,8 @@ impl Source {
         self.change(&before, &after, client).map(|()| result)
     }
 
-    /// Reads back the pair `id` that was just written, and removes the same setting under its other name or lifetime. Returns what to tell the user.
+    /// Reads back the pair `id` that was just written, and removes the same setting under its other name or lifetime.
+    /// Returns what to tell the user.
     pub(crate) fn enforce(&self, client: &str, id: &str, name: &str) -> Result<Vec<String>, Unavailable> {
         if !settings::is_twofold(name) {
             return Ok(Vec::new());
@@ -227,14 +230,16 @@ impl Source {
         self.edit(client, |cib| cib.find_id(cib.root(), id).map_or_else(Vec::new, |pair| settings::enforce(cib, pair)))
     }
 
-    /// Replaces the content of a file by a document as text. Refused for a running cluster, which is only changed by requests.
+    /// Replaces the content of a file by a document as text. Refused for a running cluster, which is only changed by
+    /// requests.
     pub(crate) fn overwrite(&self, text: &str) -> Result<(), Unavailable> {
         let Source::File(stored) = self else { return Err(Unavailable::Refused(Code::Eopnotsupp)) };
         let unreadable = |error| Unavailable::Unreadable { file: stored.name.clone(), error: Unreadable::Xml(error) };
         stored.write(&Document::parse_with(text, &Limits::file()).map_err(unreadable)?)
     }
 
-    /// Queries or changes it, with the rights of the request's user or else of `CIB_user`. When this returns, a change of a file is on disk.
+    /// Queries or changes it, with the rights of the request's user or else of `CIB_user`. When this returns, a change
+    /// of a file is on disk.
     pub(crate) fn perform(&self, request: &CibRequest) -> Result<Ended, Unavailable> {
         match self {
             Source::File(stored) => stored.perform(request),

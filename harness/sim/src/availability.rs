@@ -11,8 +11,8 @@ use std::time::Duration;
 impl Builder {
     /// Adds the rule that a resource comes up, and from then on is never away for longer than `limit`.
     ///
-    /// A group is there when all its members run, a clone when one copy does, and a promotable clone when one is promoted. What runs on a node that the network
-    /// has cut off from more than half of the nodes does not count.
+    /// A group is there when all its members run, a clone when one copy does, and a promotable clone when one is
+    /// promoted. What runs on a node that the network has cut off from more than half of the nodes does not count.
     #[must_use]
     #[track_caller]
     pub fn back_within(mut self, resource: &str, limit: Duration) -> Self {
@@ -24,8 +24,8 @@ impl Builder {
             .finally(move |world| watch(world, &at_end, in_time).and_then(|()| watch(world, &at_end, Watched::came_up)))
     }
 
-    /// Adds the rule that a service, or any member of a group, never runs on two nodes at once, whether they reach each other or not. Of a promotable
-    /// clone, no two copies are promoted at once.
+    /// Adds the rule that a service, or any member of a group, never runs on two nodes at once, whether they reach each
+    /// other or not. Of a promotable clone, no two copies are promoted at once.
     #[must_use]
     #[track_caller]
     pub fn never_twice(self, resource: &str) -> Self {

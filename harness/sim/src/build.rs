@@ -176,8 +176,8 @@ impl Builder {
         }
     }
 
-    /// Uses your own agent for resources with the agent `ocf:PROVIDER:TYPE`, as in a process that embeds the engine. `make` is called once for each
-    /// resource after each start of a node.
+    /// Uses your own agent for resources with the agent `ocf:PROVIDER:TYPE`, as in a process that embeds the engine.
+    /// `make` is called once for each resource after each start of a node.
     #[must_use]
     pub fn agent<A: Agent + 'static>(
         mut self,
@@ -190,22 +190,25 @@ impl Builder {
         self
     }
 
-    /// Adds something outside the cluster that all nodes use, such as a database. It is made anew for each run. [`Place::shared`] and [`World::shared`]
-    /// find it by its type.
+    /// Adds something outside the cluster that all nodes use, such as a database. It is made anew for each run.
+    /// [`Place::shared`] and [`World::shared`] find it by its type.
     #[must_use]
     pub fn shared<T: Any + Send + Sync>(mut self, make: impl Fn() -> T + Send + Sync + 'static) -> Self {
         self.shared.push(SharedMaker(Arc::new(move || Arc::new(make()))));
         self
     }
 
-    /// Runs a program of your own in every node's process, as in one that has [joined](Fleet::join) the fleet of all these processes. It begins whenever
-    /// the process starts, and ends with it, wherever it stands then. Several programs share the process and its [`Fleet`].
+    /// Runs a program of your own in every node's process, as in one that has [joined](Fleet::join) the fleet of all
+    /// these processes. It begins whenever the process starts, and ends with it, wherever it stands then. Several
+    /// programs share the process and its [`Fleet`].
     ///
-    /// The program runs in a tokio runtime without sockets. Its timers follow the node's clock, and can be late by 10 ms or a hundredth of their length. For runs that repeat, `select!`
-    /// needs `biased`, and nothing may depend on the order of a `HashMap`, on threads, or on the real time. A program that panics fails the test.
+    /// The program runs in a tokio runtime without sockets. Its timers follow the node's clock, and can be late by 10
+    /// ms or a hundredth of their length. For runs that repeat, `select!` needs `biased`, and nothing may depend on the
+    /// order of a `HashMap`, on threads, or on the real time. A program that panics fails the test.
     ///
-    /// If the test says nothing of a cluster (no configuration, agents or steps), the machines run only the programs, which is many times faster. The
-    /// timeline is then the fleet's log. Its members send plain datagrams, unless there are [`links`](Self::links).
+    /// If the test says nothing of a cluster (no configuration, agents or steps), the machines run only the programs,
+    /// which is many times faster. The timeline is then the fleet's log. Its members send plain datagrams, unless there
+    /// are [`links`](Self::links).
     #[cfg(feature = "programs")]
     #[must_use]
     pub fn program<F>(mut self, program: impl Fn(Fleet, &Place<'_>) -> F + Send + Sync + 'static) -> Self
@@ -227,14 +230,16 @@ impl Builder {
         self
     }
 
-    /// Sends a command to a replicated state at this time, from the process of this node. [`World::commands`] has the answer.
+    /// Sends a command to a replicated state at this time, from the process of this node. [`World::commands`] has the
+    /// answer.
     #[must_use]
     pub fn command(mut self, time: Duration, node: &str, state: &str, command: impl Into<Bytes>) -> Self {
         self.commands.push(Command::new(time, node, state, command.into()));
         self
     }
 
-    /// Adds a rule that must hold after every event. It returns a `bool`, or a `Result` that says what is wrong, or it asserts.
+    /// Adds a rule that must hold after every event. It returns a `bool`, or a `Result` that says what is wrong, or it
+    /// asserts.
     #[must_use]
     #[track_caller]
     pub fn always<V: Verdict>(mut self, rule: impl Fn(&World<'_>) -> V + Send + Sync + 'static) -> Self {
@@ -257,15 +262,16 @@ impl Builder {
         self
     }
 
-    /// Runs the [seeds](Self::seeds) side by side, on all processors. The result is the same, unless the test's runs share more than each gets from
-    /// [`shared`](Self::shared): a file, or a `static`.
+    /// Runs the [seeds](Self::seeds) side by side, on all processors. The result is the same, unless the test's runs
+    /// share more than each gets from [`shared`](Self::shared): a file, or a `static`.
     #[must_use]
     pub fn in_parallel(mut self) -> Self {
         self.threads = std::thread::available_parallelism().map_or(1, usize::from);
         self
     }
 
-    /// The end of a [test](Self::test). The default is three minutes after the last event; for programs alone, 20 seconds after the last random one.
+    /// The end of a [test](Self::test). The default is three minutes after the last event; for programs alone, 20
+    /// seconds after the last random one.
     #[must_use]
     pub fn until(mut self, end: Duration) -> Self {
         self.until = Some(end);
@@ -293,7 +299,8 @@ impl Builder {
         self
     }
 
-    /// The number of redundant links of the ring, from 1 to 8, as with the transport knet. The default is 0: one network of plain datagrams.
+    /// The number of redundant links of the ring, from 1 to 8, as with the transport knet. The default is 0: one
+    /// network of plain datagrams.
     #[must_use]
     pub fn links(mut self, links: u8) -> Self {
         self.links = links;
@@ -370,7 +377,8 @@ impl Builder {
         self
     }
 
-    /// Lets a node begin as one of Pacemaker 2.1.5. Only these nodes then have the configuration at first; the others join them with empty disks.
+    /// Lets a node begin as one of Pacemaker 2.1.5. Only these nodes then have the configuration at first; the others
+    /// join them with empty disks.
     #[must_use]
     pub fn pacemaker(self, node: &str) -> Self {
         self.format(node, pacemaker::FORMAT)
@@ -446,7 +454,8 @@ impl Builder {
         self
     }
 
-    /// Has an operator write a number every ten seconds until this time, to check later that acknowledged ones were kept.
+    /// Has an operator write a number every ten seconds until this time, to check later that acknowledged ones were
+    /// kept.
     #[must_use]
     pub fn marks(mut self, until: Duration) -> Self {
         self.marks_until = Some(until);

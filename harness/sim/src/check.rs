@@ -232,7 +232,8 @@ impl Checker {
         }
     }
 
-    /// Invariant 11: a timer that was served does not stay due. On a machine the node would spin, and here time would stand still.
+    /// Invariant 11: a timer that was served does not stay due. On a machine the node would spin, and here time would
+    /// stand still.
     pub(super) fn wakes(&mut self, now: Duration, name: &str) {
         const AT_ONE_INSTANT: u32 = 10_000;
         self.woken = (now, if self.woken.0 == now { self.woken.1 + 1 } else { 0 });
@@ -257,7 +258,8 @@ impl Checker {
         }
     }
 
-    /// Whether Metronome's promises about versions and acknowledged changes hold for a node. Pacemaker's protocol does not make them.
+    /// Whether Metronome's promises about versions and acknowledged changes hold for a node. Pacemaker's protocol does
+    /// not make them.
     pub(super) fn keeps_copies(&self, node: &Node) -> bool {
         !self.mixed || node.upgrade().confirmed > 1
     }

@@ -41,7 +41,8 @@ impl Clock {
     }
 }
 
-/// `time * by / of`, rounded down. Both factors are near a million, so this can be computed in parts without a 128-bit division.
+/// `time * by / of`, rounded down. Both factors are near a million, so this can be computed in parts without a 128-bit
+/// division.
 fn scale(time: Duration, by: i64, of: i64) -> Duration {
     let (nanos, by, of) = (time.as_nanos() as u64, by as u64, of as u64);
     Duration::from_nanos(nanos / of * by + nanos % of * by / of)

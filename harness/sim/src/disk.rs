@@ -54,7 +54,8 @@ impl Disk {
                 }
             }
             Persist::Rename { from, to } => {
-                // Renaming is atomic. As on journalling file systems, the new name is durable together with the synchronised content.
+                // Renaming is atomic. As on journalling file systems, the new name is durable together with the
+                // synchronised content.
                 if let Some((content, _)) = self.files.remove(from) {
                     self.put(to, content);
                 }

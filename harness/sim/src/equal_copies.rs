@@ -1,7 +1,9 @@
-//! Invariant 2: on a node that stays up, the version of the CIB never goes back, and two copies of the same version are equal.
+//! Invariant 2: on a node that stays up, the version of the CIB never goes back, and two copies of the same version are
+//! equal.
 //!
-//! Copies that were equal and have changed in the same way are equal. So the change that led to a version is compared among the nodes that make a patch set
-//! of it, which costs as much as that change. The whole documents are compared as well, from time to time, for all other changes.
+//! Copies that were equal and have changed in the same way are equal. So the change that led to a version is compared
+//! among the nodes that make a patch set of it, which costs as much as that change. The whole documents are compared as
+//! well, from time to time, for all other changes.
 
 use super::NodeIx;
 use super::host::Host;
@@ -11,7 +13,8 @@ use cib_core::xml::{Document, XmlNode};
 use rustc_hash::{FxHashMap, FxHasher};
 use std::hash::{Hash, Hasher};
 
-/// Whole documents are compared at every version of the configuration, and in a small cluster after so many changes of the status.
+/// Whole documents are compared at every version of the configuration, and in a small cluster after so many changes of
+/// the status.
 const COMPARE_EVERY: usize = 16;
 
 type Version = (i64, i64, i64);
@@ -62,7 +65,8 @@ impl EqualCopies {
             }
             _ => {}
         }
-        // Only synchronized copies can be compared: separated parts of a cluster may use the same version for different changes.
+        // Only synchronized copies can be compared: separated parts of a cluster may use the same version for different
+        // changes.
         if !node.cib_is_synchronized() {
             return None;
         }

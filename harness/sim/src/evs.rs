@@ -1,7 +1,7 @@
 //! Checks extended virtual synchrony from submissions, deliveries and configuration changes alone [TM-15].
 //!
-//! Give it every event of every node, in the order in which the node saw them. [`Evs::observe`] finds violations that show at once, and
-//! [`Evs::finish`] those that can only be judged when the run has come to rest.
+//! Give it every event of every node, in the order in which the node saw them. [`Evs::observe`] finds violations that
+//! show at once, and [`Evs::finish`] those that can only be judged when the run has come to rest.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
@@ -70,7 +70,8 @@ impl std::fmt::Display for Violation {
     }
 }
 
-/// A ring. The number tells it apart from one with the same id that was formed after its representative had lost its stored sequence.
+/// A ring. The number tells it apart from one with the same id that was formed after its representative had lost its
+/// stored sequence.
 type RingKey = (RingId, u32);
 /// Place of a message: its sequence number, and its number among the messages that this frame completes.
 type Place = (u32, u32);
@@ -111,7 +112,8 @@ struct Watched {
     highest_seq: u64,
     last_place: Option<(RingKey, Place)>,
     delivered: Tokens,
-    /// Messages of the current configuration, including those after the transitional change; and how many came before that.
+    /// Messages of the current configuration, including those after the transitional change; and how many came before
+    /// that.
     in_configuration: Vec<Token>,
     before_transition: usize,
     submitted: u32,
@@ -163,7 +165,8 @@ pub struct Evs {
     /// Safe messages that some node has delivered in the ring's regular configuration, each once, in order.
     stable: Vec<(RingKey, Token)>,
     seen_stable: FxHashSet<(RingKey, Token)>,
-    /// The messages that each node delivered in each ring, including those after the transitional change, and the nodes that crashed as members.
+    /// The messages that each node delivered in each ring, including those after the transitional change, and the nodes
+    /// that crashed as members.
     accounted: FxHashMap<(RingKey, NodeId), Tokens>,
     crashed: BTreeSet<(RingKey, NodeId)>,
     deliveries: u64,
@@ -345,7 +348,8 @@ impl Evs {
         if !change.members.is_sorted() || change.members.first() != Some(&change.ring.rep) {
             return fail(3, format!("ring {} has members {:?}", change.ring, change.members));
         }
-        // Usually it grows by 4. It grows by less if the representative counted a join message from before this node's last ring.
+        // Usually it grows by 4. It grows by less if the representative counted a join message from before this node's
+        // last ring.
         if change.ring.seq <= watched.highest_seq {
             return fail(3, format!("ring {} after sequence {}", change.ring, watched.highest_seq));
         }
@@ -404,7 +408,8 @@ impl Evs {
         Ok(())
     }
 
-    /// Whether a message comes before everything that a node delivered, because it joined the group only after the ring had formed.
+    /// Whether a message comes before everything that a node delivered, because it joined the group only after the ring
+    /// had formed.
     fn stands_before_joining(&self, key: RingKey, node: NodeId, token: &Token) -> bool {
         let mut lives = self.joined_late.range((key, node, 0)..=(key, node, u32::MAX));
         lives.any(|&(_, _, life)| {
@@ -424,7 +429,8 @@ impl Evs {
         self.outside.insert((ring, node));
     }
 
-    /// Safe delivery: if one node has delivered a safe message in a configuration, every member delivers it, unless it crashes or was not in the group yet.
+    /// Safe delivery: if one node has delivered a safe message in a configuration, every member delivers it, unless it
+    /// crashes or was not in the group yet.
     fn stable_everywhere(&self) -> Result<(), Violation> {
         for (key, token) in &self.stable {
             let lacks = |m: &&NodeId| {

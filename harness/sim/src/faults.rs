@@ -1,5 +1,5 @@
-//! Random faults: a list of events drawn from a seed. It is like the events of a scenario, so a failing run can be shortened by leaving events out
-//! and running it again.
+//! Random faults: a list of events drawn from a seed. It is like the events of a scenario, so a failing run can be
+//! shortened by leaving events out and running it again.
 
 use super::scenario::{AgentFault, At, Between, DiskFault, Event, NetworkSetting, Stretch};
 use rand::rngs::ChaCha8Rng;
@@ -107,8 +107,8 @@ impl Faults {
         Faults { most: 1, until: Duration::from_secs(60), ..none }
     }
 
-    /// Draws events for a cluster with these nodes, redundant links, resources and fence devices. The last events repair everything: `heal`, `boot` and
-    /// `agents well`.
+    /// Draws events for a cluster with these nodes, redundant links, resources and fence devices. The last events
+    /// repair everything: `heal`, `boot` and `agents well`.
     pub fn plan(
         &self,
         seed: u64,

@@ -1,7 +1,9 @@
-//! Checks that every action that a coordinator orders ends in exactly one way: it is confirmed by its result, or lost by its timer, or lost with its
-//! node ([CT-12.1] I5). If it is lost by its timer, there must be a reason: something kept the node or the coordinator from working.
+//! Checks that every action that a coordinator orders ends in exactly one way: it is confirmed by its result, or lost
+//! by its timer, or lost with its node ([CT-12.1] I5). If it is lost by its timer, there must be a reason: something
+//! kept the node or the coordinator from working.
 //!
-//! A cluster recovers from a missing answer by itself, only late. So without this checker, such a fault would go unnoticed.
+//! A cluster recovers from a missing answer by itself, only late. So without this checker, such a fault would go
+//! unnoticed.
 
 use super::NodeIx;
 use agents::standard::RunId;

@@ -1,4 +1,5 @@
-//! Lets things happen: datagrams arrive, agents end, events of the scenario take place. Carries out the outputs of nodes.
+//! Lets things happen: datagrams arrive, agents end, events of the scenario take place. Carries out the outputs of
+//! nodes.
 
 use super::host::Power;
 use super::parts::{Input, Waiting};
@@ -264,7 +265,8 @@ impl Simulation {
         }
     }
 
-    /// Whether the sequence of a node's last ring is not on disk. A node whose disk is full can enter such a ring only alone, so no other node knows it.
+    /// Whether the sequence of a node's last ring is not on disk. A node whose disk is full can enter such a ring only
+    /// alone, so no other node knows it.
     pub(super) fn has_forgotten(&self, at: NodeIx, sequence: u64) -> bool {
         let stored =
             self.hosts[at].disk.read("ringid").and_then(|text| std::str::from_utf8(text).ok()?.trim().parse().ok());

@@ -3,8 +3,8 @@
 use cib_core::xml::{Document, XmlNode};
 use std::collections::BTreeMap;
 
-/// Whether each resource is active on a node, from its history in the CIB. Only for resources with a recurring monitor on that node. If the last
-/// operation has failed, the state is not known.
+/// Whether each resource is active on a node, from its history in the CIB. Only for resources with a recurring monitor
+/// on that node. If the last operation has failed, the state is not known.
 pub(super) fn active_by_history(cib: &Document) -> BTreeMap<(String, String), bool> {
     let monitored = histories(cib).into_iter().filter(|(_, entries)| entries.iter().any(|e| e.interval > 0));
     monitored
@@ -67,8 +67,9 @@ impl<'a> Entry<'a> {
         }
     }
 
-    /// Whether it came later than another one. All results of a recurring operation have the same call id, and a failure has an entry of its own next to
-    /// the last success. Between those two, the time of the change decides. If that is equal as well, the first in the document counts [ST-9].
+    /// Whether it came later than another one. All results of a recurring operation have the same call id, and a
+    /// failure has an entry of its own next to the last success. Between those two, the time of the change decides. If
+    /// that is equal as well, the first in the document counts [ST-9].
     fn is_after(&self, other: &Entry<'_>) -> bool {
         let by_time = self.last_change > other.last_change;
         if self.on_node == other.on_node && self.call_id != other.call_id {

@@ -44,13 +44,15 @@ pub(super) struct Host {
     pub(super) power: Power,
     /// Number of starts. Events for an earlier start are dropped.
     pub(super) boot: u32,
-    /// The number that the node used for its last start. An empty disk has none, and the number comes from the calendar.
+    /// The number that the node used for its last start. An empty disk has none, and the number comes from the
+    /// calendar.
     pub(super) life: Option<u32>,
     /// How wrong the calendar is, in seconds.
     pub(super) calendar_off: i64,
     /// Whether it was stopped to install another release, and starts again.
     pub(super) installing: bool,
-    /// Whether its node runs with the memory of a snapshot. What it believes is not judged, only what it does to others.
+    /// Whether its node runs with the memory of a snapshot. What it believes is not judged, only what it does to
+    /// others.
     pub(super) reverted: bool,
     /// The test's own agents in its process.
     pub(super) own: OwnAgents,

@@ -15,8 +15,8 @@ impl Joins {
         Joins { changes: vec![u64::MAX; nodes] }
     }
 
-    /// Call this after every input to a coordinator. In a stable ring, reports a node of its group that its CIB wrongly calls a member. While a new join is
-    /// being offered, the CIB still has the result of the one before.
+    /// Call this after every input to a coordinator. In a stable ring, reports a node of its group that its CIB wrongly
+    /// calls a member. While a new join is being offered, the CIB still has the result of the one before.
     pub(super) fn look(&mut self, hosts: &[Host], at: NodeIx, settled: impl Fn(NodeIx) -> bool) -> Option<String> {
         let dc = hosts[at].node().filter(|n| n.is_dc())?;
         if !matches!(dc.state(), State::PolicyEngine | State::TransitionEngine | State::Idle) || !settled(at) {
@@ -37,12 +37,13 @@ impl Joins {
                 continue;
             }
             let status = node.status().controller;
-            // A node that has just come back, or comes from another partition with its own coordinator, has not taken part in a join of this one yet. Until it
-            // does, the CIB has the result from before its loss.
+            // A node that has just come back, or comes from another partition with its own coordinator, has not taken
+            // part in a join of this one yet. Until it does, the CIB has the result from before its loss.
             let (asked, confirmed) = (status.join_asked, status.join_confirmed);
             if asked.is_some_and(|(by, _)| by == hosts[at].config.id) && asked != confirmed {
                 return Some(format!(
-                    "{} calls {name} a member, which asked to join (coordinator, round) {asked:?} and confirmed {confirmed:?}",
+                    "{} calls {name} a member, which asked to join (coordinator, round) {asked:?} and confirmed \
+                     {confirmed:?}",
                     hosts[at].name
                 ));
             }

@@ -1,4 +1,5 @@
-//! The deterministic simulator: real nodes on a virtual network, with virtual disks, agents, power and clocks. The same seed gives the same run.
+//! The deterministic simulator: real nodes on a virtual network, with virtual disks, agents, power and clocks. The same
+//! seed gives the same run.
 //!
 //! If any one machine is lost, is `db` back within 30 seconds, and does it never run twice?
 //!
@@ -12,7 +13,8 @@
 //!     .test(); // or `.seeds(100).run()?`
 //! ```
 //!
-//! A [`Builder`] describes the cluster, its [`Faults`] and the rules, which look at the [`World`]. A [`Failure`] has the few events that break a rule.
+//! A [`Builder`] describes the cluster, its [`Faults`] and the rules, which look at the [`World`]. A [`Failure`] has
+//! the few events that break a rule.
 //!
 //! # Step by step
 //!
@@ -45,9 +47,9 @@
 //!
 //! # Testing your own services
 //!
-//! The cluster can run your own agents written in Rust, as in a process that embeds the engine, and check your own rules after every event and at the
-//! end. [`Builder::test`] runs that with many seeds. It reports a failure as the few events that lead to it, with the seed and the command that
-//! repeats it.
+//! The cluster can run your own agents written in Rust, as in a process that embeds the engine, and check your own
+//! rules after every event and at the end. [`Builder::test`] runs that with many seeds. It reports a failure as the few
+//! events that lead to it, with the seed and the command that repeats it.
 //!
 //! ```
 //! use agents::native::{Agent, Context, Progress};
@@ -75,8 +77,8 @@
 //!     .test();
 //! ```
 //!
-//! If the service writes to something outside the cluster, such as a database, add that with [`Builder::shared`]; `examples/test_my_service.rs` has
-//! an example.
+//! If the service writes to something outside the cluster, such as a database, add that with [`Builder::shared`];
+//! `examples/test_my_service.rs` has an example.
 //!
 //! Programs that join a [`Fleet`](harness_fleet::Fleet) run as they are, each in the process of its node:
 //!

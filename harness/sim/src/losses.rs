@@ -15,10 +15,12 @@ const MARGIN: Duration = Duration::from_secs(10);
 const SPREAD_MS: u64 = 20_000;
 
 impl Builder {
-    /// Every node is lost twice in each run, once by losing its power and once by losing its network. The order and the moments are drawn from the seed.
+    /// Every node is lost twice in each run, once by losing its power and once by losing its network. The order and the
+    /// moments are drawn from the seed.
     ///
-    /// A lost node stays out of reach for 40 seconds, even if fencing reboots it, and always for longer than [`back_within`](Self::back_within) allows.
-    /// Then it returns, and the cluster has as long again before the next loss. For faults that overlap, see [`faults`](Self::faults).
+    /// A lost node stays out of reach for 40 seconds, even if fencing reboots it, and always for longer than
+    /// [`back_within`](Self::back_within) allows. Then it returns, and the cluster has as long again before the next
+    /// loss. For faults that overlap, see [`faults`](Self::faults).
     #[must_use]
     pub fn one_loss_at_a_time(mut self) -> Self {
         self.single_losses = true;

@@ -30,7 +30,8 @@ pub(super) struct Observer {
     planners: BTreeSet<NodeIx>,
 }
 
-/// Whether it is one of the details that each operation has. They are most of all events, and are not put into words unless somebody reads them.
+/// Whether it is one of the details that each operation has. They are most of all events, and are not put into words
+/// unless somebody reads them.
 fn is_routine(event: &Event) -> bool {
     use ControllerEvent::{ActionEnded, Executing, Initiating, Result};
     match event {
@@ -113,7 +114,8 @@ impl Simulation {
             self.check.pacemaker_waits(self.now, &self.hosts, at);
         }
         let host = &mut self.hosts[at];
-        // Most inputs are tokens, which change nothing above the ring. Checks that depend only on time concern coordinators.
+        // Most inputs are tokens, which change nothing above the ring. Checks that depend only on time concern
+        // coordinators.
         let turn = host.node.as_ref().filter(|node| !node.is_dc()).map(|node| (host.boot, node.turns()));
         if std::mem::replace(&mut host.observed, turn) == turn && turn.is_some() {
             return;

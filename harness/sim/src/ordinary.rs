@@ -1,5 +1,6 @@
-//! Ordinary days: the small things that happen around a healthy cluster, drawn from a seed. The network says wrong things about living members, a machine comes
-//! back with an old list of members, a disk is full, an agent fails in `notify`, guests stand still or go back to a snapshot.
+//! Ordinary days: the small things that happen around a healthy cluster, drawn from a seed. The network says wrong
+//! things about living members, a machine comes back with an old list of members, a disk is full, an agent fails in
+//! `notify`, guests stand still or go back to a snapshot.
 
 use super::scenario::{AgentFault, At, Between, DiskFault, Event, Script, Step, Stretch};
 use super::{BuildError, Builder, Happening, NodeIx, Simulation, check};
@@ -42,10 +43,11 @@ pub struct Ordinary {
     pub notify: u32,
     /// Guests and their clocks stand still.
     pub standstill: u32,
-    /// A guest is set back to a snapshot, with its memory. Drawn only where it can notice that [LK-25.2]: with `crypto_model: metronome`, and on a day
-    /// without a firewall or an old list.
+    /// A guest is set back to a snapshot, with its memory. Drawn only where it can notice that [LK-25.2]: with
+    /// `crypto_model: metronome`, and on a day without a firewall or an old list.
     pub snapshot: u32,
-    /// Whether all this happens to one member. Then the others, if they are a majority, must keep their ring and their services.
+    /// Whether all this happens to one member. Then the others, if they are a majority, must keep their ring and their
+    /// services.
     pub to_one: bool,
 }
 
@@ -85,7 +87,8 @@ impl Ordinary {
         }
     }
 
-    /// It happens to any member, for runs with other faults besides. No guest is set back: one that is cut off does not notice.
+    /// It happens to any member, for runs with other faults besides. No guest is set back: one that is cut off does not
+    /// notice.
     pub fn for_all() -> Self {
         Ordinary { to_one: false, snapshot: 0, ..Self::for_one() }
     }

@@ -1,7 +1,7 @@
 //! The test's own agents in a simulated cluster: the same [`Agent`]s that a real node runs inside its process.
 //!
-//! They live as long as that process. A crash, a power cut or the end of the cluster software ends them without any call. The agent faults of scenarios
-//! (`fails`, `hangs`, `lies`, `takes`) apply to them, too.
+//! They live as long as that process. A crash, a power cut or the end of the cluster software ends them without any
+//! call. The agent faults of scenarios (`fails`, `hangs`, `lies`, `takes`) apply to them, too.
 
 use super::parts::Input;
 use super::{Happening, NodeIx, Simulation};
@@ -161,7 +161,8 @@ impl Simulation {
         }
     }
 
-    /// A node's process has ended. Its agents are dropped with the simulation, not here, because a process that dies cleans up nothing.
+    /// A node's process has ended. Its agents are dropped with the simulation, not here, because a process that dies
+    /// cleans up nothing.
     pub(super) fn own_end(&mut self, at: NodeIx) {
         if self.own.is_empty() {
             return;

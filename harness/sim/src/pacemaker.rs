@@ -1,7 +1,8 @@
 //! Nodes that stand for Pacemaker 2.1.5.
 //!
-//! Such a node has Metronome's state machines, but speaks only Pacemaker's protocol, from its start and with that release's feature set. Where a real one
-//! would not understand a message, or wait for ever, [`Strictness`] ends the run. It reads the messages by itself, not with the nodes' codec.
+//! Such a node has Metronome's state machines, but speaks only Pacemaker's protocol, from its start and with that
+//! release's feature set. Where a real one would not understand a message, or wait for ever, [`Strictness`] ends the
+//! run. It reads the messages by itself, not with the nodes' codec.
 
 use super::NodeIx;
 use cib_core::cib::peer::{self, FEATURE_SET, HIGHEST_SCHEMA};
@@ -20,8 +21,9 @@ pub(super) const FORMAT: u32 = 0;
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The tasks of controllers, attribute managers and fencers that Pacemaker 2.1.5 knows.
-const CONTROLLERS: &str = "vote no-vote hello noop join_announce join_offer join_request join_ack_nack join_confirm req_shutdown do_shutdown \
-    throttle lrm_invoke lrm_delete lrm_fail probe_again clear_failcount remote_state maintenance_nodes rm_node_cache ping";
+const CONTROLLERS: &str = "vote no-vote hello noop join_announce join_offer join_request join_ack_nack join_confirm \
+    req_shutdown do_shutdown throttle lrm_invoke lrm_delete lrm_fail probe_again clear_failcount remote_state \
+    maintenance_nodes rm_node_cache ping";
 const ATTRIBUTES: &str = "vote no-vote update update-both update-delay clear-failure peer-remove sync sync-response";
 const FENCERS: &str = "poke st_query st_fence st_notify st_relay st_timeout_update st_fence_history rm_node_cache";
 
@@ -36,7 +38,8 @@ pub(super) fn equip(config: &mut NodeConfig) {
     config.initial_cib.get_or_insert_with(|| Cib::empty_as_peer().write());
 }
 
-/// Invariant 12: a Pacemaker understands all that it hears, and gets an answer to its offers, pings and requests for a copy.
+/// Invariant 12: a Pacemaker understands all that it hears, and gets an answer to its offers, pings and requests for a
+/// copy.
 #[derive(Debug, Default)]
 pub(super) struct Strictness {
     listeners: BTreeMap<NodeIx, Listener>,

@@ -1,7 +1,8 @@
-//! The two parts of each node, driven as on a machine: the ring member, which waits for nothing, and the services, each with what waits for it.
+//! The two parts of each node, driven as on a machine: the ring member, which waits for nothing, and the services, each
+//! with what waits for it.
 //!
-//! What one part tells the other, what the disk has stored and what the scheduler has found takes a moment, mostly none and at times milliseconds. So what can
-//! overtake something else on a machine can do so here.
+//! What one part tells the other, what the disk has stored and what the scheduler has found takes a moment, mostly none
+//! and at times milliseconds. So what can overtake something else on a machine can do so here.
 
 use super::arbiter::QuorumDevice;
 use super::{Bug, Kind, NodeIx, Simulation};
@@ -275,7 +276,8 @@ impl Simulation {
         true
     }
 
-    /// The software of a node has started. No other node relies on it yet, so its first outputs are carried out in order.
+    /// The software of a node has started. No other node relies on it yet, so its first outputs are carried out in
+    /// order.
     pub(super) fn begin(&mut self, at: NodeIx) {
         self.hosts[at].waiting.device = QuorumDevice::of(&self.hosts[at].config.totem);
         let mut unwritten = Vec::new();
@@ -334,7 +336,8 @@ impl Simulation {
         }
     }
 
-    /// The software of a node ends by itself. The last orders to its ring member are carried out before that, and its last writes.
+    /// The software of a node ends by itself. The last orders to its ring member are carried out before that, and its
+    /// last writes.
     pub(super) fn finish(&mut self, at: NodeIx) {
         let local = self.hosts[at].clock.local(self.now);
         let host = &mut self.hosts[at];

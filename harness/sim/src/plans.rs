@@ -11,7 +11,8 @@ use std::collections::VecDeque;
 use std::hash::Hasher;
 use std::time::Duration;
 
-/// The first plan of each coordinator is compared, and then one in so many, because a comparison costs as much as a plan.
+/// The first plan of each coordinator is compared, and then one in so many, because a comparison costs as much as a
+/// plan.
 const COMPARE_EVERY: u32 = 16;
 /// So many equal plans may be made from equal input ...
 const REPEATS: usize = 20;
@@ -113,7 +114,8 @@ fn fingerprint(input: &Document, actions: &str) -> u64 {
     hasher.finish()
 }
 
-/// The first line in which a graph differs from the one that a tool computes from the same input, after that was written to a file and read again.
+/// The first line in which a graph differs from the one that a tool computes from the same input, after that was
+/// written to a file and read again.
 fn difference(input: &Document, planned: &CompactGraph, utc_offset: i32) -> Option<String> {
     let foreseen = || -> Result<CompactGraph, String> {
         let stored = Document::parse_with(&input.write(), &Limits::file()).map_err(|e| e.to_string())?;

@@ -1,4 +1,5 @@
-//! The test's own programs. Each node's process runs them, with the [`Fleet`] that all these processes form over the faulty network.
+//! The test's own programs. Each node's process runs them, with the [`Fleet`] that all these processes form over the
+//! faulty network.
 
 mod alone;
 mod directory;
@@ -25,7 +26,8 @@ use totem_core::services::Services;
 
 /// The runtime's own timers have whole milliseconds.
 const TIMER: Duration = Duration::from_millis(1);
-/// How often a program and its fleet take turns at one moment. One that goes on asking gets its next answer a little later, and each time later still.
+/// How often a program and its fleet take turns at one moment. One that goes on asking gets its next answer a little
+/// later, and each time later still.
 const ROUNDS: usize = 100;
 const LATER: Duration = Duration::from_micros(100);
 /// How soon a process that could not start is started again.
@@ -77,18 +79,22 @@ impl Default for Described {
 }
 
 impl Builder {
-    /// Gives the fleet of the [programs](Self::program) a state directory on each node, as [`Config::state_dir`] does; it has one unless
-    /// [`without_state_dir`](Self::without_state_dir) says otherwise. No real file is touched: the path is for messages.
+    /// Gives the fleet of the [programs](Self::program) a state directory on each node, as [`Config::state_dir`] does;
+    /// it has one unless [`without_state_dir`](Self::without_state_dir) says otherwise. No real file is touched: the
+    /// path is for messages.
     ///
-    /// The directory outlives its process. A crash loses what was not synchronised, or leaves half of it; [`Event::Disk`](crate::scenario::Event::Disk) makes
-    /// it slow or full, and [`Event::Erase`](crate::scenario::Event::Erase) removes it. On a full disk no process starts; it is tried again each second.
+    /// The directory outlives its process. A crash loses what was not synchronised, or leaves half of it;
+    /// [`Event::Disk`](crate::scenario::Event::Disk) makes it slow or full, and
+    /// [`Event::Erase`](crate::scenario::Event::Erase) removes it. On a full disk no process starts; it is tried again
+    /// each second.
     #[must_use]
     pub fn state_dir(mut self, directory: impl Into<PathBuf>) -> Self {
         self.programs.state_dir = Some(directory.into());
         self
     }
 
-    /// For programs whose [`Config`] has no state directory: what they share is lost when more than half of them end at once.
+    /// For programs whose [`Config`] has no state directory: what they share is lost when more than half of them end at
+    /// once.
     #[must_use]
     pub fn without_state_dir(mut self) -> Self {
         self.programs.state_dir = None;
@@ -128,7 +134,8 @@ struct Process {
 }
 
 impl Process {
-    /// Lets the member and the programs take turns. `news`: the member was told something. Returns when the member wants to go on.
+    /// Lets the member and the programs take turns. `news`: the member was told something. Returns when the member
+    /// wants to go on.
     fn go_on(&mut self, now: Duration, news: bool) -> Duration {
         let due = |member: &Stepped| member.poll_timeout().unwrap_or(now + RESTART);
         let Some(tasks) = &mut self.tasks else {
@@ -318,7 +325,8 @@ impl Simulation {
         first
     }
 
-    /// Timers of a process may be due. If only those of its programs may, time passes until one is, or until anything else happens, and up to `end` at most.
+    /// Timers of a process may be due. If only those of its programs may, time passes until one is, or until anything
+    /// else happens, and up to `end` at most.
     pub(super) fn programs_wake(&mut self, at: NodeIx, end: Duration) {
         let node = &mut self.programs.nodes[at];
         node.wakes = None;

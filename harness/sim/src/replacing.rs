@@ -10,7 +10,8 @@ impl Simulation {
         self.spread_list();
     }
 
-    /// A new machine boots in place of this one: with its name and address, an empty disk, and an id that no node has had.
+    /// A new machine boots in place of this one: with its name and address, an empty disk, and an id that no node has
+    /// had.
     pub(super) fn add_machine(&mut self, at: NodeIx) {
         let name = self.hosts[at].name.clone();
         self.event(Event::Crash(name.clone()));

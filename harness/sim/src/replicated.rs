@@ -1,4 +1,5 @@
-//! The test's own replicated states. Each node's process has a copy. They use a separate ring over the same faulty network.
+//! The test's own replicated states. Each node's process has a copy. They use a separate ring over the same faulty
+//! network.
 
 use super::{Happening, NodeIx, Simulation};
 use bytes::Bytes;

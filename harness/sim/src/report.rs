@@ -1,4 +1,5 @@
-//! Shows a run as a self-contained web page: a lane for each node with its resources, and rings, elections, transitions and faults.
+//! Shows a run as a self-contained web page: a lane for each node with its resources, and rings, elections, transitions
+//! and faults.
 
 use super::run::Outcome;
 use super::scenario::Scenario;

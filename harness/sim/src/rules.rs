@@ -82,10 +82,12 @@ impl<'a> World<'a> {
         self.0.shared.get()
     }
 
-    /// A node's copy of a replicated state; `None` while its process is down, or its program has not named the state yet.
+    /// A node's copy of a replicated state; `None` while its process is down, or its program has not named the state
+    /// yet.
     ///
     /// # Panics
-    /// No node or no state has this name, or the state is of another type. In a rule, that counts as a failure of the rule.
+    /// No node or no state has this name, or the state is of another type. In a rule, that counts as a failure of the
+    /// rule.
     pub fn state<S: State>(&self, node: &str, name: &str) -> Option<&'a S> {
         let at = self.index(node);
         #[cfg(feature = "programs")]

@@ -226,7 +226,8 @@ enum Expected<'s> {
     Confirmed(u32),
 }
 
-/// Runs to the end, or until something is broken. A cluster that has to settle is also checked some time before the end, and must stay settled.
+/// Runs to the end, or until something is broken. A cluster that has to settle is also checked some time before the
+/// end, and must stay settled.
 fn play(script: &Script, simulation: &mut Simulation, end: Duration, settles: bool) -> Option<Broken> {
     let scenario = &script.scenario;
     let mut rest = settles.then(|| end.saturating_sub(STAYS));

@@ -1,6 +1,7 @@
 //! Guests that are set back to a snapshot, with their memory [LK-25.2].
 //!
-//! Nobody takes the snapshot. The same seed gives the same run, so the simulation is run once more up to that moment, and the machine is taken from there.
+//! Nobody takes the snapshot. The same seed gives the same run, so the simulation is run once more up to that moment,
+//! and the machine is taken from there.
 
 use super::scenario::{Event, Step};
 use super::{Builder, Kind, NodeIx, Simulation};

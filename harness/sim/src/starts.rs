@@ -1,5 +1,5 @@
-//! Checks that a coordinator starts, promotes and migrates nothing on a node whose request to shut down it has seen, nor on one that it has seen in standby
-//! ([CT-12.1] I3).
+//! Checks that a coordinator starts, promotes and migrates nothing on a node whose request to shut down it has seen,
+//! nor on one that it has seen in standby ([CT-12.1] I3).
 
 use super::NodeIx;
 use super::host::Host;

@@ -1,4 +1,5 @@
-//! Invariant 10: a healthy majority that nobody cuts keeps its ring and its services, whatever kind of day the others have.
+//! Invariant 10: a healthy majority that nobody cuts keeps its ring and its services, whatever kind of day the others
+//! have.
 
 use super::NodeIx;
 use agents::model::Role;

@@ -4,7 +4,8 @@ use super::run::{Broken, RunOptions, end_of};
 use super::scenario::{At, Event, Scenario, Script};
 use std::time::Duration;
 
-/// Events within this time of the last one repair everything. Without them no run could come to rest, and every one would "fail".
+/// Events within this time of the last one repair everything. Without them no run could come to rest, and every one
+/// would "fail".
 const MENDING: Duration = Duration::from_secs(2);
 
 /// Looks for the shortest list of events with which the run still breaks the same rule, in at most `tries` runs.
@@ -37,7 +38,8 @@ impl Script {
     }
 }
 
-/// Leaves events out as long as the run `still_fails`. With `rests`, it fails because the cluster does not come to rest, so the repairing events are kept.
+/// Leaves events out as long as the run `still_fails`. With `rests`, it fails because the cluster does not come to
+/// rest, so the repairing events are kept.
 pub(super) fn shorten(
     events: &[At<Event>],
     rests: bool,

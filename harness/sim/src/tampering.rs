@@ -1,7 +1,7 @@
 //! Makes nodes break a rule, so that tests see that the checkers find it.
 //!
-//! The code of the nodes is not changed. Only messages are changed, held back or invented here: between ring member and services, between services and
-//! scheduler, and between services and agents.
+//! The code of the nodes is not changed. Only messages are changed, held back or invented here: between ring member and
+//! services, between services and scheduler, and between services and agents.
 
 use agents::model::{Cue, Fault};
 use agents::standard::{Call, Exit, RunId, Standard};
@@ -111,7 +111,8 @@ impl Tampering {
         }
     }
 
-    /// Makes the controller take nodes for lost that it does not get messages from. `is_view`: it may just have been told all members.
+    /// Makes the controller take nodes for lost that it does not get messages from. `is_view`: it may just have been
+    /// told all members.
     fn hide_others(&self, services: &mut Services, now: Duration, is_view: bool) {
         let hidden: Vec<u32> = self.names.keys().copied().filter(|&id| !self.hears(id)).collect();
         let members = self.ring.1.iter().filter(|&&id| self.hears(id)).map(|&id| (id, self.names[&id].clone()));

@@ -1,4 +1,5 @@
-//! Invariant 1 for a whole cluster: gives the checker of extended virtual synchrony everything that nodes submit and deliver.
+//! Invariant 1 for a whole cluster: gives the checker of extended virtual synchrony everything that nodes submit and
+//! deliver.
 
 use super::NodeIx;
 use super::evs::{Event, Evs, Token, Violation};
@@ -75,7 +76,8 @@ impl TotalOrder {
         }
     }
 
-    /// Call this when the cluster is at rest. Finds gaps, and messages that never came back. `alive` are the nodes that run.
+    /// Call this when the cluster is at rest. Finds gaps, and messages that never came back. `alive` are the nodes that
+    /// run.
     pub(super) fn finish(&self, alive: impl Iterator<Item = NodeIx>) -> Result<(), Violation> {
         let alive: Vec<NodeId> = alive.map(|node| NodeId(self.id(node))).collect();
         self.evs.finish(&alive)

@@ -122,9 +122,9 @@ fn first<T: Send>(mut seeds: RangeInclusive<u64>, threads: usize, find: impl Fn(
 }
 
 impl Builder {
-    /// Runs the test with its seeds until one fails. Then the events that led there are shortened, and [`TestError`] has them together with the command
-    /// that repeats the failure. `Ok` means that all rules and the engine's own safety invariants held, and that the cluster came to rest after random
-    /// faults.
+    /// Runs the test with its seeds until one fails. Then the events that led there are shortened, and [`TestError`]
+    /// has them together with the command that repeats the failure. `Ok` means that all rules and the engine's own
+    /// safety invariants held, and that the cluster came to rest after random faults.
     ///
     /// With the environment variable `METRONOME_SEED` only that seed runs.
     ///

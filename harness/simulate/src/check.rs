@@ -62,7 +62,8 @@ fn configure(doc: &mut Document, text: &str, line: usize) -> Result<(), String> 
     })
 }
 
-/// Finds a place for an error that has none: the line that has the most words of the message, and the column of the last of them.
+/// Finds a place for an error that has none: the line that has the most words of the message, and the column of the
+/// last of them.
 fn best_place(text: &str, message: &str) -> (usize, usize) {
     let words: BTreeSet<&str> =
         message.split_whitespace().map(|w| w.trim_matches(|c: char| !c.is_alphanumeric())).collect();

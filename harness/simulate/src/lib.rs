@@ -6,7 +6,8 @@
 //! cargo run --release -p simulate -- sweep --swarm --seeds 0..200
 //! ```
 //!
-//! They are commands of `metronome`, too; this program has them without compiling the tools. For simulations in a test, begin at `harness::sim`.
+//! They are commands of `metronome`, too; this program has them without compiling the tools. For simulations in a test,
+//! begin at `harness::sim`.
 
 // What only other rooms need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
@@ -37,13 +38,15 @@ const WRONG: u8 = 2;
 enum FaultMix {
     /// No random faults
     None,
-    /// The standard mix: crashes, blackouts, pauses, partitions, one-way cuts, flapping links, loss, delay, duplicates, clock jumps,
-    /// full and slow disks, failing agents and power switches, restarts, actions of operators; with several links, also faults of single links
+    /// The standard mix: crashes, blackouts, pauses, partitions, one-way cuts, flapping links, loss, delay, duplicates,
+    /// clock jumps, full and slow disks, failing agents and power switches, restarts, actions of operators; with
+    /// several links, also faults of single links
     Standard,
     /// Loss up to 20 % and one crash
     Light,
-    /// An ordinary day of one member: wrong reports that it cannot be reached, a firewall that works in one direction, an old list of members, a full disk, agents that fail in `notify`, a guest that
-    /// stands still or, with `crypto_model: metronome`, is set back to a snapshot. The others must keep their ring and their services
+    /// An ordinary day of one member: wrong reports that it cannot be reached, a firewall that works in one direction,
+    /// an old list of members, a full disk, agents that fail in `notify`, a guest that stands still or, with
+    /// `crypto_model: metronome`, is set back to a snapshot. The others must keep their ring and their services
     Ordinary,
     /// The same within ten seconds, in a run of two and a half minutes
     Brief,

@@ -1,4 +1,5 @@
-//! `simulate SCENARIO`, `simulate sweep` and `simulate replay`: the same as these commands of `metronome`, in a program that compiles quickly.
+//! `simulate SCENARIO`, `simulate sweep` and `simulate replay`: the same as these commands of `metronome`, in a program
+//! that compiles quickly.
 
 /// As in `metronome`: simulations allocate much, and this allocator is faster than that of the system.
 #[global_allocator]

@@ -8,7 +8,8 @@ use harness_sim::tools::Launcher;
 use harness_sim::{Outcome, RunOptions};
 use std::process::ExitCode;
 
-/// Runs a scenario in the deterministic simulator: prints what happens, the final status, and whether the expectations held.
+/// Runs a scenario in the deterministic simulator: prints what happens, the final status, and whether the expectations
+/// held.
 ///
 /// Exit code 0: all expectations held; 1: one did not; 2: the scenario or its configuration is wrong.
 #[derive(Parser)]

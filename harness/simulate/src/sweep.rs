@@ -151,7 +151,8 @@ fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
     tally.into_inner().expect("no thread panicked")
 }
 
-/// Hands the seeds to `jobs` threads in their order, while it `goes_on`. So all below one that ends the sweep are run, too.
+/// Hands the seeds to `jobs` threads in their order, while it `goes_on`. So all below one that ends the sweep are run,
+/// too.
 fn in_order(seeds: &[u64], jobs: usize, goes_on: impl Fn() -> bool + Sync, run: impl Fn(u64) + Sync) {
     let taken = AtomicUsize::new(0);
     let work = || {

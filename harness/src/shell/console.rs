@@ -8,19 +8,23 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Show the cluster in a browser: what runs where and why, what happened, and changes with their result before they are made.
+/// Show the cluster in a browser: what runs where and why, what happened, and changes with their result before they are
+/// made.
 ///
-/// Only this machine reaches it, and only whoever has the address that it prints. What is done there is done with the rights of who starts it.
+/// Only this machine reaches it, and only whoever has the address that it prints. What is done there is done with the
+/// rights of who starts it.
 #[derive(Parser)]
 #[command(name = "metronome console")]
 pub(super) struct Arguments {
     /// Show what 'crm_report' has collected, an archive or its folder, instead of the cluster.
     #[arg(value_name = "REPORT", conflicts_with = "socket")]
     report: Option<PathBuf>,
-    /// Where to answer. An address that other machines reach needs a certificate, its key, and --accounts or --password-file.
+    /// Where to answer. An address that other machines reach needs a certificate, its key, and --accounts or
+    /// --password-file.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:7630")]
     listen: SocketAddr,
-    /// Where the node listens that runs here; $METRONOME_SOCKET if not given. With several nodes of one cluster, the first that answers is asked.
+    /// Where the node listens that runs here; $METRONOME_SOCKET if not given. With several nodes of one cluster, the
+    /// first that answers is asked.
     #[arg(long, value_name = "PATH")]
     socket: Vec<PathBuf>,
     /// For people on other machines: the certificate of the console, PEM.

@@ -1,4 +1,5 @@
-//! The command line: a table of subcommands. The first argument selects one, or the name by which the program was called.
+//! The command line: a table of subcommands. The first argument selects one, or the name by which the program was
+//! called.
 
 #[cfg(feature = "console")]
 mod console;
@@ -28,7 +29,8 @@ pub struct Command {
     pub run: fn(args: &[String]) -> ExitCode,
 }
 
-/// Makes [`COMMANDS`] and [`options`] of rows with a command's name, its line of help, the function that runs it, and the description of its options.
+/// Makes [`COMMANDS`] and [`options`] of rows with a command's name, its line of help, the function that runs it, and
+/// the description of its options.
 macro_rules! commands {
     ($($(#[$only:meta])? $name:literal, $about:literal, $run:path, $options:expr;)*) => {
         /// Every subcommand, in the order of `--help`.
@@ -157,7 +159,8 @@ fn usage() -> String {
         out.push_str(&format!("  {:<20} {}\n", c.name, c.about));
     }
     out.push_str(
-        "\n'metronome COMMAND --help' shows more. A link to this program with the name of a command runs that command.\n",
+        "\n'metronome COMMAND --help' shows more. A link to this program with the name of a command runs that \
+         command.\n",
     );
     out
 }

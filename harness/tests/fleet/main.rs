@@ -1,6 +1,7 @@
 //! Members of a fleet on loopback, in one process and as processes of their own.
 //!
-//! These tests wait for real timers nine tenths of the time. So they are a program of their own, which runs more of them at once than a small machine has cores.
+//! These tests wait for real timers nine tenths of the time. So they are a program of their own, which runs more of
+//! them at once than a small machine has cores.
 
 mod production;
 mod readers;

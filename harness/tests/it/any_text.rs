@@ -1,6 +1,8 @@
-//! Sends any text to every input of a cluster of three nodes, in virtual time. It must be stored unchanged or refused, and all nodes must survive.
+//! Sends any text to every input of a cluster of three nodes, in virtual time. It must be stored unchanged or refused,
+//! and all nodes must survive.
 //!
-//! `METRONOME_TEXTS=N` sends N texts from new seeds instead of a few from a fixed one; the seed of a failure is in its message.
+//! `METRONOME_TEXTS=N` sends N texts from new seeds instead of a few from a fixed one; the seed of a failure is in its
+//! message.
 
 use agents::standard::{Call, Exit, RunId};
 use bytes::Bytes;
@@ -25,7 +27,9 @@ fn conf(names: &[&str]) -> String {
     };
     let nodes: String = names.iter().enumerate().map(node).collect();
     format!(
-        "totem {{\n version: 2\n transport: udpu\n token: 1000\n}}\nquorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n{nodes}}}\n"
+        "totem {{\n version: 2\n transport: udpu\n token: 1000\n\
+         }}\nquorum {{\n provider: corosync_votequorum\n\
+         }}\nnodelist {{\n{nodes}}}\n"
     )
 }
 
@@ -396,7 +400,8 @@ fn send_through_every_door(cluster: &mut Cluster, text: &str, other: &str, bytes
     // Output of agents.
     cluster.complaint = Some(own(text));
     cluster.meta_data = format!(
-        "<resource-agent name=\"web\"><parameters><parameter name=\"{other}\" unique=\"1\" reloadable=\"{text}\"/>{text}</parameters></resource-agent>"
+        "<resource-agent name=\"web\"><parameters><parameter name=\"{other}\" unique=\"1\" \
+         reloadable=\"{text}\"/>{text}</parameters></resource-agent>"
     );
     cluster.ask(0, Request::Crm(own("resource stop web")));
     cluster.pass(4);

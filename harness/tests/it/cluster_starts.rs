@@ -71,7 +71,8 @@ fn who_comes_back_does_not_coordinate() {
     }
 }
 
-/// [CT-12.7] E2: the node with the lowest feature set is coordinator. A node with a lower one than the coordinator's cannot join later.
+/// [CT-12.7] E2: the node with the lowest feature set is coordinator. A node with a lower one than the coordinator's
+/// cannot join later.
 #[test]
 fn feature_sets_decide_who_coordinates_and_who_may_come() {
     let mut simulation = trio(1)

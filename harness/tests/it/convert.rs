@@ -1,11 +1,14 @@
-//! Tests `metronome convert` as a program: from old files it makes a folder with a new configuration, which runs in the simulator.
+//! Tests `metronome convert` as a program: from old files it makes a folder with a new configuration, which runs in the
+//! simulator.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Output};
 
-const HA_CF: &str = "# B\u{fc}ro, 2009\r\nbcast\teth1\r\ndeadtime 15\r\nnode web1 web2\r\nauto_failback off\r\n\
-    stonith_host * external/ipmi web1 10.9.8.1 admin s3cret lan\r\nstonith_host * external/ipmi web2 10.9.8.2 admin s3cret lan\r\n";
+const HA_CF: &str = "# B\u{fc}ro, 2009\r\nbcast\teth1\r\n\
+    deadtime 15\r\nnode web1 web2\r\n\
+    auto_failback off\r\nstonith_host * external/ipmi web1 10.9.8.1 admin s3cret lan\r\n\
+    stonith_host * external/ipmi web2 10.9.8.2 admin s3cret lan\r\n";
 const HARESOURCES: &str = "web1 \\\r\n\t192.0.2.80/24/eth0 httpd\r\nweb2 192.0.2.81/24/eth0 squid\r\n";
 
 const CLUSTER_CONF: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
@@ -19,13 +22,18 @@ const CLUSTER_CONF: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <service name="share" domain="d"><ip address="10.0.0.5/24"/><fs name="data" device="/dev/sdb1" mountpoint="/data" fstype="ext4">
 <nfsexport name="e"><nfsclient name="all" target="*" options="rw"/></nfsexport></fs></service></rm></cluster>"#;
 
-const KEEPALIVED: &str = "include common.conf\n@lb1 $PRIORITY=100\n@lb2 $PRIORITY=150\n\
-    vrrp_instance VI_1 {\n interface eth0\n priority $PRIORITY\n virtual_ipaddress { 10.8.0.5/24 }\n track_script { chk }\n}\n";
+const KEEPALIVED: &str = "include common.conf\n@lb1 $PRIORITY=100\n\
+    @lb2 $PRIORITY=150\nvrrp_instance VI_1 {\n interface eth0\n priority $PRIORITY\n virtual_ipaddress { 10.8.0.5/24 \
+    }\n track_script { chk }\n}\n";
 const COMMON: &str = "vrrp_script chk {\n script \"/usr/bin/pidof nginx\"\n}\n";
 
-const COROSYNC: &str = "totem {\n\tversion: 2 // the protocol\n\tinterface {\n\t\tbindnetaddr: 10.1.0.0\n\t}\n}\nservice {\n\tver: 0\n\tname: pacemaker\n}\n";
-const CRM: &str = "node a\nnode b\nprimitive ip ocf:heartbeat:IPaddr params ip=10.1.0.9 cidr_netmask=255.255.0.0\nprimitive web lsb:httpd\n\
-    group site ip web\nlocation l site 50: b\nproperty no-quorum-policy=ignore stonith-enabled=false default-resource-stickiness=10\n";
+const COROSYNC: &str = "totem {\n\tversion: 2 // the protocol\n\
+    \tinterface {\n\t\tbindnetaddr: 10.1.0.0\n\
+    \t}\n}\nservice {\n\tver: 0\n\tname: pacemaker\n\
+    }\n";
+const CRM: &str = "node a\nnode b\nprimitive ip ocf:heartbeat:IPaddr params ip=10.1.0.9 cidr_netmask=255.255.0.0\n\
+    primitive web lsb:httpd\ngroup site ip web\n\
+    location l site 50: b\nproperty no-quorum-policy=ignore stonith-enabled=false default-resource-stickiness=10\n";
 
 struct Folder(tempfile::TempDir);
 

@@ -1,4 +1,5 @@
-//! Tests of the shell as a program that are not in its corpus: status, shadows, a simulated status, completion, help, and the checker.
+//! Tests of the shell as a program that are not in its corpus: status, shadows, a simulated status, completion, help,
+//! and the checker.
 
 use harness_tool::packing::Packing;
 use std::path::Path;
@@ -57,9 +58,10 @@ fn status_is_that_of_the_monitor() {
     let text = shell.out(&["crm", "status", "xml"]);
     assert!(text.starts_with("<crm_mon version=") && text.contains("<resource id=\"A\""), "{text}");
     let text = shell.out(&["crm_mon", "-1", "-r", "-Q"]);
-    let expected = "Cluster Summary:\n  * Stack: unknown\n  * Current DC: n1 (version unknown) - partition with quorum\n  \
-                    * 2 nodes configured\n  * 1 resource instance configured\n\nNode List:\n  * Online: [ n1 n2 ]\n\n\
-                    Full List of Resources:\n  * A\t(ocf:pacemaker:Dummy):\t Started n1\n";
+    let expected = "Cluster Summary:\n  * Stack: unknown\n  * Current DC: n1 (version unknown) - partition with \
+        quorum\n  * 2 nodes configured\n  * 1 resource instance configured\n\n\
+        Node List:\n  * Online: [ n1 n2 ]\n\n\
+        Full List of Resources:\n  * A\t(ocf:pacemaker:Dummy):\t Started n1\n";
     assert_eq!(text, expected);
     assert_eq!(shell.metronome(&["crm_mon", "--include=nonsense"]).status.code(), Some(64));
 }
@@ -147,8 +149,10 @@ fn what_others_changed_meanwhile_stays() {
 #[test]
 fn tickets_come_and_go() {
     let shell = Shell::new();
-    let lines = "site ticket show here\nsite ticket grant here\nsite ticket show here\nsite ticket standby here\nsite ticket show here\n\
-                 site ticket revoke here\nsite ticket delete here\nsite ticket show here\n";
+    let lines = "site ticket show here\nsite ticket grant here\n\
+        site ticket show here\nsite ticket standby here\n\
+        site ticket show here\nsite ticket revoke here\n\
+        site ticket delete here\nsite ticket show here\n";
     let (text, fine) = shell.batch(lines);
     let nothing = "INFO: apparently nothing to show for ticket here\n";
     assert_eq!(text, format!("{nothing}ticket here is granted\nticket here is granted, on standby\n{nothing}"));
@@ -202,7 +206,8 @@ fn the_shell_uses_the_cib_that_all_tools_use() {
 
 #[test]
 fn every_tool_leaves_an_option_one_value() {
-    let set = "<cluster_property_set id='cib-bootstrap-options'><nvpair id='new' name='stonith-timeout' value='9s'/></cluster_property_set>";
+    let set = "<cluster_property_set id='cib-bootstrap-options'><nvpair id='new' name='stonith-timeout' \
+        value='9s'/></cluster_property_set>";
     for words in [
         &["crm", "configure", "property", "stonith-timeout=9s"][..],
         &["crm_attribute", "-n", "stonith-timeout", "-v", "9s"],

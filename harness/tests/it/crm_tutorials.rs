@@ -1,5 +1,5 @@
-//! Sessions and listings as in tutorials: from the first option to the last constraint, with remarks after the commands, and listings that are
-//! loaded unchanged.
+//! Sessions and listings as in tutorials: from the first option to the last constraint, with remarks after the
+//! commands, and listings that are loaded unchanged.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -68,19 +68,23 @@ fn a_web_service_grows_command_by_command() {
          rsc_defaults resource-stickiness=50\n\
          verify          # is it right?\n\
          commit          # then write it\n\
-         primitive addr ocf:heartbeat:IPaddr params ip=10.9.8.7 nic=eth1 cidr_netmask=24 op monitor interval=15s timeout=20s on-fail=restart\n\
-         primitive disk ocf:heartbeat:Filesystem params device=\"10.9.8.1:/pages\" directory=\"/srv/pages\" fstype=\"nfs\" \
-         op monitor interval=20s timeout=40s op start timeout=60s op stop timeout=60s\n\
-         primitive pages ocf:heartbeat:Dummy\n\
-         group site disk addr pages\n\
-         monitor pages 12s:30s\n\
-         show            # all of it\n\
-         exit\n",
+         primitive addr ocf:heartbeat:IPaddr params ip=10.9.8.7 nic=eth1 cidr_netmask=24 op monitor interval=15s \
+         timeout=20s on-fail=restart\nprimitive disk ocf:heartbeat:Filesystem params device=\"10.9.8.1:/pages\" \
+         directory=\"/srv/pages\" fstype=\"nfs\" op monitor interval=20s timeout=40s op start timeout=60s op stop \
+         timeout=60s\nprimitive pages ocf:heartbeat:Dummy\n\
+         group site disk addr pages\nmonitor pages 12s:30s\n\
+         show            # all of it\nexit\n",
     );
     shell.session(
-        "configure\nprimitive mail Dummy\nlocation mail_left mail inf: left.lab\ncollocation mail_site inf: mail site\n\
-         order site_first mandatory: site mail\ncommit\ncd ..\nresource\nstop site\nlist\nmigrate site right.lab\nunmigrate site\nup\n\
-         node\nstandby left.lab\nonline left.lab   # and back\nstatus\nshow\ncd ..\nra\nclasses\nlist ocf heartbeat\ninfo ocf:heartbeat:IPaddr\n",
+        "configure\nprimitive mail Dummy\n\
+         location mail_left mail inf: left.lab\n\
+         collocation mail_site inf: mail site\n\
+         order site_first mandatory: site mail\n\
+         commit\ncd ..\nresource\nstop site\n\
+         list\nmigrate site right.lab\nunmigrate site\n\
+         up\nnode\nstandby left.lab\nonline left.lab   # and back\n\
+         status\nshow\ncd ..\nra\nclasses\n\
+         list ocf heartbeat\ninfo ocf:heartbeat:IPaddr\n",
     );
     let shown = shell.shown();
     for line in [
@@ -104,12 +108,12 @@ fn a_replicated_disk_has_one_master() {
     let Some(shell) = Shell::new() else { return };
     shell.session(
         "configure\nproperty stonith-enabled=false\n\
-         primitive store ocf:pacemaker:Stateful op monitor role=Master interval=25s timeout=20s op monitor role=Slave interval=55s timeout=20s \
-         op start timeout=240s op stop timeout=100s\n\
+         primitive store ocf:pacemaker:Stateful op monitor role=Master interval=25s timeout=20s op monitor role=Slave \
+         interval=55s timeout=20s op start timeout=240s op stop timeout=100s\n\
          master ms_store store meta master-max=1 master-node-max=1 clone-max=2 clone-node-max=1 notify=\"True\"\n\
-         primitive files Dummy\n\
-         collocation files_with_master inf: files ms_store:Master\n\
-         order files_after_master mandatory: ms_store:promote files:start\nverify\ncommit\n",
+         primitive files Dummy\ncollocation files_with_master inf: files ms_store:Master\n\
+         order files_after_master mandatory: ms_store:promote files:start\n\
+         verify\ncommit\n",
     );
     let shown = shell.shown();
     assert!(shown.contains("ms ms_store store") && shown.contains("inf: files ms_store:Master"), "{shown}");
@@ -121,19 +125,22 @@ fn listings_are_loaded_as_printed() {
     let Some(shell) = Shell::new() else { return };
     // From crmsh 1.2 with Corosync 1, with remarks.
     shell.load(
-        "node left.lab\nnode right.lab        #two machines\nprimitive addr ocf:heartbeat:IPaddr     params ip=\"10.9.8.7\"\n\
-         property $id=\"cib-bootstrap-options\" \\  \n    dc-version=\"1.1.10-14.el6\" \\    #what the cluster runs\n    \
-         cluster-infrastructure=\"classic openais (with plugin)\" \\    #with a plugin\n    expected-quorum-votes=\"2\" \\        \
-         # votes\n    stonith-enabled=\"false\"        #no fencing\n",
+        "node left.lab\nnode right.lab        #two machines\n\
+         primitive addr ocf:heartbeat:IPaddr     params ip=\"10.9.8.7\"\n\
+         property $id=\"cib-bootstrap-options\" \\  \n    dc-version=\"1.1.10-14.el6\" \\    #what the cluster \
+         runs\n    cluster-infrastructure=\"classic openais (with plugin)\" \\    #with a plugin\n    \
+         expected-quorum-votes=\"2\" \\        # votes\n    stonith-enabled=\"false\"        #no fencing\n",
     );
     let shown = shell.shown();
     assert!(shown.contains("stonith-enabled=false") && !shown.contains("openais") && !shown.contains('#'), "{shown}");
     // From crmsh 2, with a missing backslash.
     shell.load(
-        "node 1: left.lab \\    \n    attributes standby=off   \nnode 2: right.lab\nprimitive addr IPaddr \\\n    params ip=10.9.8.7\n\
-         primitive pages Dummy\n    op monitor timeout=15s interval=10s\ngroup site addr pages \nproperty cib-bootstrap-options: \\\n    \
-         have-watchdog=false \\\n    cluster-infrastructure=corosync \\\n    stonith-enabled=false \\\n    \
-         default-resource-stickiness=100 \\\n    no-quorum-policy=ignore\n",
+        "node 1: left.lab \\    \n    attributes standby=off   \n\
+         node 2: right.lab\nprimitive addr IPaddr \\\n    params ip=10.9.8.7\n\
+         primitive pages Dummy\n    op monitor timeout=15s interval=10s\n\
+         group site addr pages \nproperty cib-bootstrap-options: \\\n    have-watchdog=false \\\n    \
+         cluster-infrastructure=corosync \\\n    stonith-enabled=false \\\n    default-resource-stickiness=100 \\\n    \
+         no-quorum-policy=ignore\n",
     );
     let shown = shell.shown();
     for line in

@@ -1,5 +1,6 @@
-//! Compares the status of clusters, mostly as XML, with the output of the released programs in `tests/elements` for the same command line and
-//! CIB. Differences are allowed where later releases have other words for results, or more attributes.
+//! Compares the status of clusters, mostly as XML, with the output of the released programs in `tests/elements` for the
+//! same command line and CIB. Differences are allowed where later releases have other words for results, or more
+//! attributes.
 
 use cib_core::xml::{Document, XmlNode};
 use std::path::{Path, PathBuf};
@@ -32,7 +33,8 @@ fn expected(file: &str) -> String {
     std::fs::read_to_string(folder().join(file)).expect("a file of the tests")
 }
 
-/// Checks that every element of the released program's text is there, in its place and with its attributes; there may be more attributes.
+/// Checks that every element of the released program's text is there, in its place and with its attributes; there may
+/// be more attributes.
 fn assert_holds(printed: &str, file: &str) {
     fn compare(ours: (&Document, XmlNode), theirs: (&Document, XmlNode)) {
         let name = theirs.0.name(theirs.1);
@@ -83,8 +85,9 @@ fn scores_and_complaints_of_a_simulation() {
     let text = printed(&words, &[]);
     let score = r#"<node_weight function="pcmk__primitive_assign" node="bob" score="-INFINITY" id="address"/>"#;
     assert!(text.contains(&format!("\n    {score}\n")), "{text}");
-    let end = "  <status code=\"0\" message=\"OK\">\n    <errors>\n      \
-               <error>Invalid operation spec: web.  Only found 1 fields</error>\n    </errors>\n  </status>\n</pacemaker-result>\n";
+    let end = "  <status code=\"0\" message=\"OK\">\n    <errors>\n      <error>Invalid operation spec: web.  Only \
+        found 1 fields</error>\n    </errors>\n  </status>\n\
+        </pacemaker-result>\n";
     assert!(text.ends_with(end), "{text}");
 }
 

@@ -1,5 +1,5 @@
-//! Hours in rules are those of the machine's time zone, even when summer time begins or ends. The expected hours are those of the released
-//! `crm_simulate` (2.1.5).
+//! Hours in rules are those of the machine's time zone, even when summer time begins or ends. The expected hours are
+//! those of the released `crm_simulate` (2.1.5).
 
 use std::path::Path;
 use std::process::Command;

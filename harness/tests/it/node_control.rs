@@ -17,8 +17,9 @@ use std::time::{Duration, Instant};
 use totem_core::config::{Config, Mode};
 
 /// An agent whose state is a file.
-const AGENT: &str = "#!/bin/sh\nfile=$OCF_RESKEY_file\ncase $1 in\n start) touch \"$file\";;\n stop) rm -f \"$file\";;\n \
-    monitor) [ -e \"$file\" ] || exit 7;;\n *) exit 3;;\nesac\n";
+const AGENT: &str = "#!/bin/sh\nfile=$OCF_RESKEY_file\n\
+    case $1 in\n start) touch \"$file\";;\n stop) rm -f \"$file\";;\n monitor) [ -e \"$file\" ] || exit 7;;\n *) exit \
+    3;;\nesac\n";
 
 struct Running {
     folder: PathBuf,
@@ -88,8 +89,10 @@ impl Running {
 fn run(folder: &Path) -> Result<(), DriveError> {
     let port = std::net::UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let conf = format!(
-        "totem {{\n version: 2\n transport: udpu\n interface {{\n  linknumber: 0\n  mcastport: {port}\n }}\n}}\n\
-         quorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n node {{\n  ring0_addr: 127.0.0.1\n  name: only\n  nodeid: 1\n }}\n}}\n"
+        "totem {{\n version: 2\n transport: udpu\n interface {{\n  linknumber: 0\n  mcastport: {port}\n }}\n\
+         }}\nquorum {{\n provider: corosync_votequorum\n\
+         }}\nnodelist {{\n node {{\n  ring0_addr: 127.0.0.1\n  name: only\n  nodeid: 1\n }}\n\
+         }}\n"
     );
     let host = host_called("only");
     let config = Config::read(&conf, Mode::default(), &host).unwrap();
@@ -162,7 +165,8 @@ fn a_node_runs_resources_answers_tools_remembers_and_leaves_in_order() {
 
     // a change is on disk before it is answered
     let xml = format!(
-        "<resources><primitive id='t' class='ocf' provider='demo' type='Thing'><instance_attributes id='t-i'><nvpair id='t-f' name='file' value='{}'/></instance_attributes></primitive></resources>",
+        "<resources><primitive id='t' class='ocf' provider='demo' type='Thing'><instance_attributes id='t-i'><nvpair \
+         id='t-f' name='file' value='{}'/></instance_attributes></primitive></resources>",
         thing.display()
     );
     assert_eq!(running.merge("resources", &xml), 0);
@@ -232,7 +236,8 @@ acl_target nobody watcher
 primitive t ocf:demo:Thing params file=/nowhere meta target-role=Stopped
 ";
 
-/// [CT-6.7], [CT-6.8]: a user other than root has the rights from the configuration, even if the request names somebody else.
+/// [CT-6.7], [CT-6.8]: a user other than root has the rights from the configuration, even if the request names somebody
+/// else.
 #[test]
 fn a_node_knows_who_asks() {
     if !rustix::process::geteuid().is_root() {
@@ -251,7 +256,8 @@ fn a_node_knows_who_asks() {
     }
 
     let cib = |request: CibRequest| Ask::Cib { command: request.to_message().write() };
-    let options = "<crm_config><cluster_property_set id='x'><nvpair id='x-n' name='n' value='1'/></cluster_property_set></crm_config>";
+    let options = "<crm_config><cluster_property_set id='x'><nvpair id='x-n' name='n' \
+        value='1'/></cluster_property_set></crm_config>";
     let options = Document::parse(options).unwrap();
     let change = CibRequest::new(Operation::Modify).section("crm_config").input(options);
     let change = change.options(cib_core::cib::CallOptions::MAY_CREATE);
@@ -297,7 +303,8 @@ fn a_node_that_cannot_write_goes_on_and_acknowledges_a_change_when_it_is_stored(
     // Blocks the next document, because a directory cannot be opened for writing by any user.
     let obstacle = folder.path().join("state/cib.new");
     wait("the first documents", || std::fs::create_dir(&obstacle).is_ok());
-    let xml = "<crm_config><cluster_property_set id='s'><nvpair id='s-v' name='v' value='1'/></cluster_property_set></crm_config>";
+    let xml = "<crm_config><cluster_property_set id='s'><nvpair id='s-v' name='v' \
+        value='1'/></cluster_property_set></crm_config>";
     let request = CibRequest::new(Operation::Modify)
         .section("crm_config")
         .options(cib_core::cib::CallOptions::MAY_CREATE)

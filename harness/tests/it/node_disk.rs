@@ -1,5 +1,5 @@
-//! A node's files after a crash at any point of writing. Acknowledged changes must be there; for others, the old or the new
-//! state, but never a mixture and never nothing.
+//! A node's files after a crash at any point of writing. Acknowledged changes must be there; for others, the old or the
+//! new state, but never a mixture and never nothing.
 
 use cib_core::cib::{Operation, Request as CibRequest};
 use cib_core::xml::Document;
@@ -91,7 +91,8 @@ impl Alone {
 
     fn ask(&mut self, value: &str) {
         let xml = format!(
-            "<crm_config><cluster_property_set id='s'><nvpair id='s-v' name='v' value='{value}'/></cluster_property_set></crm_config>"
+            "<crm_config><cluster_property_set id='s'><nvpair id='s-v' name='v' \
+             value='{value}'/></cluster_property_set></crm_config>"
         );
         let request = CibRequest::new(Operation::Modify)
             .section("crm_config")

@@ -1,4 +1,5 @@
-//! Three clusters that share a service by a ticket. The test plays booth's part: it grants the ticket to one site, and to another when the first is lost.
+//! Three clusters that share a service by a ticket. The test plays booth's part: it grants the ticket to one site, and
+//! to another when the first is lost.
 
 use harness::sim::Simulation;
 use harness::sim::scenario::{Condition, Event};

@@ -37,7 +37,8 @@ fn run(builder: Builder, until: u64) -> Simulation {
     simulation
 }
 
-const REMOTE: &str = "primitive rem ocf:pacemaker:remote params server=rem op start timeout=120s interval=0 op monitor interval=20s timeout=45s meta allow-migrate=true\n\
+const REMOTE: &str = "primitive rem ocf:pacemaker:remote params server=rem op start timeout=120s interval=0 op monitor \
+    interval=20s timeout=45s meta allow-migrate=true\n\
     primitive d ocf:pacemaker:Dummy op monitor interval=10s\n\
     location on-rem d inf: rem\nlocation at-n1 rem 100: n1\n";
 
@@ -99,7 +100,8 @@ fn a_frozen_remote_host_is_fenced_and_comes_back() {
     assert!(simulation.is_stable(), "{}", simulation.status_text());
 }
 
-/// The node with the connection is lost. Another one takes the connection over, and the resources on the remote node keep running or are found by probes.
+/// The node with the connection is lost. Another one takes the connection over, and the resources on the remote node
+/// keep running or are found by probes.
 #[test]
 fn the_loss_of_the_hosting_node_does_not_take_the_remote_node_down() {
     let configuration = format!("{REMOTE}primitive f stonith:fence_dummy params pcmk_host_list=\"n1 n2 n3 rem\"\n");
@@ -111,12 +113,12 @@ fn the_loss_of_the_hosting_node_does_not_take_the_remote_node_down() {
     assert!(simulation.is_stable(), "{}", simulation.status_text());
 }
 
-/// A guest boots with the resource that contains it, and gets its services back after a crash. Whether its container is restarted for that depends on
-/// what the coordinator hears first: the failure, or that the connection has stopped.
+/// A guest boots with the resource that contains it, and gets its services back after a crash. Whether its container is
+/// restarted for that depends on what the coordinator hears first: the failure, or that the connection has stopped.
 #[test]
 fn a_guest_lives_in_its_container() {
-    let configuration = "primitive vm ocf:pacemaker:Dummy op monitor interval=10s meta remote-node=g1 remote-connect-timeout=60s\n\
-        primitive d ocf:pacemaker:Dummy op monitor interval=10s\n\
+    let configuration = "primitive vm ocf:pacemaker:Dummy op monitor interval=10s meta remote-node=g1 \
+        remote-connect-timeout=60s\nprimitive d ocf:pacemaker:Dummy op monitor interval=10s\n\
         location on-g1 d inf: g1\nproperty stonith-enabled=false\n";
     let builder = cluster(4, configuration).guest("g1", "vm").at(seconds(150), Event::Crash("g1".into()));
     let mut simulation = builder.build().expect("a valid simulation");
@@ -132,8 +134,9 @@ fn a_guest_lives_in_its_container() {
     assert!(simulation.is_stable(), "{}", simulation.status_text());
 }
 
-/// With three nodes of Corosync 3.1.7 and Pacemaker 2.1.5 (token 1000, no fencing, three Dummies), it takes 5.2 to 5.7 s from `kill -9` of a whole node
-/// until its resource runs elsewhere, and 3.6 s of that are the ring's timers. With the same timers it must take 4.0 s or less here.
+/// With three nodes of Corosync 3.1.7 and Pacemaker 2.1.5 (token 1000, no fencing, three Dummies), it takes 5.2 to 5.7
+/// s from `kill -9` of a whole node until its resource runs elsewhere, and 3.6 s of that are the ring's timers. With
+/// the same timers it must take 4.0 s or less here.
 #[test]
 fn a_lost_node_is_replaced_within_four_seconds() {
     let configuration = "primitive d1 ocf:pacemaker:Dummy op monitor interval=10s\n\
@@ -157,19 +160,21 @@ fn a_lost_node_is_replaced_within_four_seconds() {
     assert!(longest <= Duration::from_millis(4_000), "{longest:?}");
 }
 
-/// The shell's `ms` creates the old element <master>, which the cluster converts to the newest schema before scheduling [IN-2.6].
+/// The shell's `ms` creates the old element <master>, which the cluster converts to the newest schema before scheduling
+/// [IN-2.6].
 #[test]
 fn a_configuration_of_an_older_schema_runs() {
-    let configuration = "primitive db ocf:pacemaker:Stateful op monitor interval=10s role=Master op monitor interval=11s role=Slave\n\
-        ms ms_db db meta master-max=1 master-node-max=1 clone-max=2 clone-node-max=1 notify=true\n\
-        property stonith-enabled=false\n";
+    let configuration = "primitive db ocf:pacemaker:Stateful op monitor interval=10s role=Master op monitor \
+        interval=11s role=Slave\nms ms_db db meta master-max=1 master-node-max=1 clone-max=2 clone-node-max=1 \
+        notify=true\nproperty stonith-enabled=false\n";
     let simulation = run(cluster(1, configuration), 60);
     let shown = simulation.status_text();
     assert_eq!(active(&simulation, "db").len(), 2, "{shown}");
     assert!(shown.contains("Promoted: [ "), "{shown}");
 }
 
-/// With any value of any option, a new coordinator must be elected, the lost one fenced, and its service started elsewhere.
+/// With any value of any option, a new coordinator must be elected, the lost one fenced, and its service started
+/// elsewhere.
 #[test]
 fn no_odd_value_of_an_option_stops_the_cluster() {
     let options = [
@@ -201,8 +206,10 @@ fn no_odd_value_of_an_option_stops_the_cluster() {
         // No agent can finish within a millisecond.
         let timeout = if value == "1ms" { "20s" } else { value };
         let configuration = format!(
-            "primitive d ocf:pacemaker:Dummy op monitor interval=10s timeout=\"{timeout}\" op start timeout=\"{timeout}\" interval=0\n\
-             primitive switch stonith:fence_dummy params pcmk_host_list=\"n1 n2 n3\"\nproperty{properties}\n"
+            "primitive d ocf:pacemaker:Dummy op monitor interval=10s timeout=\"{timeout}\" op start \
+             timeout=\"{timeout}\" interval=0\n\
+             primitive switch stonith:fence_dummy params pcmk_host_list=\"n1 n2 n3\"\n\
+             property{properties}\n"
         );
         let mut simulation = cluster(4, &configuration).build().expect("a valid simulation");
         let mut steps = 0;
@@ -226,8 +233,8 @@ fn no_odd_value_of_an_option_stops_the_cluster() {
 #[test]
 fn alerts_reach_those_who_asked() {
     let configuration = "primitive d ocf:pacemaker:Dummy op monitor interval=10s\n\
-        alert all \"/bin/all\" attributes who=ops select nodes fencing resources to \"one@site\" to \"two@site\" meta timestamp-format=\"%H:%M\"\n\
-        alert attr \"/bin/attr\" select attributes { load }\n\
+        alert all \"/bin/all\" attributes who=ops select nodes fencing resources to \"one@site\" to \"two@site\" meta \
+        timestamp-format=\"%H:%M\"\nalert attr \"/bin/attr\" select attributes { load }\n\
         property stonith-enabled=false\n";
     let builder = cluster(2, configuration)
         .at(seconds(80), Event::Kill("d".into(), "n1".into()))
@@ -266,8 +273,8 @@ fn alerts_reach_those_who_asked() {
 const FENCED: &str = "primitive d ocf:pacemaker:Dummy op monitor interval=10s\n\
     primitive f stonith:fence_dummy params pcmk_host_list=\"n1 n2 n3\"\n";
 
-/// After a power cut two of three machines boot. The third has no power supply any more, but its fence device answers. It must be fenced once, and then
-/// count as off.
+/// After a power cut two of three machines boot. The third has no power supply any more, but its fence device answers.
+/// It must be fenced once, and then count as off.
 #[test]
 fn a_node_that_stays_off_is_fenced_once() {
     let lies = Event::Agent {
@@ -295,7 +302,8 @@ fn a_node_that_stays_off_is_fenced_once() {
     assert!(!simulation.status_text().contains("UNCLEAN"), "{}", simulation.status_text());
 }
 
-/// A machine that boots before the ring notices its absence is told the result of its own reset, and must not leave because of it.
+/// A machine that boots before the ring notices its absence is told the result of its own reset, and must not leave
+/// because of it.
 #[test]
 fn a_node_that_boots_quickly_stays() {
     for seed in 1..=3 {
@@ -308,7 +316,8 @@ fn a_node_that_boots_quickly_stays() {
     }
 }
 
-/// Nodes without a watchdog never count as reset, whatever the configuration says: the resources of a hanging node must not start elsewhere.
+/// Nodes without a watchdog never count as reset, whatever the configuration says: the resources of a hanging node must
+/// not start elsewhere.
 #[test]
 fn a_watchdog_that_nobody_has_shown_frees_nothing() {
     let configuration = "primitive d ocf:pacemaker:Dummy op monitor interval=10s\nlocation far d 100: n3\n\

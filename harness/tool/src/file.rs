@@ -15,8 +15,9 @@ const LINKS: usize = 40;
 /// How the names of temporary files begin.
 const TEMPORARY: &str = ".metronome-";
 
-/// Replaces the content of a file. The old content stays until all of the new is on disk, and also after an error, and no other files are left behind.
-/// Mode and owner stay the same, and links to the file stay valid. A device or a pipe is written to.
+/// Replaces the content of a file. The old content stays until all of the new is on disk, and also after an error, and
+/// no other files are left behind. Mode and owner stay the same, and links to the file stay valid. A device or a pipe
+/// is written to.
 ///
 /// # Errors
 /// The system refused.
@@ -24,8 +25,8 @@ pub fn write(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()
     replace_with(path.as_ref(), Mode::Kept { new: 0o666 }, content.as_ref())
 }
 
-/// The same for a configuration, which may have passwords: only the owner can read a new file. An existing file is written in place, so a program that
-/// holds it open reads the new content, as `pcs` expects of Pacemaker's tools.
+/// The same for a configuration, which may have passwords: only the owner can read a new file. An existing file is
+/// written in place, so a program that holds it open reads the new content, as `pcs` expects of Pacemaker's tools.
 ///
 /// # Errors
 /// The system refused.
@@ -128,8 +129,9 @@ fn replace<T, E: From<io::Error>>(
     Ok(result)
 }
 
-/// Copies `new` into the file at `path`. Meanwhile `new` stands in for it under its name, so after a crash at any moment the name leads to all of the old
-/// content or all of the new. Tests look at the name in `between`, which is called between the steps.
+/// Copies `new` into the file at `path`. Meanwhile `new` stands in for it under its name, so after a crash at any
+/// moment the name leads to all of the old content or all of the new. Tests look at the name in `between`, which is
+/// called between the steps.
 fn in_place(path: &Path, mut new: NamedTempFile, between: &mut dyn FnMut()) -> io::Result<()> {
     let content = content_of(new.as_file_mut())?;
     let mut file = OpenOptions::new().write(true).open(path)?;

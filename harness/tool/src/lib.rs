@@ -34,7 +34,8 @@ pub fn end_when_output_is_lost() {
     }));
 }
 
-/// Ends the program if its output cannot be written. As with other programs, a closed pipe (`| head`) is no error; a full disk is one.
+/// Ends the program if its output cannot be written. As with other programs, a closed pipe (`| head`) is no error; a
+/// full disk is one.
 fn lost(reason: &str) -> ! {
     const BROKEN_PIPE: &str = "(os error 32)";
     if reason.ends_with(BROKEN_PIPE) {

@@ -3,8 +3,8 @@
 use clap::Parser;
 use std::process::ExitCode;
 
-/// Reads the arguments of a subcommand. If it is not to run, this prints help or an error, and returns the exit status as error: 0 after `--help`, 2
-/// for a wrong command line.
+/// Reads the arguments of a subcommand. If it is not to run, this prints help or an error, and returns the exit status
+/// as error: 0 after `--help`, 2 for a wrong command line.
 pub fn read<A: Parser>(args: &[String]) -> Result<A, ExitCode> {
     let name = A::command().get_name().to_owned();
     A::try_parse_from(std::iter::once(&name).chain(args)).map_err(|error| {

@@ -10,10 +10,12 @@ use cib_core::encoding;
 
 use crate::packing::Packing;
 
-/// The largest size of a file after unpacking. Files of users and of the scheduler are smaller, but a compressed file can hold a thousand times its size.
+/// The largest size of a file after unpacking. Files of users and of the scheduler are smaller, but a compressed file
+/// can hold a thousand times its size.
 const LARGEST: u64 = 1 << 30;
 
-/// The content of a file; `-` is standard input. Unpacks files that are compressed with `gzip`, `xz` or `bzip2`, like the scheduler's inputs.
+/// The content of a file; `-` is standard input. Unpacks files that are compressed with `gzip`, `xz` or `bzip2`, like
+/// the scheduler's inputs.
 ///
 /// # Errors
 /// It cannot be read, or is damaged.
@@ -40,7 +42,8 @@ pub fn unpacked(bytes: Vec<u8>) -> io::Result<Vec<u8>> {
     }
 }
 
-/// Reads a file, and again if another tool has written into it meanwhile. A file that never rests, such as a log, is taken as it is.
+/// Reads a file, and again if another tool has written into it meanwhile. A file that never rests, such as a log, is
+/// taken as it is.
 fn at_rest(name: &std::path::Path) -> io::Result<Vec<u8>> {
     const TRIES: usize = 3;
     let state = || {
@@ -93,7 +96,8 @@ pub fn xml(name: impl AsRef<std::path::Path>) -> io::Result<String> {
     }
 }
 
-/// An environment variable that is not empty. If it is not UTF-8, no file is found, but the tool does not use the running cluster instead.
+/// An environment variable that is not empty. If it is not UTF-8, no file is found, but the tool does not use the
+/// running cluster instead.
 pub fn variable(name: &str) -> Option<String> {
     std::env::var_os(name).map(|value| value.to_string_lossy().into_owned()).filter(|value| !value.is_empty())
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 /// # Nodes
 impl Cluster {
-    /// A node that is a member and can run services. One that was offline or lost comes back with nothing running; one in standby leaves it.
+    /// A node that is a member and can run services. One that was offline or lost comes back with nothing running; one
+    /// in standby leaves it.
     pub fn online(self, node: impl Into<String>) -> Self {
         let node = node.into();
         self.set(Set::PresentAttributes(node.clone()), "standby", "off").node(node, Target::Up)
@@ -25,14 +26,14 @@ impl Cluster {
         self.node(node.into(), Target::Down)
     }
 
-    /// A node that has stopped answering. With a [`fence_device`](Self::fence_device), the plan fences it and then moves its services. Without one, they
-    /// count as stopped, and are started elsewhere.
+    /// A node that has stopped answering. With a [`fence_device`](Self::fence_device), the plan fences it and then
+    /// moves its services. Without one, they count as stopped, and are started elsewhere.
     pub fn lost(self, node: impl Into<String>) -> Self {
         self.node(node.into(), Target::Fail)
     }
 
-    /// How much of something, such as `"cpu"` or `"memory"`, a node has for what services [`need`](Self::needs); none unless it is said. This sets the option
-    /// `placement-strategy` to `balanced`, unless that has a value.
+    /// How much of something, such as `"cpu"` or `"memory"`, a node has for what services [`need`](Self::needs); none
+    /// unless it is said. This sets the option `placement-strategy` to `balanced`, unless that has a value.
     pub fn capacity(self, node: impl Into<String>, what: impl Into<String>, amount: u32) -> Self {
         self.set(Set::Capacity(node.into()), what, amount)
     }
@@ -42,8 +43,8 @@ impl Cluster {
         self.set(Set::Attributes(node.into()), name, value)
     }
 
-    /// Whether the nodes that are online have quorum. It is not derived from their number. Without quorum all services stop, unless the option
-    /// `no-quorum-policy` says otherwise.
+    /// Whether the nodes that are online have quorum. It is not derived from their number. Without quorum all services
+    /// stop, unless the option `no-quorum-policy` says otherwise.
     pub fn quorum(self, has_quorum: bool) -> Self {
         self.state(Fact::Quorum(has_quorum))
     }
@@ -51,12 +52,14 @@ impl Cluster {
 
 /// # Services
 impl Cluster {
-    /// A service that runs on one node (Pacemaker's *primitive*), with its agent: `ocf:heartbeat:nginx`, `systemd:nginx`. The agent need not be installed.
+    /// A service that runs on one node (Pacemaker's *primitive*), with its agent: `ocf:heartbeat:nginx`,
+    /// `systemd:nginx`. The agent need not be installed.
     pub fn service(self, name: impl Into<String>, agent: impl Into<String>) -> Self {
         self.object(Object::Service { name: name.into(), agent: agent.into() })
     }
 
-    /// A device that can switch nodes off, with an agent such as `fence_ipmilan`. It turns fencing on, and is placed like a service.
+    /// A device that can switch nodes off, with an agent such as `fence_ipmilan`. It turns fencing on, and is placed
+    /// like a service.
     pub fn fence_device(self, name: impl Into<String>, agent: impl Into<String>) -> Self {
         let agent = format!("stonith:{}", agent.into().trim_start_matches("stonith:"));
         self.service(name, agent).option("fencing-enabled", true)
@@ -68,14 +71,15 @@ impl Cluster {
         self.object(Object::Group { name: name.into(), members })
     }
 
-    /// A clone called `name`: the service or group `of` runs once on every node, or in as many [`copies`](Self::copies) as are asked for. Constraints that
-    /// name `of` apply to the clone. A clone that is ordered after another waits for all its copies, unless it has the [`meta`](Self::meta) attribute `interleave`.
+    /// A clone called `name`: the service or group `of` runs once on every node, or in as many [`copies`](Self::copies)
+    /// as are asked for. Constraints that name `of` apply to the clone. A clone that is ordered after another waits for
+    /// all its copies, unless it has the [`meta`](Self::meta) attribute `interleave`.
     pub fn cloned(self, name: impl Into<String>, of: impl Into<String>) -> Self {
         self.object(Object::Clone { name: name.into(), of: of.into(), promotable: false })
     }
 
-    /// A [clone](Self::cloned) of which one copy is promoted, like the primary of a database. [`promotion_score`](Self::promotion_score) and
-    /// [`prefers_promoted`](Self::prefers_promoted) decide which.
+    /// A [clone](Self::cloned) of which one copy is promoted, like the primary of a database.
+    /// [`promotion_score`](Self::promotion_score) and [`prefers_promoted`](Self::prefers_promoted) decide which.
     pub fn promotable(self, name: impl Into<String>, of: impl Into<String>) -> Self {
         self.object(Object::Clone { name: name.into(), of: of.into(), promotable: true })
     }
@@ -105,7 +109,8 @@ impl Cluster {
         self.meta(resource, "resource-stickiness", score_text(score))
     }
 
-    /// The [`stickiness`](Self::stickiness) of all resources without their own. Otherwise it is 0, and they move to even out the load.
+    /// The [`stickiness`](Self::stickiness) of all resources without their own. Otherwise it is 0, and they move to
+    /// even out the load.
     pub fn default_stickiness(self, score: i32) -> Self {
         self.set(Set::Defaults, "resource-stickiness", score_text(score))
     }
@@ -115,7 +120,8 @@ impl Cluster {
         self.meta(resource, "priority", priority)
     }
 
-    /// After this many [failures](Self::failed) on one node, the resource leaves it. Otherwise it is restarted there each time.
+    /// After this many [failures](Self::failed) on one node, the resource leaves it. Otherwise it is restarted there
+    /// each time.
     pub fn migration_threshold(self, resource: impl Into<String>, failures: u32) -> Self {
         self.meta(resource, "migration-threshold", failures)
     }
@@ -138,8 +144,8 @@ impl Cluster {
 
 /// # Constraints
 ///
-/// The scores of a resource for a node are added up. It goes to the node with the highest sum, and never to one with a negative sum. [`INFINITY`]
-/// outweighs all other scores, and `-INFINITY` outweighs that.
+/// The scores of a resource for a node are added up. It goes to the node with the highest sum, and never to one with a
+/// negative sum. [`INFINITY`] outweighs all other scores, and `-INFINITY` outweighs that.
 impl Cluster {
     /// `then` starts after `first`, stops before it, and does not run without it. They may be on different nodes.
     pub fn order(self, first: impl Into<String>, then: impl Into<String>) -> Self {
@@ -194,9 +200,11 @@ impl Cluster {
 
 /// # What is so at the moment
 ///
-/// Nothing runs unless it is said here, or comes from a CIB or an [applied](crate::Plan::apply) plan. These calls are events, and count in their order.
+/// Nothing runs unless it is said here, or comes from a CIB or an [applied](crate::Plan::apply) plan. These calls are
+/// events, and count in their order.
 impl Cluster {
-    /// The resource runs on this node. A service that runs on two nodes and is no clone is stopped on both, and started once.
+    /// The resource runs on this node. A service that runs on two nodes and is no clone is stopped on both, and started
+    /// once.
     pub fn running(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
         self.condition(resource.into(), node.into(), Condition::Running)
     }
@@ -221,7 +229,8 @@ impl Cluster {
         self.condition(resource.into(), node.into(), Condition::FailedToStart)
     }
 
-    /// The resource could not be stopped on this node. The node is fenced; without fencing, the resource stays blocked there.
+    /// The resource could not be stopped on this node. The node is fenced; without fencing, the resource stays blocked
+    /// there.
     pub fn failed_to_stop(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
         self.condition(resource.into(), node.into(), Condition::FailedToStop)
     }
@@ -231,8 +240,8 @@ impl Cluster {
         self.condition(resource.into(), node.into(), Condition::CleanedUp)
     }
 
-    /// How fit the copy on this node is for promotion, as its agent would report it; a negative score rules it out. It is 1 unless it is said. In a cluster
-    /// [from a CIB](Self::from_cib), copies without a score are not promoted.
+    /// How fit the copy on this node is for promotion, as its agent would report it; a negative score rules it out. It
+    /// is 1 unless it is said. In a cluster [from a CIB](Self::from_cib), copies without a score are not promoted.
     pub fn promotion_score(self, clone: impl Into<String>, node: impl Into<String>, score: i32) -> Self {
         self.condition(clone.into(), node.into(), Condition::PromotionScore(score))
     }
@@ -252,7 +261,8 @@ impl Cluster {
         self.declare(Declaration::Edit(Edit::Text(text.into())))
     }
 
-    /// Removes a resource with its constraints, or one constraint by its id. A service that runs is stopped; the members of a group or clone stay.
+    /// Removes a resource with its constraints, or one constraint by its id. A service that runs is stopped; the
+    /// members of a group or clone stay.
     pub fn remove(self, name: impl Into<String>) -> Self {
         // That it runs can be written only while it is configured.
         let has_conditions = self.facts.iter().any(|fact| matches!(fact, Fact::Resource { .. }));

@@ -22,8 +22,8 @@ pub const INFINITY: i32 = 1_000_000;
 
 /// Nodes, services, the constraints between them, and what runs where at the moment: all that a [`Plan`] is made from.
 ///
-/// Calls can come in any order; of two that set the same thing, the later one counts. None of them fails: [`plan`](Self::plan) reports mistakes. Where a
-/// *resource* is asked for, name a service, a group or a clone.
+/// Calls can come in any order; of two that set the same thing, the later one counts. None of them fails:
+/// [`plan`](Self::plan) reports mistakes. Where a *resource* is asked for, name a service, a group or a clone.
 ///
 /// ```
 /// use policy_core::Cluster;
@@ -70,13 +70,14 @@ impl Default for Cluster {
 
 /// # In and out
 impl Cluster {
-    /// A cluster without nodes and services. It has quorum, and fencing is off unless it gets a [`fence_device`](Self::fence_device).
+    /// A cluster without nodes and services. It has quorum, and fencing is off unless it gets a
+    /// [`fence_device`](Self::fence_device).
     pub fn new() -> Cluster {
         Cluster::of(cib_core::cib::empty(None, 1), Origin::Calls).quorum(true)
     }
 
-    /// The cluster that a text of `crm configure` describes. Its nodes are online, and nothing runs yet. As in a real cluster, nothing will start without
-    /// a fence device or `property fencing-enabled=false`.
+    /// The cluster that a text of `crm configure` describes. Its nodes are online, and nothing runs yet. As in a real
+    /// cluster, nothing will start without a fence device or `property fencing-enabled=false`.
     ///
     /// # Errors
     /// [`ClusterError::Refused`] with the messages of `crm`.
@@ -86,7 +87,8 @@ impl Cluster {
         Ok(Cluster::of(cib, Origin::Text).quorum(true))
     }
 
-    /// A real cluster with its status, as `cibadmin --query` prints it: `Cluster::from_cib(xml.parse()?)`. Older schemas are upgraded.
+    /// A real cluster with its status, as `cibadmin --query` prints it: `Cluster::from_cib(xml.parse()?)`. Older
+    /// schemas are upgraded.
     ///
     /// # Errors
     /// [`ClusterError::Invalid`] if the document does not follow its schema.
@@ -99,12 +101,12 @@ impl Cluster {
         Cluster { base: Arc::new(cib), origin, declarations: Vec::new(), facts: Vec::new() }
     }
 
-    /// Decides what is to run where, and the steps that lead there. `now` is a `SystemTime` or seconds since 1970; it matters for rules with dates, which
-    /// are read in UTC, and for failures that expire.
+    /// Decides what is to run where, and the steps that lead there. `now` is a `SystemTime` or seconds since 1970; it
+    /// matters for rules with dates, which are read in UTC, and for failures that expire.
     ///
     /// # Errors
-    /// A call named an unknown node or resource, or asked for something that no configuration can hold. What a real cluster would accept and then
-    /// stumble over, such as orders in a circle, is among [`Plan::problems`].
+    /// A call named an unknown node or resource, or asked for something that no configuration can hold. What a real
+    /// cluster would accept and then stumble over, such as orders in a circle, is among [`Plan::problems`].
     pub fn plan(&self, now: impl Into<Time>) -> Result<Plan, ClusterError> {
         let Time(now) = now.into();
         let (cib, resume) = self.build(now)?;
@@ -119,7 +121,8 @@ impl Cluster {
         Ok(crmsh::show(&self.to_cib()?))
     }
 
-    /// Configuration and status as a CIB, for `cibadmin`, `crm_simulate` or [`schedule`](crate::schedule). Failures that calls have declared are dated 1970.
+    /// Configuration and status as a CIB, for `cibadmin`, `crm_simulate` or [`schedule`](crate::schedule). Failures
+    /// that calls have declared are dated 1970.
     ///
     /// # Errors
     /// As [`plan`](Self::plan).

@@ -15,7 +15,8 @@ pub(super) fn write(cib: &mut Document, settings: &[&Setting]) -> Result<(), Clu
     settings.iter().try_for_each(|setting| sets.write(setting))
 }
 
-/// Turns fencing off where nothing could fence, unless the configuration says whether it wants it. Returns whether it did.
+/// Turns fencing off where nothing could fence, unless the configuration says whether it wants it. Returns whether it
+/// did.
 pub(super) fn fence_only_with_device(cib: &mut Document) -> bool {
     let has_device = within(cib, "resources").any(|n| cib.attr(n, "class") == Some("stonith"));
     !has_device && Sets::new(cib).option_unless_set("fencing-enabled", "false")

@@ -80,7 +80,8 @@ impl Status<'_> {
         self.model.node(name).ok_or_else(|| ClusterError::UnknownNode { name: name.into(), known: known() })
     }
 
-    /// The services in a resource. Of the copies in a clone it takes one: that on `node`, or else one that runs nowhere.
+    /// The services in a resource. Of the copies in a clone it takes one: that on `node`, or else one that runs
+    /// nowhere.
     fn services(&mut self, name: &str, node: NodeIx) -> Result<Vec<ResourceIx>, ClusterError> {
         let m = &mut self.model;
         let copies = self.copies.get(name).cloned().or_else(|| Some(vec![m.resource(name)?]));

@@ -1,11 +1,12 @@
 //! Carrying out decisions: the election of a coordinator, the nodes' work, and the execution of transitions.
 //!
-//! [`controller`] is the part of a node that takes part in the election, writes the status section of the CIB and runs actions; [`transition`]
-//! executes a scheduler's graph; [`attributes`] manages node attributes.
+//! [`controller`] is the part of a node that takes part in the election, writes the status section of the CIB and runs
+//! actions; [`transition`] executes a scheduler's graph; [`attributes`] manages node attributes.
 
 pub mod attributes;
 pub mod controller;
 pub mod transition;
 
-/// Up to so many members say everything one by one, as Pacemaker's do. Each message costs every member, so more of them share messages and writes.
+/// Up to so many members say everything one by one, as Pacemaker's do. Each message costs every member, so more of them
+/// share messages and writes.
 pub const FEW_MEMBERS: usize = 8;

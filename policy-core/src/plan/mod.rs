@@ -23,8 +23,8 @@ use std::sync::{Arc, OnceLock};
 
 /// Where everything will run, what changes, and the steps that lead there. [`Cluster::plan`] makes it.
 ///
-/// It is displayed as its fencing, changes and problems, one in a line. For scores and Pacemaker's transition graph, give [`Cluster::to_cib`] to
-/// [`schedule`](crate::schedule).
+/// It is displayed as its fencing, changes and problems, one in a line. For scores and Pacemaker's transition graph,
+/// give [`Cluster::to_cib`] to [`schedule`](crate::schedule).
 ///
 /// ```
 /// use policy_core::{Change, Cluster};
@@ -99,8 +99,8 @@ impl Plan {
         })
     }
 
-    /// The node on which a service or group runs when all steps are taken; `None` if it will not run, or is not known. For a clone it is the node of
-    /// the promoted copy, or else the first of its [`places`](Self::places).
+    /// The node on which a service or group runs when all steps are taken; `None` if it will not run, or is not known.
+    /// For a clone it is the node of the promoted copy, or else the first of its [`places`](Self::places).
     #[must_use]
     pub fn place(&self, resource: &str) -> Option<&str> {
         self.places.of(resource).iter().min_by_key(|place| !place.promoted).map(|place| place.node.as_str())
@@ -145,20 +145,22 @@ impl Plan {
             .collect()
     }
 
-    /// What happens to the services that do not stay as they are, in the order of the configuration. Changes that are not possible are among the
-    /// [`problems`](Self::problems) instead.
+    /// What happens to the services that do not stay as they are, in the order of the configuration. Changes that are
+    /// not possible are among the [`problems`](Self::problems) instead.
     #[must_use]
     pub fn changes(&self) -> &[Change] {
         &self.changes
     }
 
-    /// All that is to be done, each step after those that it waits for. What can never run stands last, as [`Step::Never`].
+    /// All that is to be done, each step after those that it waits for. What can never run stands last, as
+    /// [`Step::Never`].
     #[must_use]
     pub fn steps(&self) -> &[Step] {
         &self.steps
     }
 
-    /// The steps that can be taken, in stages: those of one stage may run at the same time, when all earlier stages are complete.
+    /// The steps that can be taken, in stages: those of one stage may run at the same time, when all earlier stages are
+    /// complete.
     pub fn stages(&self) -> impl Iterator<Item = &[Step]> {
         self.stages.iter().scan(self.steps(), |rest, &count| rest.split_off(..count))
     }
@@ -169,7 +171,8 @@ impl Plan {
         &self.problems
     }
 
-    /// Says in sentences why a resource is placed where it is and not on the other nodes, or why it does not run; `None` if it is not known.
+    /// Says in sentences why a resource is placed where it is and not on the other nodes, or why it does not run;
+    /// `None` if it is not known.
     #[must_use]
     pub fn why(&self, resource: &str) -> Option<String> {
         let Input { cib, options, with_reasons } = &*self.input;

@@ -71,7 +71,8 @@ pub struct Shift {
     pub after: Vec<Place>,
 }
 
-/// How the results of two plans differ. It can be used as a slice of [`Shift`]s, by name of the service, and is displayed with one in a line.
+/// How the results of two plans differ. It can be used as a slice of [`Shift`]s, by name of the service, and is
+/// displayed with one in a line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Difference(Vec<Shift>);
 

@@ -77,7 +77,8 @@ pub(super) fn blocked_services(m: &Model) -> impl Iterator<Item = Problem> {
     })
 }
 
-/// Circles among the orders of two resources each. They hold nothing up while their services run, but will at the next start.
+/// Circles among the orders of two resources each. They hold nothing up while their services run, but will at the next
+/// start.
 pub(super) fn circles_of_orders(cib: &Document) -> Vec<Circle> {
     let mut waits: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for order in constraints(cib, "rsc_order").filter(|&n| cib.attr(n, "kind") != Some("Serialize")) {

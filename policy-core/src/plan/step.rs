@@ -10,7 +10,8 @@ use std::time::Duration;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
-    /// Make sure that a service does not run on a node where nothing is known of it. If it does run, say so and plan again.
+    /// Make sure that a service does not run on a node where nothing is known of it. If it does run, say so and plan
+    /// again.
     Probe {
         /// The service.
         service: String,

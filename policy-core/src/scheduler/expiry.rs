@@ -4,10 +4,11 @@ use super::model::Model;
 use cib_core::rules::next_change_of_spec;
 
 impl Model {
-    /// The first second, counted from 1970, in which a waiting time ends or a rule gets another result; `None` if there is none. Call it after deciding.
+    /// The first second, counted from 1970, in which a waiting time ends or a rule gets another result; `None` if there
+    /// is none. Call it after deciding.
     ///
-    /// A graph's `recheck-by` is that of the released scheduler, which knows neither of `date_spec` nor of failures that have no fail count, such as a
-    /// failed migration. This includes them.
+    /// A graph's `recheck-by` is that of the released scheduler, which knows neither of `date_spec` nor of failures
+    /// that have no fail count, such as a failed migration. This includes them.
     #[must_use]
     pub fn next_expiry(&self) -> Option<i64> {
         let doc = &self.config;

@@ -1,7 +1,7 @@
 //! Reads the fence devices of a node from the configuration.
 //!
-//! A fence device is a resource like any other: it may use a template, be in a group or clone, have parameters with rules, and be
-//! banned from nodes. So it is read by the scheduler's own passes.
+//! A fence device is a resource like any other: it may use a template, be in a group or clone, have parameters with
+//! rules, and be banned from nodes. So it is read by the scheduler's own passes.
 
 use crate::scheduler::config;
 use crate::scheduler::model::{Document, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role};
@@ -21,8 +21,8 @@ pub struct Device {
     pub parameters: BTreeMap<String, String>,
 }
 
-/// The devices that the node `node` may use, in the order of the configuration [CT-9.1]: those that are not to be stopped, and that are not
-/// banned from the node by location constraints. It does not matter where they are running.
+/// The devices that the node `node` may use, in the order of the configuration [CT-9.1]: those that are not to be
+/// stopped, and that are not banned from the node by location constraints. It does not matter where they are running.
 ///
 /// A node that is not in the configuration yet may use all devices from which nodes are not banned by default.
 ///
@@ -48,8 +48,8 @@ pub fn devices(cib: &Document, node: &str, options: &Options) -> Result<Vec<Devi
     Ok(found)
 }
 
-/// All inputs of [`devices`] as one text: as long as it is the same, the devices are, too. `None` if some devices have rules, which may
-/// depend on the time and on attributes of nodes.
+/// All inputs of [`devices`] as one text: as long as it is the same, the devices are, too. `None` if some devices have
+/// rules, which may depend on the time and on attributes of nodes.
 #[must_use]
 pub fn sources(cib: &Document) -> Option<String> {
     let mut text = sources::text(cib, |section| !matches!(section, "alerts" | "acls" | "fencing-topology"))?;

@@ -20,8 +20,9 @@ pub enum PrepareError {
     Invalid(Invalid),
 }
 
-/// Converts the stored document into the one that is scheduled and displayed: it follows the newest schema, and has a status section
-/// ([IN-2.2], [SM-2.2]). A document without validation (`validate-with="none"`) stays as it is. Linear in the document.
+/// Converts the stored document into the one that is scheduled and displayed: it follows the newest schema, and has a
+/// status section ([IN-2.2], [SM-2.2]). A document without validation (`validate-with="none"`) stays as it is. Linear
+/// in the document.
 ///
 /// ```
 /// use cib_core::xml::Document;
@@ -73,14 +74,15 @@ pub struct ScheduleRequest {
     pub have_watchdog: bool,
     /// `no-quorum-panic="1"`: this partition had quorum and lost it.
     pub no_quorum_panic: bool,
-    /// Nodes that want to leave, with the epoch second of their request. It is the value of their transient attribute `shutdown`, which
-    /// may not be in the CIB yet. Nothing may be started on them any more ([CT-12.1] I3).
+    /// Nodes that want to leave, with the epoch second of their request. It is the value of their transient attribute
+    /// `shutdown`, which may not be in the CIB yet. Nothing may be started on them any more ([CT-12.1] I3).
     pub leaving: Vec<(u32, u64)>,
 }
 
-/// Makes the document that a coordinator schedules at `now`, in seconds since the epoch. It does the same as [`prepare`], and adds facts
-/// that are not in the stored document ([CT-5.1]): the coordinator's id, quorum, the watchdog, nodes that want to leave, and the time. So
-/// `crm_simulate` makes the same plan from the result, if it is written to a file.
+/// Makes the document that a coordinator schedules at `now`, in seconds since the epoch. It does the same as
+/// [`prepare`], and adds facts that are not in the stored document ([CT-5.1]): the coordinator's id, quorum, the
+/// watchdog, nodes that want to leave, and the time. So `crm_simulate` makes the same plan from the result, if it is
+/// written to a file.
 ///
 /// # Errors
 /// See [`PrepareError`].

@@ -172,7 +172,8 @@ impl Safeguards {
         }
     }
 
-    /// Blocks a start on a remote node or guest in standby. The scheduler reads that attribute only once it is connected.
+    /// Blocks a start on a remote node or guest in standby. The scheduler reads that attribute only once it is
+    /// connected.
     fn respect_standby(&mut self, m: &Model, a: ActionIx) {
         let Some(r) = m[a].resource.filter(|_| matches!(m[a].task, Task::Start | Task::MigrateTo)) else { return };
         let in_standby = |&node: &NodeIx| m[node].is_remote_type() && is_true(m.attribute(node, sym::STANDBY));

@@ -83,7 +83,8 @@ impl Model {
         self.decide_compact().into()
     }
 
-    /// The same as [`Model::decide`], but if thousands of actions wait for each other, this graph needs much less memory.
+    /// The same as [`Model::decide`], but if thousands of actions wait for each other, this graph needs much less
+    /// memory.
     pub fn decide_compact(&mut self) -> CompactGraph {
         if self.unreadable {
             return graph::build_compact(self);

@@ -1,13 +1,15 @@
 //! Finds out whether a part of the configuration has changed since it was last read.
 //!
-//! Every node reads its fence devices and options again when the configuration changes, although most changes affect neither.
+//! Every node reads its fence devices and options again when the configuration changes, although most changes affect
+//! neither.
 
 use crate::scheduler::model::{Document, Element};
 use cib_core::options::cluster_option;
 use cib_core::schema;
 
-/// The `wanted` sections of the configuration as one text. As long as it is the same, reading them gives the same result. `None` if they
-/// have rules, which depend on more than the configuration, or references, which may lead to other sections.
+/// The `wanted` sections of the configuration as one text. As long as it is the same, reading them gives the same
+/// result. `None` if they have rules, which depend on more than the configuration, or references, which may lead to
+/// other sections.
 pub(crate) fn text(cib: &Document, wanted: impl Fn(&str) -> bool) -> Option<String> {
     let root = cib.root();
     let mut text = String::new();

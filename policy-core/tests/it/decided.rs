@@ -1,5 +1,5 @@
-//! Cases in which the released program (2.1.5) and the specification differ, or which the specification leaves to an experiment with
-//! the released program. Each test says which it is.
+//! Cases in which the released program (2.1.5) and the specification differ, or which the specification leaves to an
+//! experiment with the released program. Each test says which it is.
 
 use cib_core::xml::Document;
 use policy_core::display::report::{self, Report};
@@ -51,8 +51,8 @@ fn entry(task: &str, interval: u32, call: u32, status: u32, rc: u32) -> String {
     )
 }
 
-/// All members of a group wait for something that does not start: what must be with the group does not start either [CL-5.7].
-/// 2.1.5 starts it.
+/// All members of a group wait for something that does not start: what must be with the group does not start either
+/// [CL-5.7]. 2.1.5 starts it.
 #[test]
 fn a_group_that_cannot_start_blocks_what_must_be_with_it() {
     let stopped = dummy("x").replace(
@@ -79,8 +79,8 @@ fn a_degraded_start_is_a_start() {
     assert_eq!(promoted.len(), 1, "{promoted:?}");
 }
 
-/// A group after one of its own members, or before, is a circle. Both programs say that the transition is invalid when it waits for
-/// itself, and have no trouble with the other direction.
+/// A group after one of its own members, or before, is a circle. Both programs say that the transition is invalid when
+/// it waits for itself, and have no trouble with the other direction.
 #[test]
 fn a_group_after_its_own_member_waits_for_itself() {
     let group = format!(r#"<group id="g">{}{}</group>"#, dummy("b"), dummy("c"));

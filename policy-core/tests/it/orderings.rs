@@ -171,8 +171,8 @@ fn a_long_chain_restarts_to_its_end() {
     assert_eq!(graph.synapses.len(), 2 * LENGTH);
 }
 
-/// Members of a group that moves wait for all that came before them: the number of orderings grows with the square of the members, and
-/// names are not to be repeated with each.
+/// Members of a group that moves wait for all that came before them: the number of orderings grows with the square of
+/// the members, and names are not to be repeated with each.
 #[test]
 fn both_forms_of_a_graph_say_the_same() {
     const MEMBERS: usize = 40;
@@ -200,7 +200,8 @@ fn an_ordering_with_itself_means_nothing() {
     assert!(cluster.dot().contains("\"A_start_0 n1\" [ style=bold"));
 }
 
-/// Found with the released scheduler: with unfencing in use, the probe of a cloned fence device comes before the instance's own start.
+/// Found with the released scheduler: with unfencing in use, the probe of a cloned fence device comes before the
+/// instance's own start.
 #[test]
 fn a_cloned_fence_device_is_probed_before_its_own_start() {
     let cluster = Cluster {

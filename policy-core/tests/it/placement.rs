@@ -222,8 +222,8 @@ fn colocations_without_end_are_no_danger() {
     }
 }
 
-/// Chains of mandatory colocations are summed up if they follow node names, and merged level by level if they follow an attribute.
-/// With an attribute that differs on all nodes both must say the same.
+/// Chains of mandatory colocations are summed up if they follow node names, and merged level by level if they follow an
+/// attribute. With an attribute that differs on all nodes both must say the same.
 #[test]
 fn summed_chains_are_like_merged_ones() {
     let mut seed = 1u64;

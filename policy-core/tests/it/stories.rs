@@ -90,7 +90,8 @@ fn a_failed_resource_is_recovered_and_what_follows_it_restarts() {
     let cib = cluster(NO_FENCING, &(dummy("db") + &dummy("app")), order, &a, &b, false);
     assert_eq!(
         summary(&cib),
-        "Transition Summary:\n  * Recover    db      (     a )\n  * Restart    app     (     a )  due to required db start\n"
+        "Transition Summary:\n  * Recover    db      (     a )\n  * Restart    app     (     a )  due to required db \
+         start\n"
     );
 }
 

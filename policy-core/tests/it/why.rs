@@ -37,7 +37,9 @@ fn why(cib: &Document, resource: &str, node: Option<&str>) -> String {
 
 #[test]
 fn every_node_gets_its_reason() {
-    let text = "primitive a ocf:pacemaker:Dummy\nlocation likes a 100: n1\nlocation never a -inf: n2\nrsc_defaults resource-stickiness=50\n";
+    let text = "primitive a ocf:pacemaker:Dummy\n\
+        location likes a 100: n1\nlocation never a -inf: n2\n\
+        rsc_defaults resource-stickiness=50\n";
     let running = ran("a", "start", 0, 2);
     let cib = cluster(text, [&running, "", ""]);
     assert_eq!(
@@ -65,7 +67,9 @@ fn what_is_stopped_says_who_wants_that() {
 
 #[test]
 fn what_waits_says_for_what() {
-    let text = "primitive a ocf:pacemaker:Dummy\nprimitive b ocf:pacemaker:Dummy meta target-role=Stopped\norder first Mandatory: b a\n";
+    let text = "primitive a ocf:pacemaker:Dummy\n\
+        primitive b ocf:pacemaker:Dummy meta target-role=Stopped\n\
+        order first Mandatory: b a\n";
     let told = why(&cluster(text, [""; 3]), "a", Some("n1"));
     assert!(told.starts_with("a is stopped. It would run on n1, but it has to wait: "), "{told}");
     assert!(told.contains('b'), "{told}");
@@ -73,8 +77,12 @@ fn what_waits_says_for_what() {
 
 #[test]
 fn company_is_named() {
-    let text = "primitive db ocf:pacemaker:Dummy\nprimitive web ocf:pacemaker:Dummy\nprimitive one ocf:pacemaker:Dummy\nprimitive two ocf:pacemaker:Dummy\n\
-                group g one two\nlocation l1 db 100: n2\nlocation l2 g 100: n3\ncolocation web-db inf: web db\n";
+    let text = "primitive db ocf:pacemaker:Dummy\n\
+        primitive web ocf:pacemaker:Dummy\n\
+        primitive one ocf:pacemaker:Dummy\n\
+        primitive two ocf:pacemaker:Dummy\n\
+        group g one two\nlocation l1 db 100: n2\n\
+        location l2 g 100: n3\ncolocation web-db inf: web db\n";
     let cib = cluster(text, [""; 3]);
     let one = |resource| why(&cib, resource, Some("n1")).lines().nth(1).unwrap().to_owned();
     assert_eq!(one("web"), "  not on n1: constraint web-db, with db (on n2).");

@@ -4,8 +4,8 @@ use std::cmp::Ordering;
 
 /// Stable sorting of slices, with the results of `sort`, `sort_by`, `sort_by_key` and `sort_by_cached_key`.
 ///
-/// Each call of one of those compiles a sort of its own, some 10 kB of code. These sort positions, in one function for all, and then move the
-/// items. That is slower: where a profile shows the sort, call the standard library's.
+/// Each call of one of those compiles a sort of its own, some 10 kB of code. These sort positions, in one function for
+/// all, and then move the items. That is slower: where a profile shows the sort, call the standard library's.
 ///
 /// ```
 /// use sorted_runs::Arrange;
@@ -58,7 +58,8 @@ fn swap<T>(items: &mut [T], partners: Vec<usize>) {
     }
 }
 
-/// With which position each is to be swapped, from the first to the last, to sort `len` items. Nothing if they are sorted.
+/// With which position each is to be swapped, from the first to the last, to sort `len` items. Nothing if they are
+/// sorted.
 fn partners(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) -> Vec<usize> {
     if (1..len).all(|at| compare(at - 1, at).is_le()) {
         return Vec::new();

@@ -19,7 +19,8 @@ pub struct SortedMap<K, V> {
     len: usize,
 }
 
-/// The destructor that the compiler writes would be copied into every unit of every crate that drops the map. This one is compiled once.
+/// The destructor that the compiler writes would be copied into every unit of every crate that drops the map. This one
+/// is compiled once.
 impl<K, V> Drop for SortedMap<K, V> {
     #[inline(never)]
     fn drop(&mut self) {
@@ -154,7 +155,8 @@ impl<K, V> SortedMap<K, V> {
         entry
     }
 
-    /// Joins a run that has lost entries with a neighbour while one of them is empty, or both are half a run. So memory follows the number of entries.
+    /// Joins a run that has lost entries with a neighbour while one of them is empty, or both are half a run. So memory
+    /// follows the number of entries.
     #[inline(never)]
     fn mend(&mut self, run: usize) {
         for second in [run + 1, run] {

@@ -6,8 +6,9 @@ use std::ops::{Deref, DerefMut};
 
 /// A private field with many parts, which is used as the value in it.
 ///
-/// An optimising build copies the code that drops a value into every unit of every crate that may drop it, with that of all its parts. For a state machine
-/// that is hundreds of functions. With this around it, all of them call one function.
+/// An optimising build copies the code that drops a value into every unit of every crate that may drop it, with that of
+/// all its parts. For a state machine that is hundreds of functions. With this around it, all of them call one
+/// function.
 ///
 /// ```
 /// let counted = std::rc::Rc::new(());

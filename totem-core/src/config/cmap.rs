@@ -183,8 +183,8 @@ pub struct KeyChange {
 
 /// The key store. Keys iterate in ascending byte order of the whole name, so `node.10` comes before `node.2`.
 ///
-/// The engine itself writes with `set` and `remove`. Clients write with `client_set` and `client_remove`, which refuse read-only keys. Every change is kept
-/// until [`Cmap::take_changes`] is called.
+/// The engine itself writes with `set` and `remove`. Clients write with `client_set` and `client_remove`, which refuse
+/// read-only keys. Every change is kept until [`Cmap::take_changes`] is called.
 ///
 /// ```
 /// use totem_core::config::{Cmap, CsError, Value};

@@ -1,5 +1,5 @@
-//! `quorum.device {}`: the settings of a quorum device [QG-4.3, QG-4.8, QG-4.9]. In addition to Corosync's model `net`, there are `ping` and `disk`. Only
-//! drivers of a device read these keys. Counting votes does not need them.
+//! `quorum.device {}`: the settings of a quorum device [QG-4.3, QG-4.8, QG-4.9]. In addition to Corosync's model `net`,
+//! there are `ping` and `disk`. Only drivers of a device read these keys. Counting votes does not need them.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -365,7 +365,12 @@ mod tests {
 
     fn read(device: &str) -> Result<Option<DeviceSettings>, Invalid> {
         let text = format!(
-            "totem {{\nversion: 2\ncluster_name: c\n}}\nquorum {{\nprovider: corosync_votequorum\n{device}}}\nnodelist {{\nnode {{\nring0_addr: 10.0.0.1\nnodeid: 1\nname: a\n}}\nnode {{\nring0_addr: 10.0.0.2\nnodeid: 2\nname: b\n}}\n}}\n"
+            "totem {{\nversion: 2\ncluster_name: c\n\
+             }}\nquorum {{\nprovider: corosync_votequorum\n\
+             {device}}}\nnodelist {{\nnode {{\n\
+             ring0_addr: 10.0.0.1\nnodeid: 1\n\
+             name: a\n}}\nnode {{\nring0_addr: 10.0.0.2\n\
+             nodeid: 2\nname: b\n}}\n}}\n"
         );
         let config = Config::read(&text, Mode::Strict, &Host::new("a", [])).unwrap();
         DeviceSettings::read(&config)
@@ -405,15 +410,18 @@ mod tests {
             ),
             (
                 "algorithm: best\n",
-                "Unknown decision algorithm best: quorum.device.net.algorithm: best (allowed: ffsplit, lms, 2nodelms or test)",
+                "Unknown decision algorithm best: quorum.device.net.algorithm: best (allowed: ffsplit, lms, 2nodelms \
+                 or test)",
             ),
             (
                 "tie_breaker: me\n",
-                "tie_breaker must be lowest|highest|valid_node_id: quorum.device.net.tie_breaker: me (allowed: lowest, highest or a node id)",
+                "tie_breaker must be lowest|highest|valid_node_id: quorum.device.net.tie_breaker: me (allowed: lowest, \
+                 highest or a node id)",
             ),
             (
                 "connect_timeout: 999\n",
-                "connect_timeout must be valid number in range <1000,120000>: quorum.device.net.connect_timeout: 999 (allowed: 1000..120000 ms)",
+                "connect_timeout must be valid number in range <1000,120000>: quorum.device.net.connect_timeout: 999 \
+                 (allowed: 1000..120000 ms)",
             ),
             (
                 "force_ip_version: 5\n",
@@ -421,7 +429,8 @@ mod tests {
             ),
             (
                 "tls: maybe\n",
-                "quorum.device.net.tls value is not valid.: quorum.device.net.tls: maybe (allowed: on, off or required)",
+                "quorum.device.net.tls value is not valid.: quorum.device.net.tls: maybe (allowed: on, off or \
+                 required)",
             ),
         ] {
             let error = net(keys).unwrap_err();
@@ -455,7 +464,10 @@ mod tests {
 
     #[test]
     fn checks_and_their_words() {
-        let keys = "device {\nmodel: net\nvotes: 1\nnet {\nhost: q\n}\nheuristics {\nmode: on\nexec_b: /bin/test -f \"/a b\" c\\ d\nexec_a: /bin/true\n}\n}\n";
+        let keys = "device {\nmodel: net\nvotes: 1\n\
+            net {\nhost: q\n}\nheuristics {\n\
+            mode: on\nexec_b: /bin/test -f \"/a b\" c\\ d\n\
+            exec_a: /bin/true\n}\n}\n";
         let Ok(Some(settings)) = read(keys) else { panic!() };
         let heuristics = settings.heuristics.unwrap();
         assert_eq!(heuristics.timeout, Duration::from_secs(5));

@@ -392,7 +392,8 @@ fn look_up(path: &[&str]) -> Known {
     Known::No(depth + 1, names)
 }
 
-/// The name with the most similar spelling. It may differ by one or two letters in a short word, and by some more in a long one.
+/// The name with the most similar spelling. It may differ by one or two letters in a short word, and by some more in a
+/// long one.
 fn nearest(word: &str, names: &[&'static str]) -> Option<&'static str> {
     let distance = |name: &&'static str| (strsim::damerau_levenshtein(&word.to_lowercase(), name), *name);
     let (slips, name) = names.iter().filter(|name| !name.contains('*')).map(distance).min()?;
@@ -437,7 +438,8 @@ fn idle_in(config: &Config, key: &str) -> Option<&'static str> {
 }
 
 impl Parsed {
-    /// Like [`Parsed::remarks`], with keys that have no effect because of other settings, mistyped values, and votes that are not safe. `config` was made from this text.
+    /// Like [`Parsed::remarks`], with keys that have no effect because of other settings, mistyped values, and votes
+    /// that are not safe. `config` was made from this text.
     pub fn remarks_in(&self, config: &Config) -> Vec<Remark> {
         let mut remarks = self.remarks();
         for (key, &line) in self.lines.iter().filter(|(key, _)| self.map.get(key).is_some()) {
@@ -453,8 +455,8 @@ impl Parsed {
         remarks
     }
 
-    /// Unknown keys and keys without effect, in the order of their lines, each once. Unknown sections are not reported unless their name is similar to a known
-    /// one, because they may belong to other programs.
+    /// Unknown keys and keys without effect, in the order of their lines, each once. Unknown sections are not reported
+    /// unless their name is similar to a known one, because they may belong to other programs.
     pub fn remarks(&self) -> Vec<Remark> {
         let mut lines: Vec<(u32, &str)> = self.lines.iter().map(|(key, line)| (*line, key.as_str())).collect();
         lines.sort();
@@ -529,7 +531,10 @@ mod tests {
 
     #[test]
     fn what_has_no_effect_is_told_unless_it_asks_for_nothing() {
-        let text = "logging {\nfileline: off\nblackbox: off\nfunction_name: on\n}\nsystem {\nqb_ipc_type: native\nmove_to_root_cgroup: yes\n}\n";
+        let text = "logging {\nfileline: off\nblackbox: off\n\
+            function_name: on\n}\nsystem {\n\
+            qb_ipc_type: native\nmove_to_root_cgroup: yes\n\
+            }\n";
         let all = remarks(text);
         assert_eq!(all.len(), 2, "{all:?}");
         assert!(all[0].starts_with("line 4: logging.function_name has no effect: "));

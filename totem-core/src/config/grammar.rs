@@ -54,8 +54,8 @@ fn comment_start(line: &str) -> Option<usize> {
     None
 }
 
-/// Passes all statements to `visit`. Ends at the first error, of the grammar or of `visit`. Everything before a wrong line was passed on by
-/// then.
+/// Passes all statements to `visit`. Ends at the first error, of the grammar or of `visit`. Everything before a wrong
+/// line was passed on by then.
 pub(super) fn each_statement(
     text: &str,
     mode: Mode,

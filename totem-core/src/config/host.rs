@@ -70,7 +70,8 @@ impl Host {
     }
 }
 
-/// The address that a text is. One of IPv6 may have its interface behind it, as in `fe80::1%eth0` (RFC 4007, section 11).
+/// The address that a text is. One of IPv6 may have its interface behind it, as in `fe80::1%eth0` (RFC 4007, section
+/// 11).
 fn literal(text: &str) -> Option<IpAddr> {
     match text.split_once('%') {
         Some((address, _)) => address.parse().ok().map(IpAddr::V6),

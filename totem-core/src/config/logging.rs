@@ -28,8 +28,8 @@ pub struct Logging {
     pub timestamp: String,
 }
 
-/// Where the log lines of a subsystem go, by priority [QG-9.4]. Priorities are the numbers of `syslog`: 0 is the most severe, and 7 is for
-/// debugging.
+/// Where the log lines of a subsystem go, by priority [QG-9.4]. Priorities are the numbers of `syslog`: 0 is the most
+/// severe, and 7 is for debugging.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Destinations {
@@ -44,7 +44,8 @@ pub struct Destinations {
 }
 
 impl Destinations {
-    /// The destinations for a subsystem such as `QUORUM`: those of the section `logging`, with the changes in its `logger_subsys`.
+    /// The destinations for a subsystem such as `QUORUM`: those of the section `logging`, with the changes in its
+    /// `logger_subsys`.
     pub fn of(map: &Cmap, subsystem: &str) -> Destinations {
         let text = |key: &str| {
             let own = map.get_str(&format!("logging.logger_subsys.{subsystem}.{key}"));
@@ -132,8 +133,11 @@ mod tests {
 
     #[test]
     fn a_subsystem_changes_what_holds_for_all() {
-        let text = "logging {\nto_stderr: no\nto_logfile: yes\nlogfile: /var/log/ring.log\nlogfile_priority: warning\nsyslog_facility: local4\n\
-                    logger_subsys {\nsubsys: QUORUM\ndebug: on\nto_syslog: no\n}\n}\n";
+        let text = "logging {\nto_stderr: no\nto_logfile: yes\n\
+            logfile: /var/log/ring.log\nlogfile_priority: warning\n\
+            syslog_facility: local4\nlogger_subsys {\n\
+            subsys: QUORUM\ndebug: on\nto_syslog: no\n\
+            }\n}\n";
         let map = parse(text, Mode::Legacy, &Accounts::default()).unwrap().map;
         let all = Destinations::of(&map, "TOTEM");
         assert_eq!(all.file, Some(("/var/log/ring.log".to_owned(), 4)));

@@ -273,8 +273,8 @@ fn read_node(map: &Cmap, host: &Host, totem: &Totem, position: usize, own: bool)
     })
 }
 
-/// Makes a node list for files without one: from `member` sections, or from this host's interface alone. In the latter case, every node that sends to the
-/// multicast group is a member [QG-11 item 5].
+/// Makes a node list for files without one: from `member` sections, or from this host's interface alone. In the latter
+/// case, every node that sends to the multicast group is a member [QG-11 item 5].
 fn build_implicit_list(map: &mut Cmap, host: &Host, warnings: &mut Vec<Warning>) -> bool {
     let clear = map.get_str("totem.clear_node_high_bit") == Some("yes");
     let mut rows: BTreeMap<usize, Vec<(u8, IpAddr)>> = BTreeMap::new();

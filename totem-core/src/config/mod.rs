@@ -1,7 +1,7 @@
 //! Reads `corosync.conf`: defaults, derived timeouts, and the key store with all values.
 //!
-//! [`parse`] makes a key store of a text. With the driver's data about the host, that becomes a [`Config`] with effective values, which are checked in the
-//! same order and with the same messages as in Corosync.
+//! [`parse`] makes a key store of a text. With the driver's data about the host, that becomes a [`Config`] with
+//! effective values, which are checked in the same order and with the same messages as in Corosync.
 //!
 //! ```
 //! use totem_core::config::{Config, Host, Mode, Transport};
@@ -117,10 +117,12 @@ impl fmt::Display for Warning {
             Warning::TrailingComments => f.write_str("trailing comments are not part of the format; ignored"),
             Warning::Obsolete { key, becomes } => write!(f, "{key} {becomes}"),
             Warning::ObsoleteLogging(key) if key == "to_file" => f.write_str(
-                "Warning: the to_file config parameter has been obsoleted. See corosync.conf man page to_logfile directive.",
+                "Warning: the to_file config parameter has been obsoleted. See corosync.conf man page to_logfile \
+                 directive.",
             ),
             Warning::ObsoleteLogging(_) => f.write_str(
-                "Warning: the syslog_level config parameter has been obsoleted. See corosync.conf man page syslog_priority directive.",
+                "Warning: the syslog_level config parameter has been obsoleted. See corosync.conf man page \
+                 syslog_priority directive.",
             ),
             Warning::AssumedUdp => f.write_str("no transport and no node list: transport: udp is assumed"),
             Warning::ImplicitNodeList { from_members: true } => {
@@ -170,7 +172,8 @@ impl Parsed {
     /// Adds a file of the folder `uidgid.d` [QG-8.3]. It has the same grammar, but only sections `uidgid`.
     ///
     /// # Errors
-    /// The first line that breaks the grammar, is about something else, or names an account that `accounts` does not have.
+    /// The first line that breaks the grammar, is about something else, or names an account that `accounts` does not
+    /// have.
     pub fn add_accounts(&mut self, text: &str, mode: Mode, accounts: &Accounts) -> Result<(), ParseError> {
         let mut reader = sections::Reader::new(mode, accounts);
         reader.read_accounts(text)?;
@@ -281,8 +284,9 @@ impl Config {
         Ok(config)
     }
 
-    /// Whether the driver encrypts each datagram of `udp` and `udpu`. Redundant links cannot be used then, because they need all nodes with ids of 16 bits. Files
-    /// for older releases may name only a group, or leave the ids to be made from addresses.
+    /// Whether the driver encrypts each datagram of `udp` and `udpu`. Redundant links cannot be used then, because they
+    /// need all nodes with ids of 16 bits. Files for older releases may name only a group, or leave the ids to be made
+    /// from addresses.
     pub fn seals_datagrams(&self) -> bool {
         let unknown = self.implicit_nodes || self.nodes.iter().any(|node| node.id > u32::from(u16::MAX));
         self.totem.transport != Transport::Knet && self.totem.is_protected() && self.links.len() == 1 && unknown

@@ -44,8 +44,8 @@ fn is_fixed(key: &str, over_links: bool) -> bool {
 }
 
 impl Parsed {
-    /// Restores settings that cannot change while a node runs, from `started`, with which it was started. Returns the keys that would have changed. They take
-    /// effect at the next start.
+    /// Restores settings that cannot change while a node runs, from `started`, with which it was started. Returns the
+    /// keys that would have changed. They take effect at the next start.
     pub fn keep_fixed(&mut self, started: &Parsed) -> Vec<String> {
         // Without a node list and a transport, it is `udp`.
         let listed = started.map.prefixed("nodelist.node.").next().is_some();
@@ -115,8 +115,12 @@ impl Config {
 mod tests {
     use crate::config::{Accounts, Config, Host, Mode, Parsed, Transport, parse};
 
-    const TEXT: &str = "totem {\nversion: 2\ntransport: knet\ncluster_name: a\ntoken: 3000\n}\nnodelist {\nnode {\nnodeid: 1\nname: n1\n\
-                        ring0_addr: 10.0.0.1\n}\nnode {\nnodeid: 2\nname: n2\nring0_addr: 10.0.0.2\n}\n}\n";
+    const TEXT: &str = "totem {\nversion: 2\ntransport: knet\n\
+        cluster_name: a\ntoken: 3000\n}\n\
+        nodelist {\nnode {\nnodeid: 1\n\
+        name: n1\nring0_addr: 10.0.0.1\n\
+        }\nnode {\nnodeid: 2\nname: n2\n\
+        ring0_addr: 10.0.0.2\n}\n}\n";
 
     fn parsed(text: &str) -> Parsed {
         parse(text, Mode::Legacy, &Accounts::default()).unwrap()

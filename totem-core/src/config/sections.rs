@@ -246,8 +246,8 @@ impl<'a> Reader<'a> {
 
     pub(super) fn read(&mut self, text: &str) -> Result<(), ParseError> {
         let mode = self.mode;
-        // Redundant rings in old files become links. Their mode may come after them [LK-23], which needs a first pass. Errors are reported by the second pass, in
-        // their order.
+        // Redundant rings in old files become links. Their mode may come after them [LK-23], which needs a first pass.
+        // Errors are reported by the second pass, in their order.
         if mode == Mode::Legacy {
             let mut redundant = false;
             let _ = grammar::each_statement(text, mode, &mut Vec::new(), |line| {
@@ -439,19 +439,23 @@ mod tests {
         let cases = [
             (
                 "totem {\ntoken: x\n}\n",
-                "2: Value of key \"totem.token\" is expected to be integer in range (0..4294967295), but \"x\" was given",
+                "2: Value of key \"totem.token\" is expected to be integer in range (0..4294967295), but \"x\" was \
+                 given",
             ),
             (
                 "totem {\ninterface {\nmcastport: 70000\n}\n}\n",
-                "3: Value of key \"totem.interface.mcastport\" is expected to be integer in range (0..65535), but \"70000\" was given",
+                "3: Value of key \"totem.interface.mcastport\" is expected to be integer in range (0..65535), but \
+                 \"70000\" was given",
             ),
             (
                 "nodelist {\nnode {\n}\nnode {\nnodeid: -1\n}\n}\n",
-                "5: Value of key \"nodelist.node.1.nodeid\" is expected to be integer in range (0..4294967295), but \"-1\" was given",
+                "5: Value of key \"nodelist.node.1.nodeid\" is expected to be integer in range (0..4294967295), but \
+                 \"-1\" was given",
             ),
             (
                 "quorum {\ntwo_node: yes\n}\n",
-                "2: Value of key \"quorum.two_node\" is expected to be integer in range (0..255), but \"yes\" was given",
+                "2: Value of key \"quorum.two_node\" is expected to be integer in range (0..255), but \"yes\" was \
+                 given",
             ),
             (
                 "totem {\nconfig_version: abc\n}\n",
@@ -460,7 +464,8 @@ mod tests {
             ("totem {\ncrypto_cipher: 3des\n}\n", "2: Invalid cipher type. Should be none, aes256, aes192 or aes128"),
             (
                 "totem {\ntoken:\n}\n",
-                "2: Value of key \"totem.token\" is expected to be integer in range (0..4294967295), but \"\" was given",
+                "2: Value of key \"totem.token\" is expected to be integer in range (0..4294967295), but \"\" was \
+                 given",
             ),
             ("a: 3\n", "1: Can't store key \"a\" into icmap, returned error is CS_ERR_NAME_TOO_LONG"),
             (
@@ -481,7 +486,13 @@ mod tests {
 
     #[test]
     fn interface_sections_are_filed_under_their_link_number() {
-        let map = read("totem {\ninterface {\nmcastport: 7000\nlinknumber: 1\nringnumber: 4\nmember {\nmemberaddr: 10.0.0.1\n}\nmember {\nmemberaddr: 10.0.0.2\n}\n}\n}\n").unwrap();
+        let map = read(
+            "totem {\ninterface {\nmcastport: 7000\n\
+            linknumber: 1\nringnumber: 4\nmember {\n\
+            memberaddr: 10.0.0.1\n}\nmember {\n\
+            memberaddr: 10.0.0.2\n}\n}\n}\n",
+        )
+        .unwrap();
         assert_eq!(map.get_u16("totem.interface.1.mcastport"), Some(7000));
         assert_eq!(map.get_str("totem.interface.ringnumber"), Some("4"));
         assert_eq!(map.get_str("totem.interface.1.member.0"), Some("10.0.0.2"));

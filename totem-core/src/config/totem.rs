@@ -217,8 +217,8 @@ fn yes(map: &Cmap, key: &str, default: bool) -> bool {
 }
 
 impl Totem {
-    /// Reads the section. The effective token timeout depends on the number of nodes. Link mode and timers are checked later, to keep the order of
-    /// errors.
+    /// Reads the section. The effective token timeout depends on the number of nodes. Link mode and timers are checked
+    /// later, to keep the order of errors.
     pub(super) fn read(map: &Cmap, mode: Mode, nodes: usize, warnings: &mut Vec<Warning>) -> Result<Totem, Invalid> {
         let crypto = Crypto::read(map)?;
         let transport = transport(map, mode, nodes, warnings)?;

@@ -88,7 +88,10 @@ mod tests {
         let node = |n| format!("node {{\nnodeid: {n}\nname: n{n}\nring0_addr: fe80::{n}%eth0\n}}\n");
         let nodes: String = (1..=nodes).map(node).collect();
         let text = format!(
-            "totem {{\nversion: 2\n{totem}\n}}\nquorum {{\nprovider: corosync_votequorum\n{quorum}\n}}\nlogging {{\n{logging}\n}}\nnodelist {{\n{nodes}}}\n"
+            "totem {{\nversion: 2\n{totem}\n\
+             }}\nquorum {{\nprovider: corosync_votequorum\n\
+             {quorum}\n}}\nlogging {{\n{logging}\n\
+             }}\nnodelist {{\n{nodes}}}\n"
         );
         let parsed = parse(&text, Mode::Legacy, &Accounts::default()).unwrap();
         let config = Config::resolve(parsed.clone(), Mode::Legacy, &Host::new("n1", [])).unwrap();

@@ -36,8 +36,8 @@ pub(super) fn publish_services(map: &mut Cmap) {
 }
 
 impl Config {
-    /// The key store of a running node for its clients: this configuration, effective values, and keys about services. Services add further keys
-    /// later.
+    /// The key store of a running node for its clients: this configuration, effective values, and keys about services.
+    /// Services add further keys later.
     pub fn view(&self) -> Cmap {
         let mut map = self.map.clone();
         publish_services(&mut map);

@@ -215,7 +215,8 @@ impl Control {
         }
     }
 
-    /// A client does not want to be asked any more, or is gone. It counts as agreeing to a pending request, and its own request is withdrawn.
+    /// A client does not want to be asked any more, or is gone. It counts as agreeing to a pending request, and its own
+    /// request is withdrawn.
     pub fn untrack(&mut self, client: u64) {
         self.trackers.retain(|c| *c != client);
         if self.pending.as_ref().is_some_and(|p| p.requester == client) {

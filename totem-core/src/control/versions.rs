@@ -1,5 +1,5 @@
-//! The service of the configuration map: members exchange the versions of their configurations, and the keys about members are updated
-//! [QG-7.2, QG-7.3].
+//! The service of the configuration map: members exchange the versions of their configurations, and the keys about
+//! members are updated [QG-7.2, QG-7.3].
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! A local client of the service: its state, the messages that it still has to send, and the large messages that it is receiving
-//! [QG-5.2, QG-5.3].
+//! A local client of the service: its state, the messages that it still has to send, and the large messages that it is
+//! receiving [QG-5.2, QG-5.3].
 
 use std::collections::{BTreeMap, VecDeque};
 

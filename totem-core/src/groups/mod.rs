@@ -1,7 +1,7 @@
 //! Closed process groups: processes join and leave them, and send ordered messages to them.
 //!
-//! [`Groups`] is the service on a node. Its clients connect, join one group each, and send. All members of a group get the same sequence of messages and
-//! changes, on every node, also when the ring changes in between.
+//! [`Groups`] is the service on a node. Its clients connect, join one group each, and send. All members of a group get
+//! the same sequence of messages and changes, on every node, also when the ring changes in between.
 
 mod connection;
 mod name;

@@ -67,7 +67,8 @@ impl Processes {
         self.list.iter().filter(move |p| p.group == *group)
     }
 
-    /// All processes in the order in which tools list them: each one comes right after the first of its group, and a new group comes before all others.
+    /// All processes in the order in which tools list them: each one comes right after the first of its group, and a
+    /// new group comes before all others.
     pub(super) fn listing(&self) -> Vec<Process> {
         let mut out: Vec<Process> = Vec::new();
         for process in &self.list {

@@ -72,8 +72,8 @@ pub enum Output {
     Log(LogLine),
 }
 
-/// The service. Clients connect, join one group each, and send to it. Every member of a group gets the same messages and changes in the same
-/// order.
+/// The service. Clients connect, join one group each, and send to it. Every member of a group gets the same messages
+/// and changes in the same order.
 #[derive(Debug)]
 pub struct Groups {
     me: NodeId,
@@ -138,7 +138,8 @@ impl Groups {
         self.connections.iter_mut().find(|c| c.id == id).ok_or(CsError::BadHandle)
     }
 
-    /// Joins a group. It is complete with the change that names this client. With `tell_ring`, the client also gets the ring's members.
+    /// Joins a group. It is complete with the change that names this client. With `tell_ring`, the client also gets the
+    /// ring's members.
     ///
     /// # Errors
     /// Depends on the state of this connection and of others of the same process [QG-5.2].
@@ -183,11 +184,12 @@ impl Groups {
         }
     }
 
-    /// Sends to the client's group. Messages of a client keep their order. A long message is sent in parts, and begins again if the group changes
-    /// meanwhile.
+    /// Sends to the client's group. Messages of a client keep their order. A long message is sent in parts, and begins
+    /// again if the group changes meanwhile.
     ///
     /// # Errors
-    /// [`CsError::NotExist`] if the client is in no group, [`CsError::TooBig`] if receivers would not assemble the message.
+    /// [`CsError::NotExist`] if the client is in no group, [`CsError::TooBig`] if receivers would not assemble the
+    /// message.
     pub fn multicast(&mut self, id: ConnectionId, payload: Bytes, guarantee: Guarantee) -> Result<(), CsError> {
         let limit = self.limit;
         let connection = self.connection(id)?;

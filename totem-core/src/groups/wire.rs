@@ -217,8 +217,8 @@ impl Message {
         }
     }
 
-    /// The structure, ready to be multicast. A user's payload is not copied. Down lists and join lists are sent while services synchronise, and everything else
-    /// after that.
+    /// The structure, ready to be multicast. A user's payload is not copied. Down lists and join lists are sent while
+    /// services synchronise, and everything else after that.
     pub fn encode(&self) -> Outgoing {
         let mut body = Body::new();
         let mut payload = Bytes::new();

@@ -42,7 +42,8 @@ pub enum Output {
     Response(ClientId, Message),
     /// Send the client an event.
     Event(ClientId, Message),
-    /// Requests of this [weight](Request::weight) wait no longer. The driver bounds the weight for which it has no receipt [CI-6].
+    /// Requests of this [weight](Request::weight) wait no longer. The driver bounds the weight for which it has no
+    /// receipt [CI-6].
     Receipt(ClientId, usize),
     /// Nothing of a client that has hung up is left.
     Forgotten(ClientId),

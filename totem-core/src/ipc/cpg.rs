@@ -19,7 +19,8 @@ const SUBSYSTEM: &str = "CPG";
 const OWN: &[u8] = b"metronome";
 /// The groups of Pacemaker's daemons [CI-14.1].
 const PACEMAKER: [&[u8]; 4] = [b"attrd\0", b"cib\0", b"crmd\0", b"stonith-ng\0"];
-/// Multicasts of clients wait while so many messages wait for the ring's queue. The member's own have more room, so that clients cannot keep them out.
+/// Multicasts of clients wait while so many messages wait for the ring's queue. The member's own have more room, so
+/// that clients cannot keep them out.
 const QUEUED: usize = 16;
 /// The most bytes of a message that comes in parts. No member assembles more.
 const LARGEST: usize = 64 << 20;

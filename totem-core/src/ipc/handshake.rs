@@ -99,7 +99,8 @@ pub fn is_hello(bytes: &[u8; HELLO]) -> bool {
     bytes[..4] == AUTHENTICATE.to_le_bytes() && bytes[8..12] == (HELLO as u32).to_le_bytes()
 }
 
-/// The answer to them: a refusal, or the paths of the rings for requests, responses and events, without their endings. A path has up to 4095 bytes.
+/// The answer to them: a refusal, or the paths of the rings for requests, responses and events, without their endings.
+/// A path has up to 4095 bytes.
 pub fn welcome(rings: Result<[&[u8]; 3], Refusal>) -> Vec<u8> {
     let mut bytes = vec![0; PATHS + 3 * PATH];
     let size = bytes.len() as u32;

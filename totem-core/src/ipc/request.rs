@@ -137,7 +137,8 @@ pub(super) enum Votequorum {
 }
 
 impl Request {
-    /// Reads a request to `service`. One that is whole but makes no sense, such as an unknown number, is a request, too: it gets an error.
+    /// Reads a request to `service`. One that is whole but makes no sense, such as an unknown number, is a request,
+    /// too: it gets an error.
     ///
     /// # Errors
     /// If its size is not what its header and its fields need.
@@ -162,7 +163,8 @@ impl Request {
         Ok(Request { number, body, size: bytes.len() })
     }
 
-    /// The bytes of memory that it holds while it waits, roughly. [Receipts](super::Output::Receipt) count in this measure.
+    /// The bytes of memory that it holds while it waits, roughly. [Receipts](super::Output::Receipt) count in this
+    /// measure.
     pub fn weight(&self) -> usize {
         self.size + ENVELOPE
     }

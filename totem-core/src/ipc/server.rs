@@ -80,7 +80,8 @@ impl Server {
         Server::default()
     }
 
-    /// The same for a member that manages resources itself. Pacemaker's daemons cannot join their groups there, since both would start the same resources.
+    /// The same for a member that manages resources itself. Pacemaker's daemons cannot join their groups there, since
+    /// both would start the same resources.
     pub fn beside_resources() -> Server {
         Server { cpg: Cpg::without_pacemaker(), ..Server::default() }
     }
@@ -92,7 +93,8 @@ impl Server {
         self.maps.look_soon();
     }
 
-    /// Takes a request. Those of a client are served in their order, and none is dropped, so the driver has to [bound](Output::Receipt) them.
+    /// Takes a request. Those of a client are served in their order, and none is dropped, so the driver has to
+    /// [bound](Output::Receipt) them.
     pub fn handle_request(&mut self, id: ClientId, request: Request) {
         let Some(client) = self.clients.get(id).filter(|client| !client.gone) else { return };
         if client.waiting.is_empty() {
@@ -111,7 +113,8 @@ impl Server {
         (client.gone, self.behind) = (true, true);
     }
 
-    /// Takes an output of the member. Returns whether it is for a client alone, so that the driver must not pass it to others.
+    /// Takes an output of the member. Returns whether it is for a client alone, so that the driver must not pass it to
+    /// others.
     pub fn handle_output(&mut self, output: &member::Output) -> bool {
         if self.cpg.handle_output(output, &mut self.clients) {
             return true;
@@ -141,8 +144,8 @@ impl Server {
         self.cfg.handle_reloaded(used, &mut self.clients);
     }
 
-    /// Serves requests that wait, as far as the ring takes their messages and one turn allows. Call it in every turn of the loop, when all outputs of the member
-    /// have been taken.
+    /// Serves requests that wait, as far as the ring takes their messages and one turn allows. Call it in every turn of
+    /// the loop, when all outputs of the member have been taken.
     pub fn work(&mut self, now: Duration, member: &mut Member, store: &mut dyn KeyStore) {
         self.cpg.begin_turn(member);
         self.tell_changes(store);
@@ -218,7 +221,8 @@ impl Server {
         self.clients.outputs.pop_front()
     }
 
-    /// When to call [`work`](Self::work) at the latest. Requests that wait for the ring need no timer: the token brings the next turn.
+    /// When to call [`work`](Self::work) at the latest. Requests that wait for the ring need no timer: the token brings
+    /// the next turn.
     pub fn poll_timeout(&self) -> Option<Duration> {
         if self.behind || self.guests_changed { Some(Duration::ZERO) } else { self.maps.poll_timeout() }
     }

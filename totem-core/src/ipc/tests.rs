@@ -1,4 +1,5 @@
-//! A server beside a ring of one member. That Corosync's libraries read these bytes as they read Corosync's is checked by `.ci/beneath`.
+//! A server beside a ring of one member. That Corosync's libraries read these bytes as they read Corosync's is checked
+//! by `.ci/beneath`.
 
 use super::*;
 use crate::config::{Cmap, Config, CsError, Host, KeyChange, Mode, Value};
@@ -82,8 +83,12 @@ fn word(message: &[u8], at: usize) -> u32 {
 impl Node {
     /// A node that is in no ring yet.
     fn new(server: Server) -> Node {
-        let text = "totem {\nversion: 2\ntransport: udpu\n}\nnodelist {\nnode {\nnodeid: 1\nname: a\nring0_addr: 10.0.0.1\n}\n}\n\
-                    quorum {\nprovider: corosync_votequorum\ndevice {\nmodel: net\nvotes: 1\n}\n}\nuidgid {\nuid: 7\n}\n";
+        let text = "totem {\nversion: 2\ntransport: udpu\n\
+            }\nnodelist {\nnode {\nnodeid: 1\n\
+            name: a\nring0_addr: 10.0.0.1\n\
+            }\n}\nquorum {\nprovider: corosync_votequorum\n\
+            device {\nmodel: net\nvotes: 1\n\
+            }\n}\nuidgid {\nuid: 7\n}\n";
         let config = Config::read(text, Mode::Strict, &Host::new("a", [])).unwrap();
         let options = Options::at_start(&config.quorum, Roster::of(&config), 0, &mut Vec::new()).unwrap();
         let now = Duration::ZERO;

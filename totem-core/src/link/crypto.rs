@@ -1,4 +1,5 @@
-//! Encryption and signature of packets as in Corosync [LK-13], and the two slots for changing keys while the ring runs [LK-14].
+//! Encryption and signature of packets as in Corosync [LK-13], and the two slots for changing keys while the ring runs
+//! [LK-14].
 
 use aes::Block;
 use aes::cipher::block_padding::{Padding, Pkcs7};
@@ -143,8 +144,8 @@ impl Protection {
         if self.crypto.cipher == Cipher::None { 0 } else { SALT }
     }
 
-    /// Encrypts and signs a clear packet with a salt made from these random bytes and the packet. So a machine that is set back to a snapshot, whose random
-    /// numbers repeat, gives two packets the same salt only if they are equal.
+    /// Encrypts and signs a clear packet with a salt made from these random bytes and the packet. So a machine that is
+    /// set back to a snapshot, whose random numbers repeat, gives two packets the same salt only if they are equal.
     pub fn seal_salted(&self, clear: &[u8], random: &[u8; SALT]) -> Bytes {
         let mut salt = [0; SALT];
         if self.crypto.cipher != Cipher::None
@@ -215,8 +216,8 @@ impl Protection {
     }
 }
 
-/// Blocks to decrypt one after the other, which the processor overlaps by itself. The code that `cbc` has for many blocks at once takes ten
-/// seconds to optimise.
+/// Blocks to decrypt one after the other, which the processor overlaps by itself. The code that `cbc` has for many
+/// blocks at once takes ten seconds to optimise.
 struct InTurn<'a>(&'a mut [Block]);
 
 impl InTurn<'_> {

@@ -55,7 +55,8 @@ pub(super) struct Heartbeats {
     average: u64,
     samples: u64,
     backoff: u32,
-    /// Whether there is no reason to distrust the link: one side has just started, or the link had been up for long before the other side hung.
+    /// Whether there is no reason to distrust the link: one side has just started, or the link had been up for long
+    /// before the other side hung.
     fresh: bool,
     /// Whether the next ping need not wait for the interval, because the other side has just been heard.
     greeted: bool,
@@ -160,13 +161,14 @@ impl Heartbeats {
         self.late = late && self.connected;
     }
 
-    /// How long a host that is asked again and again may be silent: as long as one that falls silent just before an ordinary ping, and then until its link is
-    /// down.
+    /// How long a host that is asked again and again may be silent: as long as one that falls silent just before an
+    /// ordinary ping, and then until its link is down.
     pub(super) fn longest_silence(&self) -> Duration {
         self.timers.timeout / 4 * 3
     }
 
-    /// The other side has just started. A few quick pings bring the link up, unless it was up before and went down. Then it has to answer for some intervals.
+    /// The other side has just started. A few quick pings bring the link up, unless it was up before and went down.
+    /// Then it has to answer for some intervals.
     pub(super) fn started(&mut self) {
         if !self.connected {
             self.fresh = true;

@@ -1,8 +1,9 @@
 //! Redundant links: framing, authentication and encryption of datagrams.
 //!
-//! [`Knet`] is the default link layer of Corosync 3: several links to every host, heartbeats on each, messages over links that are up, fragments as large as
-//! the path allows, and every packet encrypted and signed if there is a key. [`Secret`] is an encryption that only nodes of this engine have, and also
-//! rejects recorded packets. The driver has a socket for each link and passes datagrams in and out. This machine itself has no socket and no clock.
+//! [`Knet`] is the default link layer of Corosync 3: several links to every host, heartbeats on each, messages over
+//! links that are up, fragments as large as the path allows, and every packet encrypted and signed if there is a key.
+//! [`Secret`] is an encryption that only nodes of this engine have, and also rejects recorded packets. The driver has a
+//! socket for each link and passes datagrams in and out. This machine itself has no socket and no clock.
 
 #[cfg(not(feature = "links"))]
 mod absent;

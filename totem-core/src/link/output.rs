@@ -8,13 +8,16 @@ use bytes::Bytes;
 use crate::quorum::LogLine;
 use crate::wire::NodeId;
 
-/// What this machine went through without noticing, as the others' packets show. It happens to virtual machines. [SV-12.10]
+/// What this machine went through without noticing, as the others' packets show. It happens to virtual machines.
+/// [SV-12.10]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Lapse {
-    /// By the clock of another member, it stood still for this long at least, and its own clocks with it: it was paused, or moved to another host.
+    /// By the clock of another member, it stood still for this long at least, and its own clocks with it: it was
+    /// paused, or moved to another host.
     Standstill(Duration),
-    /// It was set back to a snapshot, and has forgotten what was since. The number, a random one, tells its new start from all others.
+    /// It was set back to a snapshot, and has forgotten what was since. The number, a random one, tells its new start
+    /// from all others.
     SetBack(u64),
 }
 

@@ -192,8 +192,9 @@ impl Packet {
 /// More than any header takes.
 pub(super) const ROOM: usize = 32;
 
-/// Stands in a time stamp before the port of its sender's [lifelines](super::Knet::offer_lifelines). Corosync's stamps have the upper half of a number of
-/// nanoseconds there, or on big-endian machines the lower, which never begins like this.
+/// Stands in a time stamp before the port of its sender's [lifelines](super::Knet::offer_lifelines). Corosync's stamps
+/// have the upper half of a number of nanoseconds there, or on big-endian machines the lower, which never begins like
+/// this.
 const LIFELINE: [u8; 2] = [0xff, 0xff];
 
 /// The time stamp of a ping.

@@ -1,5 +1,5 @@
-//! The encryption that only this engine has [LK-25]: authenticated, and with a new key for every start of every sender. It is selected by
-//! `crypto_model: metronome`. Other programs drop these packets.
+//! The encryption that only this engine has [LK-25]: authenticated, and with a new key for every start of every sender.
+//! It is selected by `crypto_model: metronome`. Other programs drop these packets.
 //!
 //! ```text
 //!  0  "Mt"   2  version   3  kind   4  sender (u16)   6  receiver (u16, 0 = all)   8  link   9  newest version that the sender reads
@@ -14,9 +14,10 @@
 //! | 1 | release 0.2.0, which writes 0 in byte 9 | ChaCha20-Poly1305 (RFC 8439) |
 //! | 2 | the commit that adds this table | AES-256-GCM-SIV (RFC 8452) |
 //!
-//! A machine that is set back to a snapshot counts its packets from there again, and its random numbers repeat. Under version 1 that gives its keys away: one
-//! nonce must never seal two contents (RFC 8439, section 4). Under version 2 somebody who listens learns only whether two packets are equal (RFC 8452,
-//! section 9). So a member uses version 1 only for members that read no other. Whoever has not been heard yet may be one: it is [greeted](Secret::greet).
+//! A machine that is set back to a snapshot counts its packets from there again, and its random numbers repeat. Under
+//! version 1 that gives its keys away: one nonce must never seal two contents (RFC 8439, section 4). Under version 2
+//! somebody who listens learns only whether two packets are equal (RFC 8452, section 9). So a member uses version 1
+//! only for members that read no other. Whoever has not been heard yet may be one: it is [greeted](Secret::greet).
 
 use bytes::{BufMut, Bytes, BytesMut};
 use chacha20poly1305::aead::{Aead, Payload};
@@ -154,7 +155,8 @@ impl std::fmt::Debug for Secret {
 }
 
 impl Secret {
-    /// The key file's bytes, for one cluster. Clusters with the same file but another name cannot read each other's packets.
+    /// The key file's bytes, for one cluster. Clusters with the same file but another name cannot read each other's
+    /// packets.
     ///
     /// # Errors
     /// If there are fewer than 128 bytes.
@@ -191,8 +193,9 @@ impl Secret {
         self.derive(&[purpose, &envelope.from.0.to_be_bytes(), &envelope.boot.to_be_bytes()].concat())
     }
 
-    /// Seals a packet for a host of which nothing is known, not even its release: in the oldest version, and as if this were a start of its own, whose
-    /// number follows from the content. So here, too, one nonce never seals two contents. The receiver answers with a challenge.
+    /// Seals a packet for a host of which nothing is known, not even its release: in the oldest version, and as if this
+    /// were a start of its own, whose number follows from the content. So here, too, one nonce never seals two
+    /// contents. The receiver answers with a challenge.
     pub(super) fn greet(&self, envelope: &Envelope, clear: &[u8]) -> Bytes {
         let content = self.derive(&[&b"greeting"[..], &envelope.encode(self.name), clear].concat());
         let boot = content.iter().take(8).fold(0, |n, b| n << 8 | u64::from(*b));
@@ -267,7 +270,8 @@ mod tests {
         assert!(Secret::new("c", &[1; 127]).is_err());
     }
 
-    /// What release 0.2.0 has written and reads: the clear packet "clear" with the number 7, and the key of [`secret`]`("c", 1)`.
+    /// What release 0.2.0 has written and reads: the clear packet "clear" with the number 7, and the key of
+    /// [`secret`]`("c", 1)`.
     #[test]
     fn the_oldest_version_stays_as_it_was() {
         let written = "4d7401000003000001000000a0bc9ebe0123456789abcdef0000000000000007\
@@ -280,7 +284,8 @@ mod tests {
         assert_eq!(secret("c", 1).seal(&mut Keys::default(), &Envelope { reads: 0, ..old }, b"clear"), sealed);
     }
 
-    /// One nonce seals two contents only when a machine was set back, and then nothing of them is seen, not even what they have in common.
+    /// One nonce seals two contents only when a machine was set back, and then nothing of them is seen, not even what
+    /// they have in common.
     #[test]
     fn a_nonce_that_repeats_tells_nothing() {
         let seal = |clear: &[u8]| secret("c", 1).seal(&mut Keys::default(), &envelope(), clear).slice(PREFIX..);

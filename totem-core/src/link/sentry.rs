@@ -1,10 +1,13 @@
-//! Rejects recorded packets: keeps track of the proven start of each sender, and of the received numbers for each sender and link [LK-25 items 4 to 6].
+//! Rejects recorded packets: keeps track of the proven start of each sender, and of the received numbers for each
+//! sender and link [LK-25 items 4 to 6].
 //!
-//! For a packet from an unknown start, the only reaction is a challenge: its sender has to return a random value, which only a running node with the key
-//! can. So packets that were recorded before either side's last start are never accepted.
+//! For a packet from an unknown start, the only reaction is a challenge: its sender has to return a random value, which
+//! only a running node with the key can. So packets that were recorded before either side's last start are never
+//! accepted.
 //!
-//! A machine that was set back to a snapshot uses numbers again that the others have received already. They ask it with a challenge, too, which
-//! tells it how far its numbers were: then it takes a [new start](Sentry::renew). Two starts that go on beside each other are a machine and its copy.
+//! A machine that was set back to a snapshot uses numbers again that the others have received already. They ask it with
+//! a challenge, too, which tells it how far its numbers were: then it takes a [new start](Sentry::renew). Two starts
+//! that go on beside each other are a machine and its copy.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -107,8 +110,9 @@ struct Peer {
 pub(super) enum Verdict {
     /// It is new.
     Fresh,
-    /// It was received before, is too old to know, comes from an earlier start, or is sealed in an older version than its sender would choose. If its sender
-    /// may have been set back to a snapshot, the value has to be sent as a challenge.
+    /// It was received before, is too old to know, comes from an earlier start, or is sealed in an older version than
+    /// its sender would choose. If its sender may have been set back to a snapshot, the value has to be sent as a
+    /// challenge.
     Replayed(Option<[u8; CHALLENGE]>),
     /// It comes from another start, which goes on beside the present one: the machine was copied.
     Copied,
@@ -168,7 +172,8 @@ impl Sentry {
         Verdict::Unproven(peer.challenge(now, random))
     }
 
-    /// The version for packets to a host; `None` if it has not been heard since it became unreachable: then it may run any release.
+    /// The version for packets to a host; `None` if it has not been heard since it became unreachable: then it may run
+    /// any release.
     pub(super) fn version(&self, host: NodeId) -> Option<u8> {
         let peer = self.peers.get(&host).filter(|peer| peer.last.is_some())?;
         Some(peer.reads.clamp(OLDEST, NEWEST))
@@ -181,7 +186,8 @@ impl Sentry {
         }
     }
 
-    /// The content of a challenge to the sender of a packet: a random value, and if it understands that, its start and the highest number received from it.
+    /// The content of a challenge to the sender of a packet: a random value, and if it understands that, its start and
+    /// the highest number received from it.
     pub(super) fn question(&self, value: [u8; CHALLENGE], to: &Envelope) -> Bytes {
         if to.reads < 2 {
             return Bytes::copy_from_slice(&value);
@@ -195,7 +201,8 @@ impl Sentry {
         [&value[..], &to.boot.to_be_bytes(), &top.to_be_bytes()].concat().into()
     }
 
-    /// Whether a challenge shows that a host has received more of this start than this node has sent. Then it was set back to a snapshot.
+    /// Whether a challenge shows that a host has received more of this start than this node has sent. Then it was set
+    /// back to a snapshot.
     pub(super) fn is_set_back(&self, link: u8, question: &[u8]) -> bool {
         let Some((boot, top)) = question.get(CHALLENGE..).and_then(|rest| rest.split_first_chunk::<8>()) else {
             return false;
@@ -229,8 +236,8 @@ impl Sentry {
         peer.challenge(now, random)
     }
 
-    /// Takes an authentic answer. Returns whether it proves a new start: then everything known about the host is outdated. `None` if nothing was asked, or too
-    /// long ago.
+    /// Takes an authentic answer. Returns whether it proves a new start: then everything known about the host is
+    /// outdated. `None` if nothing was asked, or too long ago.
     pub(super) fn answered(&mut self, now: Duration, envelope: &Envelope, value: &[u8]) -> Option<bool> {
         let peer = self.peers.get_mut(&envelope.from)?;
         let asked = |c: &Challenge| c.value == value && now.saturating_sub(c.made) <= PATIENCE;
@@ -260,8 +267,8 @@ impl Peer {
         self.last.is_some_and(|at| now.saturating_sub(at) <= PATIENCE)
     }
 
-    /// Whether the start of this packet goes on for longer than it takes to prove it, while the present one is heard, too. A machine greets only those that it does
-    /// not hear, so whoever is heard does not greet.
+    /// Whether the start of this packet goes on for longer than it takes to prove it, while the present one is heard,
+    /// too. A machine greets only those that it does not hear, so whoever is heard does not greet.
     fn is_beside(&mut self, now: Duration, envelope: &Envelope) -> bool {
         let boot = (envelope.version == envelope.reads.min(NEWEST)).then_some(envelope.boot);
         let same = |it: &Stranger| it.boot == boot && now.saturating_sub(it.last) <= PATIENCE;
@@ -270,7 +277,8 @@ impl Peer {
         self.is_here(now) && now.saturating_sub(since) > PATIENCE
     }
 
-    /// The challenge for a start that may have been set back, now and then: whoever plays recorded packets shall not cause as many new ones.
+    /// The challenge for a start that may have been set back, now and then: whoever plays recorded packets shall not
+    /// cause as many new ones.
     fn doubt(&mut self, now: Duration, random: &mut impl Rng) -> Option<[u8; CHALLENGE]> {
         if self.doubted.is_some_and(|at| now < at + AGAIN) {
             return None;
@@ -410,7 +418,8 @@ mod tests {
     }
 
     proptest! {
-        /// Compares the window with a set of all numbers: none is accepted twice, and every new one is, unless it is too old.
+        /// Compares the window with a set of all numbers: none is accepted twice, and every new one is, unless it is
+        /// too old.
         #[test]
         fn the_window_takes_every_number_once(steps in proptest::collection::vec((any::<bool>(), 0u64..5000), 1..400)) {
             let mut heard = Heard::new();

@@ -1,6 +1,7 @@
 //! AES-256-GCM-SIV (RFC 8452), for links and for the connections of their drivers.
 //!
-//! The library is generic: each module that calls it compiles the cipher again, for every kind of processor. So all call this one.
+//! The library is generic: each module that calls it compiles the cipher again, for every kind of processor. So all
+//! call this one.
 
 use aes_gcm_siv::aead::{Aead, Payload};
 use aes_gcm_siv::{Aes256GcmSiv, KeyInit};

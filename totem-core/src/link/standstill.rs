@@ -1,8 +1,8 @@
 //! Notices that this machine has stood still, from the clocks of others.
 //!
-//! While a virtual machine is paused, all its clocks stand [SV-12.10]. But pings carry the clock of their sender [LK-4]: if that has gone further since earlier
-//! pings than the own one, the own one has stood. A ping that was on its way for long looks older than it is, never newer, so the newest looking one of the
-//! last few is compared.
+//! While a virtual machine is paused, all its clocks stand [SV-12.10]. But pings carry the clock of their
+//! sender [LK-4]: if that has gone further since earlier pings than the own one, the own one has stood. A ping that was
+//! on its way for long looks older than it is, never newer, so the newest looking one of the last few is compared.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -13,7 +13,8 @@ use crate::wire::NodeId;
 const PINGS: std::ops::RangeInclusive<usize> = 8..=16;
 /// Pings that are read so soon after each other have waited together, in nanoseconds.
 const TOGETHER: i128 = 10_000_000;
-/// Clocks may differ in rate by one part in this many: while `chrony` removes an offset, it lets a clock go up to a twelfth faster or slower.
+/// Clocks may differ in rate by one part in this many: while `chrony` removes an offset, it lets a clock go up to a
+/// twelfth faster or slower.
 const RATE: i128 = 6;
 /// Less than this is no standstill: all recent pings may have been late by as much.
 const LEAST: Duration = Duration::from_millis(100);
@@ -31,7 +32,8 @@ fn nanos(time: Duration) -> i128 {
 }
 
 impl Clocks {
-    /// Takes the clock of a host from its ping. Returns for how long this machine's clock stood at least, if it has since the ping before.
+    /// Takes the clock of a host from its ping. Returns for how long this machine's clock stood at least, if it has
+    /// since the ping before.
     pub(super) fn compare(&mut self, now: Duration, host: NodeId, theirs: Duration) -> Option<Duration> {
         let (now, theirs) = (nanos(now), nanos(theirs));
         let difference = theirs - now;

@@ -1,7 +1,8 @@
 //! Notices that a host has fallen silent, from how long its answers and the ring's token usually take.
 //!
-//! The link timers alone see it late: pings are rare, and one that was lost must not count. Here a host that owes an answer for longer than usual is asked
-//! again at once, and again, until it is heard or has been silent for so long that this can be no accident.
+//! The link timers alone see it late: pings are rare, and one that was lost must not count. Here a host that owes an
+//! answer for longer than usual is asked again at once, and again, until it is heard or has been silent for so long
+//! that this can be no accident.
 
 use std::time::Duration;
 
@@ -57,8 +58,8 @@ impl Questions {
         self.answers.learn(delay);
     }
 
-    /// Whether an answer is late. This side has not listened for the time `missed`, so that does not count. After the time `longest`, silence can be no
-    /// accident, and the host is given up.
+    /// Whether an answer is late. This side has not listened for the time `missed`, so that does not count. After the
+    /// time `longest`, silence can be no accident, and the host is given up.
     pub(super) fn is_late(&mut self, now: Duration, missed: Duration, longest: Duration) -> bool {
         self.since = self.since.map(|at| at.saturating_add(missed).min(now));
         self.late = self.due().is_some_and(|at| at <= now);

@@ -206,9 +206,10 @@ impl Window {
         Some(Whole { message: message.freeze(), compress: buffer.compress, channel: data.channel })
     }
 
-    /// Takes the sequence number in a ping [LK-6.5]. A sender without one has just started. If data came over the same link before, this is a new start, even
-    /// if the last one ended before it sent a ping with a number. Numbers that go back on one link also mean a new start, whose first pings were lost: its data
-    /// would count as duplicates until it has reached the old numbers.
+    /// Takes the sequence number in a ping [LK-6.5]. A sender without one has just started. If data came over the same
+    /// link before, this is a new start, even if the last one ended before it sent a ping with a number. Numbers that
+    /// go back on one link also mean a new start, whose first pings were lost: its data would count as duplicates until
+    /// it has reached the old numbers.
     pub(super) fn ping(&mut self, link: u8, s: u16, timed: bool) {
         if timed {
             let differs = self.last_timed.replace(s) != Some(s);

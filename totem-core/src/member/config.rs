@@ -61,8 +61,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// A ring of these nodes, each with the address at which it receives: default timers, one datagram per node, and every partition may act. All members take
-    /// the same list. [`Member::new`](super::Member::new) checks it.
+    /// A ring of these nodes, each with the address at which it receives: default timers, one datagram per node, and
+    /// every partition may act. All members take the same list. [`Member::new`](super::Member::new) checks it.
     pub fn new(nodes: impl IntoIterator<Item = (NodeId, SocketAddr)>) -> Self {
         let peers: Vec<Peer> =
             nodes.into_iter().map(|(node, address)| Peer { node, addresses: vec![address] }).collect();
@@ -91,7 +91,8 @@ impl Config {
         }))
     }
 
-    /// Checks that `own` can form a ring with this list. With `plain` datagrams the addresses count, too; links have ports of their own.
+    /// Checks that `own` can form a ring with this list. With `plain` datagrams the addresses count, too; links have
+    /// ports of their own.
     pub(super) fn check_nodes(&self, own: NodeId, plain: bool) -> Result<(), ConfigError> {
         let (mut ids, mut addresses) = (BTreeSet::new(), BTreeSet::new());
         for peer in &self.peers {
@@ -109,7 +110,8 @@ impl Config {
         if open || ids.contains(&own) { Ok(()) } else { Err(ConfigError::NotListed(own)) }
     }
 
-    /// The nodes that may be members. If there are none, because the file names only a multicast group, every node that sends to the group may.
+    /// The nodes that may be members. If there are none, because the file names only a multicast group, every node that
+    /// sends to the group may.
     pub(super) fn listed(&self) -> Vec<NodeId> {
         match self.transport {
             Transport::Udp { .. } if self.peers.len() <= 1 => Vec::new(),

@@ -1,13 +1,14 @@
 //! One member of a cluster: ring, packing, synchronisation, quorum, process groups and configuration as one machine.
 //!
-//! Services embed a [`Member`]. It has a [`Ring`] and the services above it, passes ordered messages to them, synchronises them after each change of
-//! the ring, and turns the ring's messages into datagrams with addresses.
+//! Services embed a [`Member`]. It has a [`Ring`] and the services above it, passes ordered messages to them,
+//! synchronises them after each change of the ring, and turns the ring's messages into datagrams with addresses.
 //!
 //! # Order of outputs
 //!
-//! Outputs keep the total order: a [`Configuration`](Output::Configuration) comes between the messages of the old ring and those of the new one. After the
-//! regular change the services synchronise. Group changes and the quorum decision of the new ring follow, and then [`Synchronized`](Output::Synchronized).
-//! [`Member::send`] accepts messages again only after that.
+//! Outputs keep the total order: a [`Configuration`](Output::Configuration) comes between the messages of the old ring
+//! and those of the new one. After the regular change the services synchronise. Group changes and the quorum decision
+//! of the new ring follow, and then [`Synchronized`](Output::Synchronized). [`Member::send`] accepts messages again
+//! only after that.
 
 mod config;
 mod lead;
@@ -73,11 +74,13 @@ struct Parcel {
 /// How many parcels may wait, in addition to the ring's own queue, before [`Member::send`] refuses.
 const OUTGOING: usize = 64;
 
-/// How long to wait after a host has become reachable before the ring announces itself. Within this time, a starting host reaches all others. A ring that
-/// forms earlier could lose its first token between two nodes that do not reach each other yet.
+/// How long to wait after a host has become reachable before the ring announces itself. Within this time, a starting
+/// host reaches all others. A ring that forms earlier could lose its first token between two nodes that do not reach
+/// each other yet.
 const ANNOUNCEMENT: Duration = Duration::from_millis(100);
 
-/// After its links went down, a host may still answer within this fraction of the token timeout, since it may only have paused.
+/// After its links went down, a host may still answer within this fraction of the token timeout, since it may only have
+/// paused.
 const GRACE: u32 = 8;
 
 /// The most addresses of nodes in a multicast group that are kept.
@@ -135,7 +138,8 @@ impl Member {
     /// Starts a member. Its first outputs are ready at once.
     ///
     /// # Errors
-    /// If limits or timers of the ring are not valid, this node is not among the peers, an id is 0, or two peers have the same id or address.
+    /// If limits or timers of the ring are not valid, this node is not among the peers, an id is 0, or two peers have
+    /// the same id or address.
     pub fn new(config: Config, identity: Identity, now: Duration) -> Result<Self, ring::ConfigError> {
         Self::build(config, identity, None, now)
     }
@@ -235,8 +239,9 @@ impl Member {
         self.pump();
     }
 
-    /// The network reports that nothing listens at an address to which something was sent over `link` (`ECONNREFUSED`). Routers and firewalls say so of living
-    /// members, and anybody can forge it: the member is only asked at once whether it is there.
+    /// The network reports that nothing listens at an address to which something was sent over `link` (`ECONNREFUSED`).
+    /// Routers and firewalls say so of living members, and anybody can forge it: the member is only asked at once
+    /// whether it is there.
     pub fn handle_refused(&mut self, now: Duration, link: LinkIx, to: SocketAddr) {
         self.now = now;
         if let Some(links) = &mut self.links {
@@ -296,7 +301,8 @@ impl Member {
         self.ring.count_from(first);
     }
 
-    /// Learns the address of an unlisted node from its message to the group. It receives tokens at the same port as all nodes.
+    /// Learns the address of an unlisted node from its message to the group. It receives tokens at the same port as all
+    /// nodes.
     fn hear(&mut self, from: SocketAddr, datagram: &Bytes) {
         let Transport::Udp { group } = self.config.transport else { return };
         // Other messages may have been forwarded for another node.
@@ -364,8 +370,8 @@ impl Member {
         Ok(())
     }
 
-    /// Sends to a group that this member has joined. With [`Guarantee::Safe`], no member gets the message before every member of the ring has received it. So
-    /// its effects cannot be lost with this node.
+    /// Sends to a group that this member has joined. With [`Guarantee::Safe`], no member gets the message before every
+    /// member of the ring has received it. So its effects cannot be lost with this node.
     ///
     /// # Errors
     /// While the services synchronise, or if too many messages wait already.
@@ -397,7 +403,8 @@ impl Member {
         self.groups.membership(group)
     }
 
-    /// A number that changes whenever the answer of [`Member::in_group`] does, for any group. It is 0 while all are empty since the start.
+    /// A number that changes whenever the answer of [`Member::in_group`] does, for any group. It is 0 while all are
+    /// empty since the start.
     pub fn group_changes(&self) -> u64 {
         self.groups.changes()
     }
@@ -416,7 +423,8 @@ impl Member {
         result
     }
 
-    /// Calls the redundant links, for reports of the system and changes of keys and timers; `None` if there are no such links.
+    /// Calls the redundant links, for reports of the system and changes of keys and timers; `None` if there are no such
+    /// links.
     pub fn with_links<T>(&mut self, now: Duration, f: impl FnOnce(&mut Knet) -> T) -> Option<T> {
         self.now = now;
         let result = self.links.as_mut().map(f);
@@ -424,8 +432,8 @@ impl Member {
         result
     }
 
-    /// What this machine went through since the last call without noticing, if its links have. Pass it to those who rely on its clock or its memory, such as
-    /// [`Services::handle_lapse`](crate::services::Services::handle_lapse).
+    /// What this machine went through since the last call without noticing, if its links have. Pass it to those who
+    /// rely on its clock or its memory, such as [`Services::handle_lapse`](crate::services::Services::handle_lapse).
     pub fn take_lapse(&mut self) -> Option<Lapse> {
         self.links.as_mut().and_then(Knet::take_lapse)
     }
@@ -443,13 +451,15 @@ impl Member {
         self.services_changed();
     }
 
-    /// Says how many bytes the driver's receive buffers hold. Without that, [`reconfigure`](Self::reconfigure) can only lower the limits of flow control.
+    /// Says how many bytes the driver's receive buffers hold. Without that, [`reconfigure`](Self::reconfigure) can only
+    /// lower the limits of flow control.
     pub fn set_receive_room(&mut self, bytes: usize) {
         self.room = Some(bytes);
     }
 
-    /// Takes over a configuration that was read again, while the ring runs [TM-16.3]: nodes and their addresses, timers of the ring and of the links.
-    /// Transport and sizes stay as they were at the start; sockets are the driver's business. Votes are set by [`with_votes`](Self::with_votes).
+    /// Takes over a configuration that was read again, while the ring runs [TM-16.3]: nodes and their addresses, timers
+    /// of the ring and of the links. Transport and sizes stay as they were at the start; sockets are the driver's
+    /// business. Votes are set by [`with_votes`](Self::with_votes).
     ///
     /// # Errors
     /// If timers of the ring are not valid; then everything stays as it was.

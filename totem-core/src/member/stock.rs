@@ -1,7 +1,7 @@
 //! Ring sequences that are stored in advance.
 //!
-//! A member enters a ring only when its sequence is on disk, so that it never enters another ring with the same one ([TM-8.3]). With some of them in stock,
-//! that waits for no disk.
+//! A member enters a ring only when its sequence is on disk, so that it never enters another ring with the same one
+//! ([TM-8.3]). With some of them in stock, that waits for no disk.
 
 use super::{Member, Output};
 use std::collections::VecDeque;
@@ -12,10 +12,12 @@ pub const STOCK: u64 = 256;
 const HELD: usize = 1024;
 
 impl Member {
-    /// From here on the driver does not wait for its disk. [`Output::PersistRingSequence`] comes only when it is time for more sequences, and is answered
-    /// with [`handle_stored`](Self::handle_stored). Datagrams that rely on it come after that.
+    /// From here on the driver does not wait for its disk. [`Output::PersistRingSequence`] comes only when it is time
+    /// for more sequences, and is answered with [`handle_stored`](Self::handle_stored). Datagrams that rely on it come
+    /// after that.
     ///
-    /// `stored` is on disk, and `used` is the highest sequence that the member may have used. A second call changes nothing.
+    /// `stored` is on disk, and `used` is the highest sequence that the member may have used. A second call changes
+    /// nothing.
     pub fn keep_stock(&mut self, used: u64, stored: u64) {
         if self.stock.is_none() {
             self.stock = Some(Stock::new(stored));

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 /// Bytes that a buffer has for further fragments at first: a frame of Ethernet.
 const ROOM: usize = 1500;
 
-/// Which of the two sets of assemblers is in use. If a configuration change comes in the middle of a message, its fragments wait in the normal set until
-/// synchronisation has ended.
+/// Which of the two sets of assemblers is in use. If a configuration change comes in the middle of a message, its
+/// fragments wait in the normal set until synchronisation has ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stage {
     /// Between the end of synchronisation and the next configuration change.

@@ -191,8 +191,9 @@ impl Packer {
         }
     }
 
-    /// Sends a half-sent message again from its beginning. Members that have just joined have not received its first part. They would lose it, and also whole
-    /// messages in the same packets ([TM-15] known deviation a). A message to no group comes first, so that the other members drop the first part.
+    /// Sends a half-sent message again from its beginning. Members that have just joined have not received its first
+    /// part. They would lose it, and also whole messages in the same packets ([TM-15] known deviation a). A message to
+    /// no group comes first, so that the other members drop the first part.
     pub fn restart(&mut self) {
         if self.unfinished.is_empty() {
             return;

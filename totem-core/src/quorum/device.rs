@@ -1,5 +1,6 @@
-//! The common interface of quorum devices. A device runs on every node and decides for each ring whether its partition gets the device's votes. The driver
-//! registers it with [`super::VoteQuorum`], and passes its votes on as polls [QG-4].
+//! The common interface of quorum devices. A device runs on every node and decides for each ring whether its partition
+//! gets the device's votes. The driver registers it with [`super::VoteQuorum`], and passes its votes on as polls
+//! [QG-4].
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,8 +1,9 @@
 //! A shared disk as quorum device: every node writes a slot and reads all of them [QG-4.9].
 //!
-//! For each new ring, a node first stops voting and marks its slot as silent. The partition that wins is chosen from the live slots. It votes yes only when
-//! every live slot outside of it is silent. A slot that does not change for `patience` intervals is dead. If a node has not seen its own slot on the disk
-//! for one interval less than that, it takes its vote back, so that it does not vote any more when the others count it as dead.
+//! For each new ring, a node first stops voting and marks its slot as silent. The partition that wins is chosen from
+//! the live slots. It votes yes only when every live slot outside of it is silent. A slot that does not change for
+//! `patience` intervals is dead. If a node has not seen its own slot on the disk for one interval less than that, it
+//! takes its vote back, so that it does not vote any more when the others count it as dead.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -224,7 +225,8 @@ mod tests {
         assert!(history[0].is_empty());
     }
 
-    /// Node 1 has the vote when its disk begins to hang and the network is cut. Its vote must end before node 2's begins.
+    /// Node 1 has the vote when its disk begins to hang and the network is cut. Its vote must end before node 2's
+    /// begins.
     #[test]
     fn a_node_whose_disk_hangs_gives_its_vote_back_in_time() {
         let interval = Duration::from_secs(1);

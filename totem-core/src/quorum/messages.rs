@@ -41,7 +41,8 @@ impl VoteQuorum {
             self.recalculate(leaving || adopts, leaving);
         }
         if self.options.wait_for_all && announced && !flags.has(Flags::WAITING) {
-            // A node that joins a running partition need not wait any longer. This takes effect at the next calculation.
+            // A node that joins a running partition need not wait any longer. This takes effect at the next
+            // calculation.
             self.set_waiting_silently(false);
         }
     }

@@ -2,8 +2,8 @@
 //!
 //! Start with [`Quorum`], which needs only a list of nodes.
 //!
-//! [`threshold`] and [`decide`] compute from votes, expected votes and options whether a partition has quorum. [`VoteQuorum`] keeps their inputs the same on
-//! all members of a ring, and [`QuorumView`] passes the result to users.
+//! [`threshold`] and [`decide`] compute from votes, expected votes and options whether a partition has quorum.
+//! [`VoteQuorum`] keeps their inputs the same on all members of a ring, and [`QuorumView`] passes the result to users.
 
 mod agreement;
 pub mod arbiter;

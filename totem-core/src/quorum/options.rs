@@ -161,8 +161,8 @@ impl Options {
         Options::evaluate(section, roster, tracked, tie_breaker, &mut |refusal, _| Err(refusal), log)
     }
 
-    /// Evaluates the section again at run time. Errors that would prevent a start stop the device, or change nothing [QG-2.16]. The tie breaker cannot change.
-    /// `registered` says whether a device is registered here.
+    /// Evaluates the section again at run time. Errors that would prevent a start stop the device, or change nothing
+    /// [QG-2.16]. The tie breaker cannot change. `registered` says whether a device is registered here.
     pub fn reread(
         &self,
         section: &QuorumSection,
@@ -287,7 +287,8 @@ pub(super) fn read_tie_breaker(section: &QuorumSection, log: &mut Vec<LogLine>) 
         (true, Some(text)) => TieBreaker::parse(text).unwrap_or_else(|| {
             warning(
                 log,
-                "auto_tie_breaker_nodes is not valid. It must be 'lowest', 'highest' or a space-separated list of node IDs. auto_tie_breaker is disabled",
+                "auto_tie_breaker_nodes is not valid. It must be 'lowest', 'highest' or a space-separated list of node \
+                 IDs. auto_tie_breaker is disabled",
             );
             TieBreaker::Off
         }),

@@ -1,5 +1,5 @@
-//! A ping target as quorum device: a partition that reaches it gets the votes. Both sides may reach it, so this is only safe together with fencing
-//! [QG-4.9].
+//! A ping target as quorum device: a partition that reaches it gets the votes. Both sides may reach it, so this is only
+//! safe together with fencing [QG-4.9].
 
 use std::collections::VecDeque;
 use std::net::IpAddr;

@@ -42,8 +42,8 @@ pub struct Record {
     pub flags: Flags,
 }
 
-/// All records, which are never removed. Notifications show their order, which is the same as in Corosync: a new record comes before the first one with a
-/// greater id, or else before the last one.
+/// All records, which are never removed. Notifications show their order, which is the same as in Corosync: a new record
+/// comes before the first one with a greater id, or else before the last one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Records {
     list: Vec<Record>,

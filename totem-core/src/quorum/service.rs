@@ -39,7 +39,8 @@ pub struct VoteQuorum {
 }
 
 impl VoteQuorum {
-    /// Starts the service. Its first message is ready at once, and also its first decision if the node has quorum alone.
+    /// Starts the service. Its first message is ready at once, and also its first decision if the node has quorum
+    /// alone.
     pub fn new(me: NodeId, options: Options, tracked: u32) -> Self {
         let mut records = Records::default();
         let (own, _) = records.entry(me);

@@ -142,7 +142,8 @@ impl QuorumView {
     }
 }
 
-/// Writes a list of ids in lines of at most 63 characters. As in Corosync, an id that does not fit is cut, and written in full on the next line.
+/// Writes a list of ids in lines of at most 63 characters. As in Corosync, an id that does not fit is cut, and written
+/// in full on the next line.
 fn list_lines(title: &str, ids: &[NodeId]) -> Vec<String> {
     let head = format!("{title}[{}]:", ids.len());
     let mut lines = Vec::new();

@@ -15,14 +15,15 @@ const OUTGOING: usize = 4_800_000;
 pub struct Config {
     /// Timers and the daemons' limits of flow control.
     pub timers: Timers,
-    /// Factor for `window_size` and `max_messages` in rings whose members all run this engine and accept it; 1 switches it off, 255 is the most.
+    /// Factor for `window_size` and `max_messages` in rings whose members all run this engine and accept it; 1 switches
+    /// it off, 255 is the most.
     pub kin_factor: u32,
     /// Whether a served request ends the holding of the token.
     pub cancel_token_hold_on_retransmit: bool,
     /// Largest network frame; the ring uses 90 bytes less.
     pub net_mtu: usize,
-    /// Node ids that the transport can reach, including this node's; empty: any. Messages of other nodes are refused, because no token could be sent to
-    /// them [TM-6.1].
+    /// Node ids that the transport can reach, including this node's; empty: any. Messages of other nodes are refused,
+    /// because no token could be sent to them [TM-6.1].
     pub nodes: Vec<crate::wire::NodeId>,
     /// Messages held per ring (sent or received, not yet known to be everywhere).
     pub store_limit: usize,
@@ -95,8 +96,8 @@ impl Config {
         }
     }
 
-    /// The factor for this frame size and number of copies that a node sends. Receive buffers must be able to hold the messages of one rotation, and a line
-    /// must carry them in a small part of the token timeout.
+    /// The factor for this frame size and number of copies that a node sends. Receive buffers must be able to hold the
+    /// messages of one rotation, and a line must carry them in a small part of the token timeout.
     pub fn kin_factor(window_size: u32, net_mtu: usize, copies: usize) -> u32 {
         let rotation = (window_size as usize).saturating_mul(net_mtu).max(1);
         let factor = (UNDER_WAY / rotation).min(OUTGOING / rotation.saturating_mul(copies).max(1));

@@ -40,8 +40,8 @@ impl Ring {
             return;
         }
         let recovered = fields.encapsulated == ENCAPSULATED;
-        // A ring that was never installed has no ordinary messages, and its recovery ended when GATHER was entered. These must not mix with the stored
-        // messages of the old ring.
+        // A ring that was never installed has no ordinary messages, and its recovery ended when GATHER was entered.
+        // These must not mix with the stored messages of the old ring.
         if self.old_saved && !(recovered && self.state == State::Recovery) {
             self.counters.rx_msg_dropped += 1;
             return;
@@ -109,8 +109,8 @@ impl Ring {
     /// Frees what two successive tokens showed to be everywhere. [TM-9.10]
     pub(super) fn release(&mut self, aru: u32) {
         let everywhere = min(aru, self.my_last_aru);
-        // Whoever lacks a message lowers the aru, and only that node raises it again. So what the token said when it left here, and still says, was there
-        // at every member: this node's own messages are safe after one round.
+        // Whoever lacks a message lowers the aru, and only that node raises it again. So what the token said when it
+        // left here, and still says, was there at every member: this node's own messages are safe after one round.
         let safe = min(aru, self.sent_aru);
         if lt(self.safe_to, safe) {
             self.safe_to = safe;

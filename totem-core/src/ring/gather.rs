@@ -120,8 +120,8 @@ impl Ring {
         self.gather(GatherReason::ConsensusTimeout);
     }
 
-    /// Tells the ring that a node is gone for certain, so that the next ring is formed without waiting for a timer. The other nodes accept that as they accept a
-    /// leave. If the node is alive after all, it returns with the next merge.
+    /// Tells the ring that a node is gone for certain, so that the next ring is formed without waiting for a timer. The
+    /// other nodes accept that as they accept a leave. If the node is alive after all, it returns with the next merge.
     pub fn write_off(&mut self, now: Duration, node: NodeId) {
         self.enter(now);
         let counts = match self.state {

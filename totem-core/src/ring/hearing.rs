@@ -1,8 +1,9 @@
 //! Nodes that send and do not hear, as behind a firewall that drops what comes in.
 //!
-//! By the rules of GATHER alone, such a node harms those that are well in two ways. If it hears for a part of an attempt, it finds some of them silent and
-//! names them as failed, and the others believe it [TM-8.5]. And once it is alone, each of its messages makes them gather and wait for its answer until
-//! their consensus timers expire, again and again [TM-8.7].
+//! By the rules of GATHER alone, such a node harms those that are well in two ways. If it hears for a part of an
+//! attempt, it finds some of them silent and names them as failed, and the others believe it [TM-8.5]. And once it is
+//! alone, each of its messages makes them gather and wait for its answer until their consensus timers expire, again and
+//! again [TM-8.7].
 
 use super::Ring;
 use crate::wire::{Body, Datagram, Join, NodeId};
@@ -10,7 +11,8 @@ use std::time::Duration;
 
 use std::collections::BTreeMap;
 
-/// How often an attempt is repeated because this node has not heard throughout. A ring must also form where much is lost.
+/// How often an attempt is repeated because this node has not heard throughout. A ring must also form where much is
+/// lost.
 const REPEATS: u8 = 3;
 /// So many joins in a row may be lost without any meaning.
 const LOST_JOINS: u32 = 4;
@@ -48,8 +50,9 @@ impl Hearing {
 }
 
 impl Ring {
-    /// Whether the attempt that has just ended proves nothing about those who did not answer, because this node heard others only for a part of it. A node
-    /// that is well may be silent for a token timeout, in COMMIT. So one has to listen for that long, and may miss the rest of the consensus timeout.
+    /// Whether the attempt that has just ended proves nothing about those who did not answer, because this node heard
+    /// others only for a part of it. A node that is well may be silent for a token timeout, in COMMIT. So one has to
+    /// listen for that long, and may miss the rest of the consensus timeout.
     pub(super) fn must_listen_again(&mut self) -> bool {
         let (timers, hearing) = (&self.config.timers, &mut self.hearing);
         let harmless = timers.consensus.saturating_sub(timers.token).max(timers.join * LOST_JOINS + timers.send_join);
@@ -71,8 +74,8 @@ impl Ring {
         }
     }
 
-    /// Answers a message from the ring of a node that was given up with a join to that node alone. If it hears, it gathers, and its joins make this ring
-    /// gather, too. Returns false for any other node.
+    /// Answers a message from the ring of a node that was given up with a join to that node alone. If it hears, it
+    /// gathers, and its joins make this ring gather, too. Returns false for any other node.
     pub(super) fn invite(&mut self, node: NodeId) -> bool {
         let Some(due) = self.hearing.given_up.get_mut(&node) else { return false };
         if *due <= self.now {

@@ -3,7 +3,8 @@
 use super::{GatherReason, Notice, Ring, State, nodes};
 use crate::wire::Join;
 
-/// No cluster ever forms this many rings. If a larger value were accepted, real sequences would never be accepted again.
+/// No cluster ever forms this many rings. If a larger value were accepted, real sequences would never be accepted
+/// again.
 const RING_SEQ_LIMIT: u64 = 1 << 62;
 
 impl Ring {
@@ -66,17 +67,19 @@ impl Ring {
         self.new_memb.contains(&join.system_from) && join.ring_seq >= self.ring.seq
     }
 
-    /// Whether a member of the next ring gathers again, with a node that is new to this one or without one that it has agreed to. It is not going to pass on the
-    /// commit token, so this node need not wait until the token's timer expires. The first happens when several nodes start at the same time. If the second
-    /// were ignored, this node would learn too late who gave up whom, and might side with the one that does not hear.
+    /// Whether a member of the next ring gathers again, with a node that is new to this one or without one that it has
+    /// agreed to. It is not going to pass on the commit token, so this node need not wait until the token's timer
+    /// expires. The first happens when several nodes start at the same time. If the second were ignored, this node
+    /// would learn too late who gave up whom, and might side with the one that does not hear.
     fn has_gone_on(&self, join: &Join) -> bool {
         let has_news = !nodes::subset(&join.proc, &self.proc) || !nodes::subset(&join.failed, &self.failed);
         self.new_memb.contains(&join.system_from) && has_news && !self.is_late_exclusion(join)
     }
 
-    /// Whether a join that excludes this node may have been sent before this node's ring was formed. If the sender means the new ring, it repeats the join.
-    /// If such a join were taken for an answer to this node's present lists, the node would exclude the sender, and the sender the node in return. Nodes that
-    /// have just formed separate rings would then exclude each other until their consensus timers expire, perhaps again and again.
+    /// Whether a join that excludes this node may have been sent before this node's ring was formed. If the sender
+    /// means the new ring, it repeats the join. If such a join were taken for an answer to this node's present lists,
+    /// the node would exclude the sender, and the sender the node in return. Nodes that have just formed separate rings
+    /// would then exclude each other until their consensus timers expire, perhaps again and again.
     fn is_late_exclusion(&self, join: &Join) -> bool {
         let formed = self.installed_at.is_some_and(|at| self.now < at + self.config.timers.join);
         formed && join.failed.contains(&self.me)
@@ -109,8 +112,8 @@ impl Ring {
         }
     }
 
-    /// Step 3: checks whether all agree. Returns true if this node went on to COMMIT. Outside of GATHER, the set of nodes that agreed is from an earlier
-    /// attempt (or empty), and a new attempt follows anyway.
+    /// Step 3: checks whether all agree. Returns true if this node went on to COMMIT. Outside of GATHER, the set of
+    /// nodes that agreed is from an earlier attempt (or empty), and a new attempt follows anyway.
     fn agreed(&mut self) -> bool {
         if self.state != State::Gather || !self.consensus_reached() {
             return false;
@@ -129,9 +132,10 @@ impl Ring {
         false
     }
 
-    /// Step 5: takes over new entries of the other node's lists, and starts again. Entries that are not believed change nothing, and do not start GATHER
-    /// again either. Otherwise two nodes that do not believe each other's failed lists would answer each other's joins for ever, at the speed of the network,
-    /// and the consensus timer of neither would ever expire.
+    /// Step 5: takes over new entries of the other node's lists, and starts again. Entries that are not believed change
+    /// nothing, and do not start GATHER again either. Otherwise two nodes that do not believe each other's failed lists
+    /// would answer each other's joins for ever, at the speed of the network, and the consensus timer of neither would
+    /// ever expire.
     fn merge(&mut self, join: &Join) {
         let before = (self.proc.len(), self.failed.len());
         for &node in &join.proc {
@@ -150,7 +154,8 @@ impl Ring {
         if self.state == State::Gather && before == (self.proc.len(), self.failed.len()) {
             return;
         }
-        // Third nodes believe whichever of the two they hear first. The answer must not overtake the join that it answers.
+        // Third nodes believe whichever of the two they hear first. The answer must not overtake the join that it
+        // answers.
         if excluded && nodes::minus(&join.proc, &join.failed).len() > 1 {
             self.gather_silently(GatherReason::MergeJoin);
         } else {

@@ -1,7 +1,7 @@
 //! The single-ring protocol: one file per state, timers, flow control, retransmission, message store. [TM-7] to [TM-12]
 //!
-//! A [`Ring`] can be used alone, as a total-order broadcast with membership. It is driven like all machines of this crate:
-//! after each input, take outputs from [`poll_output`](Ring::poll_output) until `None`, then read
+//! A [`Ring`] can be used alone, as a total-order broadcast with membership. It is driven like all machines of this
+//! crate: after each input, take outputs from [`poll_output`](Ring::poll_output) until `None`, then read
 //! [`poll_timeout`](Ring::poll_timeout) again.
 //!
 //! ```
@@ -35,8 +35,9 @@
 //!
 //! - Outputs are carried out in order; a ring sequence is durable before anything after it leaves the machine.
 //! - The ring gives the node its own multicasts and tokens itself; the driver only sends to the others.
-//! - Datagrams that waited together are passed in with the same `now`, so that outdated joins are recognised after a pause. If multicasts and tokens
-//!   arrive on different sockets, multicasts come first, so that a token does not overtake messages.
+//! - Datagrams that waited together are passed in with the same `now`, so that outdated joins are recognised after a
+//!   pause. If multicasts and tokens arrive on different sockets, multicasts come first, so that a token does not
+//!   overtake messages.
 //! - After each regular [`ConfigurationChange`], the user calls [`Ring::handle_synchronized`] when it is ready for
 //!   ordinary messages. Until then, only messages sent after the change go out, and older ones wait. [TM-10.4]
 //!
@@ -338,13 +339,15 @@ impl Ring {
         self.receive(datagram);
     }
 
-    /// Announces this ring now instead of when its merge timer expires, because nodes may have become reachable [TM-8.7].
+    /// Announces this ring now instead of when its merge timer expires, because nodes may have become reachable
+    /// [TM-8.7].
     pub fn show(&mut self) {
         self.send_merge_detect();
     }
 
-    /// Lets up to so many messages of each visit follow the token instead of going before it, so that the next member begins to send while
-    /// this one still does: the Accelerated Ring of Babay and Amir. The order and its guarantees stay as they are. It counts in rings whose members all run this engine; 0, the default, is the ring of Corosync.
+    /// Lets up to so many messages of each visit follow the token instead of going before it, so that the next member
+    /// begins to send while this one still does: the Accelerated Ring of Babay and Amir. The order and its guarantees
+    /// stay as they are. It counts in rings whose members all run this engine; 0, the default, is the ring of Corosync.
     pub fn accelerate(&mut self, messages: u32) {
         self.accelerated = messages;
     }
@@ -454,7 +457,8 @@ impl Ring {
         }
     }
 
-    /// Sets a timer so that the driver calls often enough. Otherwise a quiet ring would look like a pause. Every call counts.
+    /// Sets a timer so that the driver calls often enough. Otherwise a quiet ring would look like a pause. Every call
+    /// counts.
     fn watch_pause(&mut self) {
         self.start(Timer::Pause, self.config.timers.token * 3 / 10);
     }

@@ -11,7 +11,8 @@ fn bits(list: &[NodeId]) -> Option<[u64; 4]> {
     Some(bits)
 }
 
-/// Whether every node of `a` is in `b`. This has to be fast, because while nodes gather, each compares its lists with those of all others many times.
+/// Whether every node of `a` is in `b`. This has to be fast, because while nodes gather, each compares its lists with
+/// those of all others many times.
 pub(super) fn subset(a: &[NodeId], b: &[NodeId]) -> bool {
     if let (Some(a), Some(b)) = (bits(a), bits(b)) {
         return a.iter().zip(b).all(|(a, b)| a & !b == 0);

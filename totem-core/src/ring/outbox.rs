@@ -1,7 +1,8 @@
 //! Outputs that wait to be polled. Packets of the total order are kept closed.
 //!
-//! A packet is opened only when it is polled. The user may end synchronisation ([`super::Ring::handle_synchronized`]) after one of its messages, and then
-//! packets that were ordered together with it already belong to the normal stage. [TM-13.2]
+//! A packet is opened only when it is polled. The user may end synchronisation ([`super::Ring::handle_synchronized`])
+//! after one of its messages, and then packets that were ordered together with it already belong to the normal stage.
+//! [TM-13.2]
 
 use super::{ConfigurationKind, Message, Notice, Output};
 use crate::packing::{Assembly, Stage};
@@ -126,8 +127,8 @@ mod tests {
         .collect()
     }
 
-    /// The last barrier and the beginning of a long message are ordered together, and the rest of the message comes after the barrier was handled. If packets
-    /// were opened as soon as they are ordered, the message would be lost.
+    /// The last barrier and the beginning of a long message are ordered together, and the rest of the message comes
+    /// after the barrier was handled. If packets were opened as soon as they are ordered, the message would be lost.
     #[test]
     fn a_message_ordered_with_the_last_barrier_is_whole() {
         let ring = RingId { rep: NodeId(1), seq: 8 };

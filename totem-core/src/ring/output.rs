@@ -27,8 +27,8 @@ pub enum Output {
     Message(Message),
     /// A transitional or regular configuration, at its place among the messages.
     Configuration(ConfigurationChange),
-    /// A token of this ring was accepted. Messages that are sent in step with the token (synchronisation) can be submitted now, for its next visit
-    /// ([TM-9.2] step 10).
+    /// A token of this ring was accepted. Messages that are sent in step with the token (synchronisation) can be
+    /// submitted now, for its next visit ([TM-9.2] step 10).
     TokenAccepted,
     /// The token was lost while operational: check whether the interface is up. [TM-8.9]
     CheckInterface,
@@ -59,9 +59,9 @@ pub enum Guarantee {
     /// Same order everywhere.
     #[default]
     Agreed,
-    /// Same order, and delivered only when every member of the ring has the message; between the transitional and the regular change, when every member that
-    /// is also in the new ring has it. Corosync passes on this mark but delivers such messages at once ([TM-15]). The guarantee that all members have the
-    /// message holds with such members, too.
+    /// Same order, and delivered only when every member of the ring has the message; between the transitional and the
+    /// regular change, when every member that is also in the new ring has it. Corosync passes on this mark but delivers
+    /// such messages at once ([TM-15]). The guarantee that all members have the message holds with such members, too.
     Safe,
 }
 
@@ -210,7 +210,8 @@ impl fmt::Display for Notice {
             Notice::NoLeaveMessage(nodes) => list(f, "Failed to receive the leave message. failed:", nodes),
             Notice::TokenLost { token_ms, consensus_ms } => write!(
                 f,
-                "A processor failed, forming new configuration: token timed out ({token_ms}ms), waiting {consensus_ms}ms for consensus."
+                "A processor failed, forming new configuration: token timed out ({token_ms}ms), waiting \
+                 {consensus_ms}ms for consensus."
             ),
             Notice::TokenLate { ms } => write!(f, "Token has not been received in {ms} ms"),
             Notice::FailedToReceive => f.write_str("FAILED TO RECEIVE"),
@@ -223,7 +224,9 @@ impl fmt::Display for Notice {
             }
             Notice::Leave(node) => write!(f, "Received LEAVE message from {node}"),
             Notice::CannotForm => f.write_str(
-                "Totem is unable to form a cluster because of an operating system or network fault (reason: totem is continuously in gather state). The most common cause of this message is that the local firewall is configured improperly.",
+                "Totem is unable to form a cluster because of an operating system or network fault (reason: totem is \
+                 continuously in gather state). The most common cause of this message is that the local firewall is \
+                 configured improperly.",
             ),
             Notice::Refused(e) => e.fmt(f),
             Notice::FragmentMismatch { continuation, last, .. } => {

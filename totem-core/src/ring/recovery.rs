@@ -25,7 +25,8 @@ impl Ring {
         self.trans_memb = self.memb.iter().copied().filter(|&n| came_along(n)).collect();
         self.deliver_memb.clone_from(&self.trans_memb);
         let along = || self.trans_memb.iter().filter_map(|&n| entry(n));
-        // If one of them has delivered a message in the old configuration, safe messages included, all of them must deliver it there.
+        // If one of them has delivered a message in the old configuration, safe messages included, all of them must
+        // deliver it there.
         let delivered = along().map(|e| e.high_delivered).fold(self.my_high_delivered, max);
         if along().any(|e| e.received == 0) {
             let low = along().map(|e| e.aru).fold(self.old_high_seq, min);
@@ -117,7 +118,8 @@ impl Ring {
             joined: Vec::new(),
         }));
         self.waiting = true;
-        // Messages that perhaps not all members of the old ring have are delivered only among the members that are also in the new one.
+        // Messages that perhaps not all members of the old ring have are delivered only among the members that are also
+        // in the new one.
         self.safe_to = self.old_high_seq;
         self.deliver(self.old_high_seq, Mode::Normal);
         self.deliver(self.old_high_seq, Mode::Skip);

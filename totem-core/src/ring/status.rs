@@ -117,7 +117,8 @@ pub struct Visit {
     pub number: u64,
     /// The `now` of the call that brought it.
     pub at: Duration,
-    /// The time of the visit before, if that was in the same ring. Since then, every other member has accepted a token of this ring.
+    /// The time of the visit before, if that was in the same ring. Since then, every other member has accepted a token
+    /// of this ring.
     pub before: Option<Duration>,
 }
 

@@ -10,8 +10,8 @@ use crate::wire::{
 use bytes::Bytes;
 
 impl Ring {
-    /// The steps of [TM-9.2], with the same numbers. A token of another ring is dropped before it has any effect, and a copy of a token before it can move
-    /// the release point.
+    /// The steps of [TM-9.2], with the same numbers. A token of another ring is dropped before it has any effect, and a
+    /// copy of a token before it can move the release point.
     pub(super) fn on_token(&mut self, mut token: OrfToken) {
         if self.discard_tokens || !matches!(self.state, State::Operational | State::Recovery) {
             return;
@@ -163,8 +163,9 @@ impl Ring {
         }
     }
 
-    /// How many of this visit's messages follow the token ([`Ring::accelerate`]): half of them at most, so that a single one is with the
-    /// others before the token asks who has it. None in recovery, whose end the token decides by what all have, and none beside daemons.
+    /// How many of this visit's messages follow the token ([`Ring::accelerate`]): half of them at most, so that a
+    /// single one is with the others before the token asks who has it. None in recovery, whose end the token decides by
+    /// what all have, and none beside daemons.
     fn after_token(&self) -> usize {
         let may = self.state == State::Operational && self.all_kin;
         if may { self.fresh.len().min(2 * self.accelerated as usize) / 2 } else { 0 }
@@ -203,7 +204,8 @@ impl Ring {
         sent
     }
 
-    /// [TM-9.7]: a node that lacks a message lowers the aru and writes its id next to it. Only that node raises it again.
+    /// [TM-9.7]: a node that lacks a message lowers the aru and writes its id next to it. Only that node raises it
+    /// again.
     fn update_aru(&mut self, token: &mut OrfToken) {
         if lt(self.my_aru, token.aru) || token.aru_addr == self.me || token.aru_addr.0 == 0 {
             token.aru = self.my_aru;

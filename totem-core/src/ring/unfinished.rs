@@ -1,13 +1,15 @@
 //! A ring that some members have installed, and others not: the token was lost in the last rotation of RECOVERY.
 //!
-//! By [TM-10] alone, the two parts come from different rings when they meet again, so each sees the other leave and join, although both were well. But a member
-//! installs a ring only after all have every message of its recovery [TM-10.2]. So whoever learns before its next COMMIT that one has, can do the same.
+//! By [TM-10] alone, the two parts come from different rings when they meet again, so each sees the other leave and
+//! join, although both were well. But a member installs a ring only after all have every message of its recovery
+//! [TM-10.2]. So whoever learns before its next COMMIT that one has, can do the same.
 
 use super::seq::le;
 use super::{Ring, State, nodes};
 use crate::wire::Join;
 
-/// What a recovery had received when it was abandoned, with nothing missing. The messages stay in their store until the next one begins.
+/// What a recovery had received when it was abandoned, with nothing missing. The messages stay in their store until the
+/// next one begins.
 #[derive(Debug)]
 pub(super) struct Unfinished {
     aru: u32,

@@ -20,8 +20,8 @@ pub(super) struct Agreement {
     pub(super) standing: Primary,
     voters: BTreeSet<NodeId>,
     pub(super) unbroken: bool,
-    /// Nobody here remembers anything, and not all voters are here: the others may. Locks and events need no memory; nothing is kept until all have been
-    /// here, or those who remember are a majority.
+    /// Nobody here remembers anything, and not all voters are here: the others may. Locks and events need no memory;
+    /// nothing is kept until all have been here, or those who remember are a majority.
     pub(super) provisional: bool,
     pub(super) founding: Option<Founding>,
 }

@@ -1,7 +1,7 @@
 //! States that their user applies elsewhere, at their own pace. [SV-17.5]
 //!
-//! The services keep the last snapshot of such a state and the commands since, as for one that nobody has registered. That is all that joiners and the
-//! disk need, so nothing ever waits for the user's code.
+//! The services keep the last snapshot of such a state and the commands since, as for one that nobody has registered.
+//! That is all that joiners and the disk need, so nothing ever waits for the user's code.
 
 use super::copies::Dormant;
 use super::{Check, Context, Services, StateFault};
@@ -17,7 +17,8 @@ pub enum Step {
     /// Carry out a command.
     Apply(Bytes, Context),
     /// Give a [report](super::Fingerprint::report) to [`Services::handle_report`]. Only with
-    /// [`Config::check_interval`](super::Config::check_interval); [`Services::handle_snapshot`] does not count this step.
+    /// [`Config::check_interval`](super::Config::check_interval); [`Services::handle_snapshot`] does not count this
+    /// step.
     Check(Check),
 }
 
@@ -67,8 +68,9 @@ impl Apart {
 }
 
 impl Services {
-    /// Names a state that its user keeps and applies: [`poll_step`](Self::poll_step) says what. A command for it is [done](super::Outcome::Done) when it has
-    /// its place in the order; the reply is what the user's state answers there. `false` if the name is registered already, or has stopped.
+    /// Names a state that its user keeps and applies: [`poll_step`](Self::poll_step) says what. A command for it is
+    /// [done](super::Outcome::Done) when it has its place in the order; the reply is what the user's state answers
+    /// there. `false` if the name is registered already, or has stopped.
     pub fn register_apart(&mut self, name: &str) -> bool {
         let registered = self.bar_to_registering(name).is_none() && self.replica.copies.register_apart(name);
         self.check_now();
@@ -87,7 +89,8 @@ impl Services {
         apart.next()
     }
 
-    /// A snapshot of such a state after so many steps, counted from its registration. The commands before it are forgotten.
+    /// A snapshot of such a state after so many steps, counted from its registration. The commands before it are
+    /// forgotten.
     pub fn handle_snapshot(&mut self, name: &str, steps: u64, snapshot: Bytes) {
         self.replica.copies.apart(name).and_then(|apart| apart.shorten(steps, snapshot));
     }

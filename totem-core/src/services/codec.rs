@@ -1,7 +1,7 @@
 //! How values of this room are laid out in messages, snapshots and logs.
 //!
-//! Numbers are little-endian. A list, a text or a run of bytes has its length in front, as 32 bits; an optional value a byte 0 or 1; an
-//! alternative its number as one byte. Nothing is aligned, nothing is left out.
+//! Numbers are little-endian. A list, a text or a run of bytes has its length in front, as 32 bits; an optional value a
+//! byte 0 or 1; an alternative its number as one byte. Nothing is aligned, nothing is left out.
 
 use super::{Position, Session, Token};
 use crate::wire::{NodeId, RingId};

@@ -14,18 +14,18 @@ use thiserror::Error;
 pub struct Config {
     /// The process group over which the members talk.
     pub group: GroupName,
-    /// The voters that a new cluster begins with: more than half of them must be present for anything to change. [SV-12.8] Later the
-    /// replicated state knows them, and changes them on request.
+    /// The voters that a new cluster begins with: more than half of them must be present for anything to change.
+    /// [SV-12.8] Later the replicated state knows them, and changes them on request.
     pub voters: Vec<NodeId>,
     /// The length of leases, and how far clocks may be off.
     pub timing: Timing,
     /// What to do when a majority is there but does not remember.
     pub recovery: Recovery,
-    /// A change is only done when more than half of the voters have it on disk: the driver carries out [`Output::Persist`](super::Output)
-    /// and confirms it.
+    /// A change is only done when more than half of the voters have it on disk: the driver carries out
+    /// [`Output::Persist`](super::Output) and confirms it.
     pub durable: bool,
-    /// After this time a request that could not be carried out ends: refused if it was never sent, otherwise unknown. Locks and messages
-    /// that are waited for have no such end.
+    /// After this time a request that could not be carried out ends: refused if it was never sent, otherwise unknown.
+    /// Locks and messages that are waited for have no such end.
     pub patience: Duration,
     /// Bounds of the replicated state. Those of the founders count, until they are changed for all by a request.
     pub limits: Limits,
@@ -34,14 +34,16 @@ pub struct Config {
     /// Bytes of changes that a joiner keeps until the state has arrived; beyond it the transfer starts again.
     /// A quarter as many may wait for the disk; beyond that, it gets a snapshot when it is free again.
     pub backlog: usize,
-    /// Bytes of changes that each member remembers for others that were away for a short time: they get these instead of the whole state.
+    /// Bytes of changes that each member remembers for others that were away for a short time: they get these instead
+    /// of the whole state.
     pub recall: usize,
     /// Bytes of changes after which a new snapshot replaces what is on disk.
     pub log: usize,
     /// These services join no ring and refuse all requests: a member [feeds](super::Services::feed) their copy.
     pub read_only: bool,
-    /// While a view stands whose members all have this set, one of them orders the changes and sends them to all at once, instead of each waiting for the
-    /// token. Nothing else changes for users or drivers; the name of the group must leave room for 5 more bytes. [SV-18]
+    /// While a view stands whose members all have this set, one of them orders the changes and sends them to all at
+    /// once, instead of each waiting for the token. Nothing else changes for users or drivers; the name of the group
+    /// must leave room for 5 more bytes. [SV-18]
     pub short_way: bool,
     /// How soon after a command the members compare their users' states; never unless set. One that differs
     /// [stops](super::StateFault), and one that has not registered a state gets snapshots of it. [SV-20.1]
@@ -53,7 +55,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// These voters, and defaults for everything else: leases as long as a ring of default timers needs to notice a loss.
+    /// These voters, and defaults for everything else: leases as long as a ring of default timers needs to notice a
+    /// loss.
     pub fn new(voters: impl IntoIterator<Item = NodeId>) -> Self {
         let voters: Vec<_> = voters.into_iter().collect();
         Self {
@@ -118,7 +121,8 @@ pub enum ConfigError {
     Stored(#[from] super::Malformed),
 }
 
-/// How long a lease lasts, and how far clocks may be off. [SV-12.2] It is part of each session: a change counts for sessions that begin later.
+/// How long a lease lasts, and how far clocks may be off. [SV-12.2] It is part of each session: a change counts for
+/// sessions that begin later.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub struct Timing {
@@ -128,24 +132,26 @@ pub struct Timing {
     pub drift_ppm: u32,
     /// g: coarseness of clocks and timers.
     pub grain: Duration,
-    /// Overrides W, the wait of the others. Where it is shorter than [`wait`](Self::wait) computes, two members may hold one lock: for tests
-    /// that must be able to fail.
+    /// Overrides W, the wait of the others. Where it is shorter than [`wait`](Self::wait) computes, two members may
+    /// hold one lock: for tests that must be able to fail.
     pub waiting: Option<Duration>,
 }
 
 impl Timing {
-    /// A lease of this length, on clocks that are corrected by up to a twelfth, as `chrony` does by default, and cut to milliseconds.
+    /// A lease of this length, on clocks that are corrected by up to a twelfth, as `chrony` does by default, and cut to
+    /// milliseconds.
     pub fn new(length: Duration) -> Self {
         Self { length, drift_ppm: 85_000, grain: Duration::from_millis(1), waiting: None }
     }
 
-    /// As long as the token timeout: the next holder begins as soon as the ring without the former one has formed. When another member
-    /// fails, the holder pauses until the new ring stands. [SV-12.9]
+    /// As long as the token timeout: the next holder begins as soon as the ring without the former one has formed. When
+    /// another member fails, the holder pauses until the new ring stands. [SV-12.9]
     pub fn brief(timers: &Timers) -> Self {
         Self::new(timers.token)
     }
 
-    /// Long enough for a holder to work on while the ring loses another member; the next holder begins later by that. [SV-12.9]
+    /// Long enough for a holder to work on while the ring loses another member; the next holder begins later by that.
+    /// [SV-12.9]
     pub fn steady(timers: &Timers) -> Self {
         Self::new(timers.token + timers.consensus + timers.hold * 2 + Duration::from_secs(1))
     }
@@ -164,15 +170,17 @@ impl Timing {
 
 wire!(struct Timing { length, drift_ppm, grain, waiting });
 
-/// What happens when more than half of the voters are present, but those of them that remember are not more than half. [SV-10.6]
+/// What happens when more than half of the voters are present, but those of them that remember are not more than half.
+/// [SV-10.6]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Recovery {
-    /// Go on from the best that is there: what only the others knew is lost. Right for caches, locks, and data that end with their owners.
-    /// Locks stay safe: the first is granted when no former holder can act any more.
+    /// Go on from the best that is there: what only the others knew is lost. Right for caches, locks, and data that end
+    /// with their owners. Locks stay safe: the first is granted when no former holder can act any more.
     Present,
-    /// Wait for more of them, or for all voters, or for [`Services::found`](super::Services::found). Right for everything else. Where nobody remembers
-    /// anything, as at the first start, locks and events work as soon as a majority is there.
+    /// Wait for more of them, or for all voters, or for [`Services::found`](super::Services::found). Right for
+    /// everything else. Where nobody remembers anything, as at the first start, locks and events work as soon as a
+    /// majority is there.
     Remember,
 }
 
@@ -184,7 +192,8 @@ pub struct Limits {
     pub entries: u64,
     /// Bytes of keys and values of the map; those in queues are counted apart, against the same number.
     pub bytes: u64,
-    /// Bytes of one entry with its key, or of one message, event or command. No request has more than 16 MiB, whatever this says.
+    /// Bytes of one entry with its key, or of one message, event or command. No request has more than 16 MiB, whatever
+    /// this says.
     pub value: u64,
     /// Requests that wait at one lock, and messages in one queue.
     pub waiting: u64,
@@ -207,8 +216,8 @@ pub struct Identity {
     pub node: NodeId,
     /// A number that no earlier run of this node had: the time of the start in nanoseconds, or a random one.
     pub run: u64,
-    /// The file that [`Output::Persist`](super::Output) wrote in earlier runs; empty if there is none. A last record that was only half
-    /// written is left out.
+    /// The file that [`Output::Persist`](super::Output) wrote in earlier runs; empty if there is none. A last record
+    /// that was only half written is left out.
     pub stored: Bytes,
     /// A random number for the [identity](super::ClusterId) of a new cluster; `run` unless set.
     pub nonce: u64,

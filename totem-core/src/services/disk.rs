@@ -1,7 +1,7 @@
 //! The copy on disk, and what the voters have there: only that survives when all end at once. [SV-10.6]
 //!
-//! One file holds a copy and the changes since. When these have become many, a new copy takes the file's place; it is laid out
-//! a little with each call, so that a large state does not keep the token waiting.
+//! One file holds a copy and the changes since. When these have become many, a new copy takes the file's place; it is
+//! laid out a little with each call, so that a large state does not keep the token waiting.
 
 use super::ledger::{Change, Laid};
 use super::message::{Message, Parcel};
@@ -233,8 +233,8 @@ impl Services {
         Some(self.disk.pending.get(index)?.commit)
     }
 
-    /// A write or a sync has failed, so the end of the file is unknown. The driver drops every [`Write::Append`] until the
-    /// next [`Write::Replace`], which comes after a second, or up to eight after further failures.
+    /// A write or a sync has failed, so the end of the file is unknown. The driver drops every [`Write::Append`] until
+    /// the next [`Write::Replace`], which comes after a second, or up to eight after further failures.
     pub fn handle_store_failed(&mut self, now: Duration) {
         self.enter(now);
         self.pause_writing(self.now.saturating_add(Duration::from_secs(1 << self.disk.failures.min(3))));
@@ -258,7 +258,8 @@ impl Services {
         (self.config.durable && opened && self.is_open()).then_some(self.disk.stored)
     }
 
-    /// Says how far this member's disk is: in an open term to those whose answers wait for it, and otherwise to all. [SV-18.6]
+    /// Says how far this member's disk is: in an open term to those whose answers wait for it, and otherwise to all.
+    /// [SV-18.6]
     pub(super) fn tell_stored(&mut self) {
         let stored = self.stored();
         let (Some(term), Some(direct)) = (self.term, &mut self.disk.direct) else { return self.announce_stored() };
@@ -340,7 +341,8 @@ impl Services {
         (self.disk.announcing, self.disk.announced, self.disk.direct) = (false, Position::default(), None);
     }
 
-    /// Whether what stands here survives: more than half of the voters have it, on disk if that is asked for. What a view does that keeps nothing need not.
+    /// Whether what stands here survives: more than half of the voters have it, on disk if that is asked for. What a
+    /// view does that keeps nothing need not.
     pub(super) fn is_safe(&self, at: Position) -> bool {
         let voters = &self.replica.ledger.voters;
         let having = self.disk.voters.iter().filter(|(node, stored)| **stored >= at && voters.contains(node));

@@ -179,8 +179,8 @@ impl Services {
         let content =
             |report: &Report| own.content.and(report.content).filter(|_| report.state_version == own.state_version);
         let run = |node: &NodeId| self.hellos.get(node).map(|hello| hello.run);
-        // Two programs may write equal states differently. That is not the cause if they once wrote the same, and others
-        // still do.
+        // Two programs may write equal states differently. That is not the cause if they once wrote the same, and
+        // others still do.
         let by_content = reference(reports, content);
         let has_matched = |node: &NodeId| self.checks.matched.get(&(state.to_owned(), *node)).copied() == run(node);
         let is_odd = !reference(reports, replies).contains(&self.me)

@@ -75,7 +75,8 @@ impl Services {
         }
     }
 
-    /// Whether this member's copy is a state of its cluster, though perhaps an old one. Until then nothing should be read.
+    /// Whether this member's copy is a state of its cluster, though perhaps an old one. Until then nothing should be
+    /// read.
     pub fn has_state(&self) -> bool {
         // After a restart nobody knows which of the states has diverged.
         let has_diverged = self.faults.diverged && self.faults.stopped.is_empty();

@@ -29,7 +29,8 @@ pub(super) struct Lease {
     seen: u64,
     /// When the last token of each ring had certainly been taken from the network.
     tokens: BTreeMap<RingId, Duration>,
-    /// The last token, until a later reading of the clock: a driver may have read it long before it read its sockets. [SV-12.11]
+    /// The last token, until a later reading of the clock: a driver may have read it long before it read its sockets.
+    /// [SV-12.11]
     unstamped: Option<(RingId, Duration)>,
     /// The last moment that was noted below, until a later reading of the clock takes its place.
     noted: Option<Duration>,
@@ -69,8 +70,8 @@ impl Lease {
         Some(visit)
     }
 
-    /// The lease counts from the visit **before** the last one: only then does the last one prove that all others heard of this member after
-    /// the moment from which it counts. [SV-12.3]
+    /// The lease counts from the visit **before** the last one: only then does the last one prove that all others heard
+    /// of this member after the moment from which it counts. [SV-12.3]
     pub(super) fn renew(&mut self, visit: Visit, length: Duration) {
         if let Some(before) = visit.before.filter(|before| *before >= self.floor) {
             self.until = self.until.max(Some(before.saturating_add(length)));
@@ -108,8 +109,8 @@ impl Lease {
 }
 
 impl Services {
-    /// End of this member's lease on its own clock, while it has one: what it does under its locks must have its effect before. It moves on
-    /// with each visit of the token; read it after each call.
+    /// End of this member's lease on its own clock, while it has one: what it does under its locks must have its effect
+    /// before. It moves on with each visit of the token; read it after each call.
     pub fn lease(&self) -> Option<Duration> {
         self.lease.until
     }
@@ -119,35 +120,40 @@ impl Services {
         self.lease.proven
     }
 
-    /// Makes the token come soon, on a quiet ring too: then [`proven`](Self::proven) moves on, if the others still know this member.
+    /// Makes the token come soon, on a quiet ring too: then [`proven`](Self::proven) moves on, if the others still know
+    /// this member.
     pub fn call_token(&mut self, now: Duration) {
         self.enter(now);
         if self.term.is_some() {
             return self.sends.push_back(Parcel::signal(Signal::Call));
         }
-        // No copy has this number, so the message means nothing to anybody. But the token does not rest while there are messages.
+        // No copy has this number, so the message means nothing to anybody. But the token does not rest while there are
+        // messages.
         self.send(&Message::Ready { serial: 0 }, Guarantee::Agreed);
     }
 
-    /// The clock may have stood, but it is more likely that it has not: the calendar was set, say. The others are asked, and have a quarter of the lease to show
-    /// that they still know this member. So the lease ends early only if they do not.
+    /// The clock may have stood, but it is more likely that it has not: the calendar was set, say. The others are
+    /// asked, and have a quarter of the lease to show that they still know this member. So the lease ends early only if
+    /// they do not.
     pub fn handle_doubt(&mut self, now: Duration) {
         self.call_token(now);
         let soon = self.now + self.lease.length / 4;
         (self.lease.until, self.lease.floor) = (self.lease.until.map(|until| until.min(soon)), self.now);
     }
 
-    /// The clock may have stood: the machine was suspended, or paused by its host. Ends the lease until the token shows again that the others
-    /// know this member. [SV-12.10]
+    /// The clock may have stood: the machine was suspended, or paused by its host. Ends the lease until the token shows
+    /// again that the others know this member. [SV-12.10]
     pub fn handle_suspended(&mut self, now: Duration) {
         self.enter(now);
         (self.lease.until, self.lease.floor) = (None, self.now);
     }
 
-    /// What this machine went through, as its links have noticed ([`Member::take_lapse`](crate::member::Member::take_lapse)).
+    /// What this machine went through, as its links have noticed
+    /// ([`Member::take_lapse`](crate::member::Member::take_lapse)).
     ///
-    /// A standstill is what the clock of one other member shows, and that may be wrong: the others are asked, as by [`handle_doubt`](Self::handle_doubt). A machine
-    /// that was set back has forgotten what the others know: it gets the state from them again, and a new session. What it held is lost.
+    /// A standstill is what the clock of one other member shows, and that may be wrong: the others are asked, as by
+    /// [`handle_doubt`](Self::handle_doubt). A machine that was set back has forgotten what the others know: it gets
+    /// the state from them again, and a new session. What it held is lost.
     pub fn handle_lapse(&mut self, now: Duration, lapse: Lapse) {
         match lapse {
             Lapse::Standstill(_) => self.handle_doubt(now),
@@ -158,8 +164,8 @@ impl Services {
         }
     }
 
-    /// Fencing confirms that a machine was switched off, as requested at `requested` on this member's clock. If the node had gone before that,
-    /// nobody waits for its lease any more. Returns whether that was so.
+    /// Fencing confirms that a machine was switched off, as requested at `requested` on this member's clock. If the
+    /// node had gone before that, nobody waits for its lease any more. Returns whether that was so.
     pub fn handle_fenced(&mut self, now: Duration, node: NodeId, requested: Duration) -> bool {
         self.enter(now);
         let gone = self.lease.gone.get(&node).is_some_and(|gone| requested >= *gone);
@@ -187,8 +193,9 @@ impl Services {
         )
     }
 
-    /// When the lease of a session that is not here is over for certain, on this member's clock; `None` for one that is here. Without a session: the
-    /// same for holders that nobody remembers, before which no lock is granted. For showing, not for acting.
+    /// When the lease of a session that is not here is over for certain, on this member's clock; `None` for one that is
+    /// here. Without a session: the same for holders that nobody remembers, before which no lock is granted. For
+    /// showing, not for acting.
     pub fn lease_ends(&self, session: Option<Session>) -> Option<Duration> {
         let ledger = &self.replica.ledger;
         let absent = |session| ledger.sessions.get(&session).is_some_and(|seat| !seat.present);

@@ -36,11 +36,13 @@ const FAILURES: u32 = 2;
 
 /// Replicated state, locks, queues, events and timers beside a [`Member`].
 ///
-/// It follows the [idiom](crate#the-drain-rule) of this crate. [`Ensemble`](super::Ensemble) is the two together; a driver that has a
-/// member of its own, such as a whole cluster node, calls after everything that it does with the member:
+/// It follows the [idiom](crate#the-drain-rule) of this crate. [`Ensemble`](super::Ensemble) is the two together; a
+/// driver that has a member of its own, such as a whole cluster node, calls after everything that it does with the
+/// member:
 ///
 /// 1. [`handle_output`](Self::handle_output) with each output of the member, in order;
-/// 2. [`handle_member`](Self::handle_member), which hands the member what is to be sent, and says whether the member has new outputs;
+/// 2. [`handle_member`](Self::handle_member), which hands the member what is to be sent, and says whether the member
+///    has new outputs;
 /// 3. [`poll_output`](Self::poll_output) until `None`.
 pub struct Services {
     pub(super) config: Config,
@@ -192,8 +194,8 @@ impl Services {
         Ok(())
     }
 
-    /// Takes in a state of the user's own, under a name that is the same at all members. It may come late: commands for it wait here, and it
-    /// catches up.
+    /// Takes in a state of the user's own, under a name that is the same at all members. It may come late: commands for
+    /// it wait here, and it catches up.
     ///
     /// # Errors
     /// If the state does not take the snapshot that others made of it.
@@ -258,8 +260,8 @@ impl Services {
         }
     }
 
-    /// After the outputs of the member: looks at its last token, and gives it what is to be sent. True if it took something: then it has new
-    /// outputs.
+    /// After the outputs of the member: looks at its last token, and gives it what is to be sent. True if it took
+    /// something: then it has new outputs.
     ///
     /// A driver whose member lives in another thread uses the halves of this: [`handle_visit`](Self::handle_visit) and
     /// [`poll_send`](Self::poll_send).
@@ -287,15 +289,16 @@ impl Services {
         any
     }
 
-    /// What [`Member::visit`] gave, after the outputs that the member had by then. Some may be left out, but not the last one before an output,
-    /// nor the last one of a ring: the waits for others count from there.
+    /// What [`Member::visit`] gave, after the outputs that the member had by then. Some may be left out, but not the
+    /// last one before an output, nor the last one of a ring: the waits for others count from there.
     pub fn handle_visit(&mut self, now: Duration, visit: Visit) {
         self.enter(now);
         self.on_visit(visit);
     }
 
-    /// The next message for the member's [`multicast`](Member::multicast), to be sent as it is, in this order, in whatever ring there is by then.
-    /// Take no more while many wait for the ring: what is left here is chosen later, and better.
+    /// The next message for the member's [`multicast`](Member::multicast), to be sent as it is, in this order, in
+    /// whatever ring there is by then. Take no more while many wait for the ring: what is left here is chosen later,
+    /// and better.
     pub fn poll_send(&mut self) -> Option<(Bytes, Guarantee)> {
         self.refused.take().or_else(|| self.sends.pop_front().map(Parcel::close))
     }
@@ -339,9 +342,10 @@ impl Services {
         self.outputs.pop_front()
     }
 
-    /// A majority is lost for good: whoever is in this view goes on, with the best state that is left, and as the only voters. **Make sure first
-    /// that the others are off**: if they live, there are two clusters. Does nothing where a majority is there that remembers. Where a majority is there and nobody
-    /// remembers anything, it only ends the wait for those who might ([`View::awaited`](super::View::awaited)).
+    /// A majority is lost for good: whoever is in this view goes on, with the best state that is left, and as the only
+    /// voters. **Make sure first that the others are off**: if they live, there are two clusters. Does nothing where a
+    /// majority is there that remembers. Where a majority is there and nobody remembers anything, it only ends the wait
+    /// for those who might ([`View::awaited`](super::View::awaited)).
     pub fn found(&mut self, now: Duration) {
         self.enter(now);
         self.found = true;
@@ -525,7 +529,8 @@ impl Services {
         }
     }
 
-    /// The copy is one of the past, and so are the numbers of this session's requests: the members agree anew, and this one is there under another session.
+    /// The copy is one of the past, and so are the numbers of this session's requests: the members agree anew, and this
+    /// one is there under another session.
     pub(super) fn begin_anew(&mut self, run: u64) {
         (self.run, self.unbroken) = (run, false);
         self.disperse();

@@ -1,8 +1,9 @@
 //! What members send each other.
 //!
-//! What the ring carries is the format number (1), then one message or several that were sent together: each its length, the number of its kind, and its
-//! fields as the codec of this room lays them out. Members refuse formats they do not know, and tell their users who speaks them. Fields are never added
-//! to a format: a member that needs more sends the next one, once all members say that they read it.
+//! What the ring carries is the format number (1), then one message or several that were sent together: each its
+//! length, the number of its kind, and its fields as the codec of this room lays them out. Members refuse formats they
+//! do not know, and tell their users who speaks them. Fields are never added to a format: a member that needs more
+//! sends the next one, once all members say that they read it.
 
 use super::codec::{Malformed, Wire, wire};
 use super::ledger::{Change, Command, LARGE};
@@ -50,7 +51,8 @@ impl Message {
     }
 }
 
-/// Messages that travel as one, as long as they are no more bytes than this: what the ring does for a message costs more than what it carries.
+/// Messages that travel as one, as long as they are no more bytes than this: what the ring does for a message costs
+/// more than what it carries.
 const TOGETHER: usize = 16 * 1024;
 /// Room that a parcel begins with.
 const BEGINNING: usize = 1024;
@@ -124,8 +126,9 @@ impl Parcel {
     }
 }
 
-/// The messages that came together, in order, each with its layout. Nothing follows one that cannot be read. They have memory of their own, so that what
-/// is remembered keeps no datagram. Only small commands need none: their states get a copy.
+/// The messages that came together, in order, each with its layout. Nothing follows one that cannot be read. They have
+/// memory of their own, so that what is remembered keeps no datagram. Only small commands need none: their states get a
+/// copy.
 pub(super) struct Messages {
     rest: Bytes,
     copied: bool,

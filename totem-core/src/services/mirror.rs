@@ -46,8 +46,8 @@ pub(super) struct Mirror {
 }
 
 impl Services {
-    /// The next portion for a mirror: the changes that it lacks if they are remembered, or else the whole state. `None` while this member is in no
-    /// primary view. Nothing piles up for a mirror that is slow.
+    /// The next portion for a mirror: the changes that it lacks if they are remembered, or else the whole state. `None`
+    /// while this member is in no primary view. Nothing piles up for a mirror that is slow.
     pub fn feed(&self, feed: &mut Feed) -> Option<Portion> {
         if !self.is_open() {
             return None;
@@ -75,7 +75,8 @@ impl Services {
         if self.needs_snapshot() { History::UNKNOWN } else { self.replica.history }.encoded().into()
     }
 
-    /// Takes the next [`Portion`]. Only services that are [`read_only`](super::Config::read_only) do; others pass it over.
+    /// Takes the next [`Portion`]. Only services that are [`read_only`](super::Config::read_only) do; others pass it
+    /// over.
     ///
     /// # Errors
     /// It cannot be read, or a state refuses its snapshot. Begin another [`Feed`].

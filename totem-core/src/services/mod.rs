@@ -1,7 +1,8 @@
 //! What is built on ordered messages: exactly one, replicated state, locks, queues, events, timers, membership.
 //!
-//! [`Services`] is one machine that stands beside a [`Member`](crate::member::Member); [`Ensemble`] is the two together. Its users ask with
-//! [`Request`]s, are answered with one of three [`Outcome`]s, and look at the copy of the state that their own member has.
+//! [`Services`] is one machine that stands beside a [`Member`](crate::member::Member); [`Ensemble`] is the two
+//! together. Its users ask with [`Request`]s, are answered with one of three [`Outcome`]s, and look at the copy of the
+//! state that their own member has.
 //!
 //! ```
 //! use std::time::Duration;
@@ -39,13 +40,15 @@
 //!
 //! # What is promised
 //!
-//! - **Exactly one**: of all who ask for a lock, one at most acts at any moment of true time, as long as clocks are no further off than
-//!   [`Timing::drift_ppm`] says: also over pauses, partitions, merges and restarts, without any switch for power. The holder's lease ends by its own
-//!   clock before others begin. [SV-12] What a thread has begun, or a network still carries, no lease can call back: whatever is acted upon compares
-//!   the [`Token`]. [SV-13]
-//! - **Replicated state**: a request that was answered with [`Outcome::Done`] is in every later state of the cluster, one that was refused in none, and
-//!   each takes effect once at most, in the order in which its member asked. With [`Config::durable`] this holds when all members end at once.
-//! - **Only a majority changes anything**, counted by the services themselves over a fixed set of voters, whatever the ring's quorum says. [SV-12.8]
+//! - **Exactly one**: of all who ask for a lock, one at most acts at any moment of true time, as long as clocks are no
+//!   further off than [`Timing::drift_ppm`] says: also over pauses, partitions, merges and restarts, without any switch
+//!   for power. The holder's lease ends by its own clock before others begin. [SV-12] What a thread has begun, or a
+//!   network still carries, no lease can call back: whatever is acted upon compares the [`Token`]. [SV-13]
+//! - **Replicated state**: a request that was answered with [`Outcome::Done`] is in every later state of the cluster,
+//!   one that was refused in none, and each takes effect once at most, in the order in which its member asked. With
+//!   [`Config::durable`] this holds when all members end at once.
+//! - **Only a majority changes anything**, counted by the services themselves over a fixed set of voters, whatever the
+//!   ring's quorum says. [SV-12.8]
 //! - **Members that join** get the state while the others work on. [SV-9]
 //!
 //! # The services of AIS, and their names here

@@ -3,7 +3,8 @@
 use crate::wire::NodeId;
 use std::fmt;
 
-/// A place in the order of changes: the same for every member, and greater for each later change, also after merges and restarts.
+/// A place in the order of changes: the same for every member, and greater for each later change, also after merges and
+/// restarts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 #[non_exhaustive]
 pub struct Position {
@@ -19,8 +20,8 @@ impl fmt::Display for Position {
     }
 }
 
-/// A fencing token: grows with every grant, also if the replicated state was lost. Whoever is acted upon keeps the highest token it has
-/// seen, in the same atomic step as the data, and refuses requests with a lower one. [SV-13]
+/// A fencing token: grows with every grant, also if the replicated state was lost. Whoever is acted upon keeps the
+/// highest token it has seen, in the same atomic step as the data, and refuses requests with a lower one. [SV-13]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 #[non_exhaustive]
 pub struct Token {
@@ -38,9 +39,10 @@ impl Token {
 
     /// The token as a signed 64-bit number that rises with every grant, for a `bigint` of SQL: `ring` × 2²¹ + `grant`.
     ///
-    /// As long as the state lives, `grant` rises and `ring` never falls, so the sum rises, however many grants there are. If the state is lost, `grant`
-    /// begins anew, and `ring` makes up for it: the members of a fleet take it from the calendar when they start, and each millisecond is worth two million
-    /// grants. That fits until the year 2109; from then on the number stays at `i64::MAX`. [SV-13.5] has the proof.
+    /// As long as the state lives, `grant` rises and `ring` never falls, so the sum rises, however many grants there
+    /// are. If the state is lost, `grant` begins anew, and `ring` makes up for it: the members of a fleet take it from
+    /// the calendar when they start, and each millisecond is worth two million grants. That fits until the year 2109;
+    /// from then on the number stays at `i64::MAX`. [SV-13.5] has the proof.
     ///
     /// A table of PostgreSQL that refuses writes under older tokens:
     ///
@@ -63,7 +65,8 @@ impl fmt::Display for Token {
     }
 }
 
-/// What locks, taken messages and entries bound to a member belong to: one run of one member, as long as the cluster knows it.
+/// What locks, taken messages and entries bound to a member belong to: one run of one member, as long as the cluster
+/// knows it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[non_exhaustive]
 pub struct Session {

@@ -9,8 +9,9 @@ use std::time::Duration;
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Output {
-    /// Write this to disk, after what was written before; then tell [`Services::handle_stored`](super::Services::handle_stored) its ticket.
-    /// Only with [`Config::durable`](super::Config::durable). Nothing waits for it but answers.
+    /// Write this to disk, after what was written before; then tell
+    /// [`Services::handle_stored`](super::Services::handle_stored) its ticket. Only with
+    /// [`Config::durable`](super::Config::durable). Nothing waits for it but answers.
     Persist {
         /// Confirms this write and all before it.
         ticket: u64,
@@ -44,8 +45,8 @@ pub enum Write {
 pub enum Event {
     /// The members changed, and have agreed on what they know: one event for each view.
     View(View),
-    /// Look at [`Services::standing`](super::Services::standing) of this lock request: it was granted, or lost. That a lease runs out is told
-    /// by no event: compare its end with the clock.
+    /// Look at [`Services::standing`](super::Services::standing) of this lock request: it was granted, or lost. That a
+    /// lease runs out is told by no event: compare its end with the clock.
     Standing(RequestId),
     /// Somebody waits for this lock. Nothing is forced.
     Wanted(RequestId),
@@ -60,7 +61,8 @@ pub enum Event {
         /// Where in the order.
         at: Position,
     },
-    /// This member took over the state of others, which its own is not a beginning of. The differences follow as [`Event::Changed`].
+    /// This member took over the state of others, which its own is not a beginning of. The differences follow as
+    /// [`Event::Changed`].
     Replaced {
         /// What it had.
         from: Position,
@@ -122,8 +124,9 @@ pub struct View {
     pub went: Vec<NodeId>,
     /// Whether anything can change here.
     pub standing: Primary,
-    /// Voters that have to be here once before anything is kept; none as a rule. Most voters are here, and none of them remembers anything, but these may:
-    /// so locks and events work, and everything else is refused with [`Refusal::Unfounded`](super::Refusal). [SV-10.6]
+    /// Voters that have to be here once before anything is kept; none as a rule. Most voters are here, and none of them
+    /// remembers anything, but these may: so locks and events work, and everything else is refused with
+    /// [`Refusal::Unfounded`](super::Refusal). [SV-10.6]
     pub awaited: Vec<NodeId>,
 }
 
@@ -209,7 +212,8 @@ pub struct Taken {
 pub enum Standing {
     /// Not granted yet.
     Waiting,
-    /// Held: what is begun must have its effect before the clock shows `until`, which moves on with each visit of the token.
+    /// Held: what is begun must have its effect before the clock shows `until`, which moves on with each visit of the
+    /// token.
     Held {
         /// For whatever is acted upon.
         token: Token,
@@ -218,8 +222,8 @@ pub enum Standing {
         /// The former holder ended without giving the lock up: what it guards may be half changed.
         poisoned: Option<Token>,
     },
-    /// The lease has run out, and nobody else is known to have the lock: stop acting, keep the preparation. It is held again with the next
-    /// token of a primary view, or lost.
+    /// The lease has run out, and nobody else is known to have the lock: stop acting, keep the preparation. It is held
+    /// again with the next token of a primary view, or lost.
     Doubtful {
         /// The token it was held under.
         token: Token,

@@ -14,8 +14,8 @@ const PART: usize = 32 * 1024;
 /// Bytes before a stored record.
 pub(super) const FRAME: usize = 12;
 
-/// What a copy has lived through. The greater one wins at a merge: any two primary views share a member, which carried every change that
-/// was answered into the later one. [SV-10.3] Equal ones stand for equal copies.
+/// What a copy has lived through. The greater one wins at a merge: any two primary views share a member, which carried
+/// every change that was answered into the later one. [SV-10.3] Equal ones stand for equal copies.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(super) struct History {
     /// Last change, with the last primary ring that began with this copy.
@@ -30,7 +30,8 @@ impl History {
     /// That of no copy, not even the empty one.
     pub(super) const UNKNOWN: Self = Self { at: Position { ring: 0, number: 0 }, chain: 1 };
 
-    /// The same of a copy that a majority has begun without knowing what the others remember: it comes behind every other one. No ring has the number 0.
+    /// The same of a copy that a majority has begun without knowing what the others remember: it comes behind every
+    /// other one. No ring has the number 0.
     pub(super) fn provisional(self) -> Self {
         Self { at: Position { ring: 0, ..self.at }, ..self }
     }
@@ -46,8 +47,8 @@ impl History {
     }
 }
 
-/// The digest of what came before and these bytes: XXH3, with half of the digest before as its seed. It tells copies and records apart that differ by
-/// chance; members trust each other.
+/// The digest of what came before and these bytes: XXH3, with half of the digest before as its seed. It tells copies
+/// and records apart that differ by chance; members trust each other.
 pub(super) fn link(chain: u128, bytes: &[u8]) -> u128 {
     XxHash3_128::oneshot_with_seed(chain as u64, bytes)
 }
@@ -162,8 +163,8 @@ impl Replica {
         Some((self.recent.change(index), self.recent.before(index + 1).unwrap_or(self.history)))
     }
 
-    /// As it was before anything was known. States that do not take their own beginning back stay as they are, and out of the way: what
-    /// comes next replaces them.
+    /// As it was before anything was known. States that do not take their own beginning back stay as they are, and out
+    /// of the way: what comes next replaces them.
     pub(super) fn reset(&mut self) {
         (self.history, self.ledger, self.recent) = (History::default(), Ledger::default(), Recent::default());
         let _ = self.copies.replace(BTreeMap::new());

@@ -9,8 +9,8 @@ use std::fmt;
 use std::time::Duration;
 use thiserror::Error;
 
-/// Something to be done in the common order of all members. Give it to [`Services::request`](super::Services::request); the answer is an
-/// [`Outcome`].
+/// Something to be done in the common order of all members. Give it to [`Services::request`](super::Services::request);
+/// the answer is an [`Outcome`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Request {
     pub(super) what: What,
@@ -34,7 +34,8 @@ impl From<Operation> for Request {
 }
 
 impl Request {
-    /// Nothing but an answer: whoever has it has seen every change that was done before the question. A local look after it is current.
+    /// Nothing but an answer: whoever has it has seen every change that was done before the question. A local look
+    /// after it is current.
     pub fn current() -> Self {
         Operation::Nothing.into()
     }
@@ -49,8 +50,9 @@ impl Request {
         Operation::Write { batch }.into()
     }
 
-    /// The exclusive lock of this name, as soon as it is free: [`Services::standing`](super::Services::standing) says how it stands. A lock
-    /// without holder and waiters is forgotten; there is nothing to open. Leadership is a lock: its holder leads.
+    /// The exclusive lock of this name, as soon as it is free: [`Services::standing`](super::Services::standing) says
+    /// how it stands. A lock without holder and waiters is forgotten; there is nothing to open. Leadership is a lock:
+    /// its holder leads.
     pub fn lock(name: impl Into<String>) -> Self {
         Self::locks([name.into()])
     }
@@ -81,14 +83,14 @@ impl Request {
         self
     }
 
-    /// Gives up a lock or its place in the queue, or a message that is waited for. **Stop acting first**: the next holder begins with the
-    /// delivery of this. [SV-12.14]
+    /// Gives up a lock or its place in the queue, or a message that is waited for. **Stop acting first**: the next
+    /// holder begins with the delivery of this. [SV-12.14]
     pub fn release(request: RequestId) -> Self {
         Self { what: What::Release(request), guard: None, version: 0 }
     }
 
-    /// Gives up everything that this member holds, waits for, or has bound to itself: before it ends in order. Others need not wait for its lease
-    /// then. **Stop acting first**, and leave the ring after the answer. [SV-12.14]
+    /// Gives up everything that this member holds, waits for, or has bound to itself: before it ends in order. Others
+    /// need not wait for its lease then. **Stop acting first**, and leave the ring after the answer. [SV-12.14]
     pub fn leave() -> Self {
         Operation::Leave.into()
     }
@@ -103,7 +105,8 @@ impl Request {
         Operation::Send { queue: queue.into(), payload: payload.into() }.into()
     }
 
-    /// The next message of a queue, when there is one: [`Event::Taken`](super::Event). One message for each such request.
+    /// The next message of a queue, when there is one: [`Event::Taken`](super::Event). One message for each such
+    /// request.
     pub fn receive(queue: impl Into<String>) -> Self {
         Operation::Receive { queue: queue.into() }.into()
     }
@@ -158,8 +161,8 @@ impl Request {
         Operation::Limits { limits }.into()
     }
 
-    /// Lets the request take effect only while this lock is held under this token: a change of a holder that was replaced meanwhile is
-    /// refused, however late it comes. [SV-12.12]
+    /// Lets the request take effect only while this lock is held under this token: a change of a holder that was
+    /// replaced meanwhile is refused, however late it comes. [SV-12.12]
     #[must_use]
     pub fn under(mut self, lock: impl Into<String>, token: Token) -> Self {
         self.guard = Some(Box::new((lock.into(), token)));
@@ -401,7 +404,8 @@ impl Batch {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Outcome {
-    /// It took effect, and stays in every later state of the cluster. For a lock or a receiver: it is in the queue at least.
+    /// It took effect, and stays in every later state of the cluster. For a lock or a receiver: it is in the queue at
+    /// least.
     Done {
         /// Where in the order.
         at: Position,

@@ -63,8 +63,8 @@ impl Requests {
 }
 
 impl Services {
-    /// Asks for something; the answer is an [`Output::Answer`] of this id. Requests take effect in the order in which they were made, each once
-    /// at most, however often views change in between.
+    /// Asks for something; the answer is an [`Output::Answer`] of this id. Requests take effect in the order in which
+    /// they were made, each once at most, however often views change in between.
     pub fn request(&mut self, now: Duration, request: Request) -> RequestId {
         self.enter(now);
         self.requests.last_id += 1;
@@ -242,7 +242,8 @@ impl Services {
         self.send(&Message::Propose { change }, Guarantee::Safe);
     }
 
-    /// The state is open, and this member has it: what was under way is looked up, or sent again. Its numbers keep it from being done twice.
+    /// The state is open, and this member has it: what was under way is looked up, or sent again. Its numbers keep it
+    /// from being done twice.
     pub(super) fn resume(&mut self) {
         let session = self.replica.ledger.session(self.me, self.run);
         if session != self.session {
@@ -267,8 +268,8 @@ impl Services {
         self.pour();
     }
 
-    /// The cluster had given this member up: what it held is lost, what it waited for is asked for again, and nobody can say what has become
-    /// of the rest. [SV-10.4]
+    /// The cluster had given this member up: what it held is lost, what it waited for is asked for again, and nobody
+    /// can say what has become of the rest. [SV-10.4]
     fn begin_session(&mut self) {
         let requests = &mut self.requests;
         (requests.last_number, requests.under_way) = (0, 0);
@@ -386,7 +387,8 @@ impl Services {
 
     // ---- locks and messages ------------------------------------------------------------------------------------
 
-    /// How a lock request stands **now**. Look again before each thing that relies on it: the answer is old when it is read.
+    /// How a lock request stands **now**. Look again before each thing that relies on it: the answer is old when it is
+    /// read.
     pub fn standing(&self, now: Duration, request: RequestId) -> Standing {
         let Some(interest) = self.requests.interests.get(&request).filter(|i| !i.released) else {
             return Standing::Lost;

@@ -5,7 +5,8 @@ use bytes::Bytes;
 use std::any::Any;
 use std::fmt;
 
-/// State of a user's own that all members keep equal: it changes by commands only, which every member applies in the same order.
+/// State of a user's own that all members keep equal: it changes by commands only, which every member applies in the
+/// same order.
 ///
 /// ```
 /// use bytes::Bytes;
@@ -33,8 +34,9 @@ use std::fmt;
 ///
 /// # Rules [SV-1.4]
 ///
-/// The same commands give the same state and the same answers everywhere: no clock, no random numbers, no setting of one node, no order of
-/// a hash map. All members begin with the same value. Commands are small; what is large travels beside the ring and is named.
+/// The same commands give the same state and the same answers everywhere: no clock, no random numbers, no setting of
+/// one node, no order of a hash map. All members begin with the same value. Commands are small; what is large travels
+/// beside the ring and is named.
 pub trait State: Any + Send + Sync {
     /// Carries out a command, and answers whoever sent it.
     ///
@@ -42,7 +44,8 @@ pub trait State: Any + Send + Sync {
     /// A refusal, in words or bytes of the state's own. It has left the state as it was.
     fn apply(&mut self, command: Bytes, context: &Context) -> Result<Bytes, Bytes>;
 
-    /// The whole state, for members that join and for the disk. Large states give it [in pieces](Snapshot::pieces), made when they are sent.
+    /// The whole state, for members that join and for the disk. Large states give it [in pieces](Snapshot::pieces),
+    /// made when they are sent.
     fn snapshot(&self) -> Snapshot;
 
     /// Takes the place of whatever was here.
@@ -77,8 +80,8 @@ pub struct Context {
 pub struct Snapshot(Box<dyn Iterator<Item = Bytes> + Send + Sync>);
 
 impl Snapshot {
-    /// Pieces that are made as they are needed, from a copy that costs nothing or little: until the last one is taken, commands go on
-    /// changing the state itself.
+    /// Pieces that are made as they are needed, from a copy that costs nothing or little: until the last one is taken,
+    /// commands go on changing the state itself.
     pub fn pieces(pieces: impl Iterator<Item = Bytes> + Send + Sync + 'static) -> Self {
         Self(Box::new(pieces))
     }

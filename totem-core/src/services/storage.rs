@@ -1,7 +1,8 @@
 //! The two files of a member, as bytes, and recovery from them. [SV-17.4]
 //!
-//! The state file is a snapshot and the changes since. It cannot tell by itself whether a broken or missing end was ever
-//! acknowledged. The commit record does: it is written after each sync of the state file, and before anybody is told.
+//! The state file is a snapshot and the changes since. It cannot tell by itself whether a broken or missing end was
+//! ever acknowledged. The commit record does: it is written after each sync of the state file, and before anybody is
+//! told.
 
 use super::codec::{Malformed, Wire, wire};
 use super::ledger::{Change, Laid};

@@ -8,7 +8,8 @@ use crate::wire::NodeId;
 use bytes::Bytes;
 
 impl Services {
-    /// Asks for a term as soon as all members have the state. They all do so at the same place of the order. [SV-18.1] rule 2
+    /// Asks for a term as soon as all members have the state. They all do so at the same place of the order. [SV-18.1]
+    /// rule 2
     pub(super) fn begin_term(&mut self) {
         let whole = self.agreement.as_ref().is_some_and(|agreement| agreement.ready.len() == agreement.members.len());
         // Members of another cluster would never ask for it.

@@ -1,9 +1,9 @@
 //! How the state reaches members that lack it: cut and queue. [SV-9.3]
 //!
-//! The cut is the place where the members of a view have agreed. One of those who have the best copy sends it as it is there, piece by piece
-//! between visits of the token, while changes go on. Who lacks it keeps the changes from the cut on, puts the copy together, applies them, and
-//! says that it is ready. Where all who lack something were there a short time ago, they get the changes since instead, and apply them to what
-//! they have.
+//! The cut is the place where the members of a view have agreed. One of those who have the best copy sends it as it is
+//! there, piece by piece between visits of the token, while changes go on. Who lacks it keeps the changes from the cut
+//! on, puts the copy together, applies them, and says that it is ready. Where all who lack something were there a short
+//! time ago, they get the changes since instead, and apply them to what they have.
 
 use super::codec::{Malformed, Wire};
 use super::ledger::{Change, Laid};

@@ -27,8 +27,9 @@ impl Services {
         self.replica.history.at
     }
 
-    /// Whether this member's copy belongs to a primary view now. What is read here may still be older than what others have read, by as long as a
-    /// message takes; after an answer to [`Request::current`](super::Request::current) it is not.
+    /// Whether this member's copy belongs to a primary view now. What is read here may still be older than what others
+    /// have read, by as long as a message takes; after an answer to [`Request::current`](super::Request::current) it is
+    /// not.
     pub fn is_primary(&self) -> bool {
         self.is_open()
     }
@@ -65,8 +66,8 @@ impl Services {
         voters
     }
 
-    /// Whether a node may still act under locks: as a member, or out of reach until its lease is over, also one that has been forgotten. By the last
-    /// state that this member knows.
+    /// Whether a node may still act under locks: as a member, or out of reach until its lease is over, also one that
+    /// has been forgotten. By the last state that this member knows.
     pub fn may_act(&self, node: NodeId) -> bool {
         let ledger = &self.replica.ledger;
         ledger.past.is_some() || ledger.sessions.keys().any(|session| session.node == node)
@@ -77,8 +78,8 @@ impl Services {
         self.session
     }
 
-    /// Tells of each entry that is written or deleted from here on, if its key begins so. With `since`, entries that were written after that
-    /// place are told first; what was deleted meanwhile is not among them.
+    /// Tells of each entry that is written or deleted from here on, if its key begins so. With `since`, entries that
+    /// were written after that place are told first; what was deleted meanwhile is not among them.
     pub fn watch(&mut self, prefix: impl Into<Bytes>, since: Option<Position>) -> Position {
         let (prefix, now) = (prefix.into(), self.position());
         if let Some(since) = since {

@@ -39,8 +39,8 @@ enum Phase {
     Serving { index: usize, done: bool },
 }
 
-/// The barrier after each membership change. All members go through the union of their services in ascending order, and none goes on to the next before all
-/// have finished.
+/// The barrier after each membership change. All members go through the union of their services in ascending order, and
+/// none goes on to the next before all have finished.
 #[derive(Debug)]
 pub struct Synchroniser {
     local: Vec<ServiceId>,
@@ -170,7 +170,8 @@ impl Synchroniser {
         }
     }
 
-    /// A token was accepted, so the service whose turn it is continues. If the service only exists on other members, only the barrier is sent.
+    /// A token was accepted, so the service whose turn it is continues. If the service only exists on other members,
+    /// only the barrier is sent.
     pub fn handle_token(&mut self) {
         let Phase::Serving { index, done: false } = self.phase else { return };
         match self.local_service(index) {

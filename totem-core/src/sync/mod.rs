@@ -1,5 +1,5 @@
-//! The barrier after each membership change: the services exchange their state one after another, in step on all members, before new application messages
-//! are sent. [TM-14.3]
+//! The barrier after each membership change: the services exchange their state one after another, in step on all
+//! members, before new application messages are sent. [TM-14.3]
 
 mod barrier;
 mod service;

@@ -1,4 +1,5 @@
-//! The interface of services above the ring. Messages and phases are data, and there are no callbacks. [TM-5.3] [TM-14.2]
+//! The interface of services above the ring. Messages and phases are data, and there are no callbacks. [TM-5.3]
+//! [TM-14.2]
 
 use crate::ring::{ConfigurationChange, Guarantee};
 use crate::wire::{ByteOrder, EXECUTIVE_LEN, Executive, NodeId, RingId, WireError};
@@ -109,8 +110,8 @@ pub enum Progress {
     Again,
 }
 
-/// A state machine above the ring. The member gives it inputs in the total order, and after each input polls [`poll_send`](Service::poll_send) and
-/// [`poll_output`](Service::poll_output) until `None`.
+/// A state machine above the ring. The member gives it inputs in the total order, and after each input polls
+/// [`poll_send`](Service::poll_send) and [`poll_output`](Service::poll_output) until `None`.
 pub trait Service {
     /// Its outputs for its users.
     type Output;

@@ -42,8 +42,8 @@ impl GroupHeader {
         Ok((Self { groups }, message.slice(at..)))
     }
 
-    /// Whether an assembled message is for each of two groups, and where its data starts. Receivers need this for every message, so it does not build a
-    /// list.
+    /// Whether an assembled message is for each of two groups, and where its data starts. Receivers need this for every
+    /// message, so it does not build a list.
     pub(crate) fn addressed(
         message: &[u8],
         order: ByteOrder,

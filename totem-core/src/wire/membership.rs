@@ -37,8 +37,8 @@ pub struct Join {
     pub proc: Vec<NodeId>,
     /// Nodes to leave out, in insertion order.
     pub failed: Vec<NodeId>,
-    /// The factor for Corosync's limits of flow control that the sender accepts in rings of this engine; 0 if Corosync has sent it. It is in four bytes after
-    /// the lists. Corosync ignores trailing bytes.
+    /// The factor for Corosync's limits of flow control that the sender accepts in rings of this engine; 0 if Corosync
+    /// has sent it. It is in four bytes after the lists. Corosync ignores trailing bytes.
     pub width: u8,
 }
 

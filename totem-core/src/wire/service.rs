@@ -80,7 +80,8 @@ pub struct ServiceBuild {
 }
 
 impl SyncMessage {
-    /// Reads the data part of a message of group `sync`. The daemons never swap these ([TM-5.5]); here both orders are read.
+    /// Reads the data part of a message of group `sync`. The daemons never swap these ([TM-5.5]); here both orders are
+    /// read.
     ///
     /// # Errors
     /// If it is cut off, has too many services, or an unknown number.

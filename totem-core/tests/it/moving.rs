@@ -1,4 +1,5 @@
-//! Addresses, links and keys change while the ring runs, on one member after the other: it stays the same ring [LK-16.7].
+//! Addresses, links and keys change while the ring runs, on one member after the other: it stays the same ring
+//! [LK-16.7].
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Nodes that were started with different node lists, in virtual time: who does not fit costs the others no ring, and all can say why.
+//! Nodes that were started with different node lists, in virtual time: who does not fit costs the others no ring, and
+//! all can say why.
 
 mod unreachable;
 
@@ -270,7 +271,8 @@ fn a_list_grows_from_node_to_node() {
     assert_eq!(world.members(1), [1, 2, 3, 4]);
 }
 
-/// Joins are as many as the square of the members, and each goes to all: a list in each, or compared at each, would cost the fourth power.
+/// Joins are as many as the square of the members, and each goes to all: a list in each, or compared at each, would
+/// cost the fourth power.
 #[test]
 fn lists_are_only_sent_to_those_who_have_another() {
     let all: Vec<u32> = (1..=12).collect();

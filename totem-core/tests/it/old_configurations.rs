@@ -223,13 +223,15 @@ fn the_strict_reader_says_what_the_released_daemon_says() {
     let report = |text: &str| Config::read(text, Mode::Strict, &host).unwrap_err().report("f");
     assert_eq!(
         report(COMMENTED),
-        "parser error: f:2: Value of key \"totem.version\" is expected to be integer in range (0..4294967295), but \"2 //of the protocol\" was given"
+        "parser error: f:2: Value of key \"totem.version\" is expected to be integer in range (0..4294967295), but \"2 \
+         //of the protocol\" was given"
     );
     assert_eq!(report(SECURED), "parser error: f:2: Extra characters after opening bracket '{'");
     assert_eq!(report(NAMED), "parser error: f:3: Invalid cipher type. Should be none, aes256, aes192 or aes128");
     assert_eq!(
         report(TIMED),
-        "parser error: f:17: Value of key \"totem.interface.mcastport\" is expected to be integer in range (0..65535), but \"5405  # the port\" was given"
+        "parser error: f:17: Value of key \"totem.interface.mcastport\" is expected to be integer in range (0..65535), \
+         but \"5405  # the port\" was given"
     );
     let clean: String = TIMED.lines().map(|l| l.split("  #").next().unwrap_or(l).to_owned() + "\n").collect();
     assert_eq!(report(&clean), "parse error in config: No valid name found for local host");
@@ -239,7 +241,11 @@ fn the_strict_reader_says_what_the_released_daemon_says() {
 fn redundant_rings_of_older_files_become_links() {
     let ring = |number: u8, port: u16| {
         format!(
-            "interface {{\nringnumber: {number}\nbindnetaddr: 10.{n}.0.0\nmcastport: {port}\nmember {{\nmemberaddr: 10.{n}.0.1\n}}\nmember {{\nmemberaddr: 10.{n}.0.2\n}}\n}}\n",
+            "interface {{\nringnumber: {number}\n\
+             bindnetaddr: 10.{n}.0.0\nmcastport: {port}\n\
+             member {{\nmemberaddr: 10.{n}.0.1\n\
+             }}\nmember {{\nmemberaddr: 10.{n}.0.2\n\
+             }}\n}}\n",
             n = number + 1
         )
     };

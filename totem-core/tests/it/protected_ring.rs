@@ -24,7 +24,10 @@ fn config(me: u32, model: &str) -> Config {
         .map(|n| format!("node {{\nring0_addr: 10.96.0.{n}\nring1_addr: 10.95.0.{n}\nname: n{n}\nnodeid: {n}\n}}\n"))
         .collect();
     let text = format!(
-        "totem {{\nversion: 2\ncluster_name: c\ntoken: 1000\nlink_mode: active\n{model}}}\nquorum {{\nprovider: corosync_votequorum\n}}\nnodelist {{\n{list}}}\n"
+        "totem {{\nversion: 2\ncluster_name: c\n\
+         token: 1000\nlink_mode: active\n\
+         {model}}}\nquorum {{\nprovider: corosync_votequorum\n\
+         }}\nnodelist {{\n{list}}}\n"
     );
     Config::read(&text, Mode::Legacy, &Host::new(format!("n{me}"), [])).unwrap()
 }

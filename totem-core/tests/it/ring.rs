@@ -68,7 +68,8 @@ fn an_idle_ring_holds_the_token_and_lets_go_at_once() {
     net.finish();
 }
 
-/// How many frames the first of two rings sends before the token, and how many after it, in a visit in which it has much to send.
+/// How many frames the first of two rings sends before the token, and how many after it, in a visit in which it has
+/// much to send.
 fn around_the_token(accelerated: u32, kin: bool) -> (usize, usize) {
     let mut rings = [1, 2].map(|node| {
         let identity = Identity { node: NodeId(node), ring_sequence: 0, seed: 1 };
@@ -208,7 +209,8 @@ fn late_joins_do_not_keep_lone_nodes_apart() {
     }
 }
 
-/// Nodes start a few milliseconds apart: some have agreed on a ring when the next one is heard, and begin anew without waiting for its token.
+/// Nodes start a few milliseconds apart: some have agreed on a ring when the next one is heard, and begin anew without
+/// waiting for its token.
 #[test]
 fn nodes_that_start_at_once_meet_before_any_token_is_missed() {
     for seed in 0..50 {
@@ -289,7 +291,8 @@ fn a_node_that_hears_nothing_does_not_keep_the_others_gathering() {
     net.finish();
 }
 
-/// What only the sender has is not delivered, not even to the sender; the others' silence ends the ring, and then it is.
+/// What only the sender has is not delivered, not even to the sender; the others' silence ends the ring, and then it
+/// is.
 #[test]
 fn a_safe_message_waits_for_every_member() {
     let mut net = fair(9, 3);
@@ -522,8 +525,8 @@ fn run(seed: u64) -> (Duration, u64, u64, Tally) {
     (took, net.evs.deliveries(), net.evs.configurations(), tally)
 }
 
-/// The whole of it: `RING_SEEDS=20000 cargo test --release -p totem-core --test it ring::sweep -- --nocapture`; parts of it from
-/// `RING_FROM`.
+/// The whole of it: `RING_SEEDS=20000 cargo test --release -p totem-core --test it ring::sweep -- --nocapture`; parts
+/// of it from `RING_FROM`.
 #[test]
 fn sweep() {
     let count = seeds(100).count();
@@ -537,7 +540,8 @@ fn sweep() {
         configurations += c;
     }
     println!(
-        "{count} seeds: {deliveries} deliveries, {configurations} configurations, one ring at most {longest:?} after healing"
+        "{count} seeds: {deliveries} deliveries, {configurations} configurations, one ring at most {longest:?} after \
+         healing"
     );
     println!("{tally:?}");
     assert!(deliveries > 0 && configurations > 0);

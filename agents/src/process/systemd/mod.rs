@@ -34,7 +34,8 @@ pub struct Units {
 }
 
 impl Units {
-    /// The service manager on the bus at `address` (`None` = the system's bus), whose override files are below `overrides`.
+    /// The service manager on the bus at `address` (`None` = the system's bus), whose override files are below
+    /// `overrides`.
     pub fn new(address: Option<String>, overrides: PathBuf) -> Self {
         Self { address, overrides, connection: Mutex::default() }
     }
@@ -44,7 +45,8 @@ impl Units {
         self.address.is_some() || Path::new(RUNS_HERE).is_dir()
     }
 
-    /// Runs a unit's action to its end, which is an error if there is no bus. Where another service manager runs, no unit is installed.
+    /// Runs a unit's action to its end, which is an error if there is no bus. Where another service manager runs, no
+    /// unit is installed.
     pub async fn perform(&self, call: &Call) -> Exit {
         if !self.is_here() {
             return Exit::missing(call.agent.type_name.as_str());
@@ -189,8 +191,8 @@ async fn job(bus: &Bus, action: &str, method: &str, unit: &str, path: &OwnedObje
     }
 }
 
-/// The result of a job that was done, from the unit's state. Such a job may have started nothing, because a condition in the unit's file does not hold;
-/// and right after it the unit may have failed, or somebody else may have started it.
+/// The result of a job that was done, from the unit's state. Such a job may have started nothing, because a condition
+/// in the unit's file does not hold; and right after it the unit may have failed, or somebody else may have started it.
 async fn settled(bus: &Bus, action: &str, unit: &str, path: &OwnedObjectPath) -> Result<Answer, BusError> {
     let mut pause = Duration::from_millis(50);
     loop {

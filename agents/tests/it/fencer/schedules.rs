@@ -1,5 +1,5 @@
-//! The fencer's invariants over random clusters: devices that fail, hang and lie, levels, merges, nodes that fall silent or die, watchdogs. The checker
-//! sees only what a driver sees.
+//! The fencer's invariants over random clusters: devices that fail, hang and lie, levels, merges, nodes that fall
+//! silent or die, watchdogs. The checker sees only what a driver sees.
 
 use super::cluster::{Agent, Cluster, Run, START};
 use agents::fencer::Request;
@@ -11,7 +11,8 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 const IDS: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
 const KINDS: [&str; 7] =
     ["fence_dummy", "fence_auto", "fence_no_reboot", "fence_status", "fence_missing", "fence_no_on", "fence_broken"];
-/// More than any request may take: a query of 1.2 times its timeout, every device with its delay, once more for a merge with an older one, a relay.
+/// More than any request may take: a query of 1.2 times its timeout, every device with its delay, once more for a merge
+/// with an older one, a relay.
 const BOUND: Duration = Duration::from_secs(1000);
 
 #[derive(Debug, Clone)]
@@ -172,7 +173,8 @@ impl Plan {
         let place = |run: &Run| levels.iter().position(|level| level.contains(&run.device.as_str()));
         let mut done = vec![Vec::new(); levels.len()];
         let mut last = 0;
-        // A device whose peer was given up may still be trying while others have their turn: only its first try must be in order.
+        // A device whose peer was given up may still be trying while others have their turn: only its first try must be
+        // in order.
         let mut tried = BTreeSet::new();
         let mut again = false;
         for run in c.ran.iter().filter(|run| matches!(run.action.as_str(), "off" | "on" | "reboot")) {
@@ -203,7 +205,8 @@ impl Plan {
             }
         }
         let complete = levels.iter().zip(&done).any(|(level, done)| level.len() == done.len());
-        // A watchdog fences without a device; and whoever dies or is not heard may have succeeded without anybody knowing.
+        // A watchdog fences without a device; and whoever dies or is not heard may have succeeded without anybody
+        // knowing.
         if !self.watchdog && self.dies.is_none() && self.silent.is_none() && !again {
             for verdict in &c.verdicts {
                 prop_assert_eq!(verdict.result.is_ok(), complete, "{:?}", verdict);
@@ -257,8 +260,9 @@ fn pass(c: &mut Cluster, time: Duration, dies: &mut Option<(&'static str, Durati
 proptest! {
     #![proptest_config(ProptestConfig { cases: 20_000, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whatever devices do, and whoever falls silent or dies: each request of a node that lives on is answered exactly once and in bounded time, nothing
-    /// waits for ever, no node acts against itself unless it may, and levels, remapped reboots and delays are kept.
+    /// Whatever devices do, and whoever falls silent or dies: each request of a node that lives on is answered exactly
+    /// once and in bounded time, nothing waits for ever, no node acts against itself unless it may, and levels,
+    /// remapped reboots and delays are kept.
     #[test]
     fn every_cluster_keeps_the_invariants(plan in plan()) {
         let (c, expected) = plan.play();

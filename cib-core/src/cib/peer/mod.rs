@@ -1,7 +1,8 @@
 //! The document among nodes of Pacemaker 2.1.
 //!
-//! In such a cluster every node carries out every request on its own copy. So a peer has to follow the rules of that release to the letter, also where
-//! later ones know better: otherwise versions and digests part. The rules are in [CB-18].
+//! In such a cluster every node carries out every request on its own copy. So a peer has to follow the rules of that
+//! release to the letter, also where later ones know better: otherwise versions and digests part. The rules are in
+//! [CB-18].
 //!
 //! ```
 //! use cib_core::cib::{CallOptions, Cib, Operation, Request};
@@ -86,9 +87,9 @@ impl Cib {
 
     /// Carries out a request that came from the group, as Pacemaker 2.1.5 does.
     ///
-    /// The outcome tells what has really changed. The version need not have risen with it, and a request that fails may have changed the status [CB-18].
-    /// A merge into the status costs as much as its input is long, unless access control applies or it has [`MAY_DELETE`]; these, and patch sets, are
-    /// linear in the document.
+    /// The outcome tells what has really changed. The version need not have risen with it, and a request that fails may
+    /// have changed the status [CB-18]. A merge into the status costs as much as its input is long, unless access
+    /// control applies or it has [`MAY_DELETE`]; these, and patch sets, are linear in the document.
     ///
     /// # Errors
     /// As [`try_perform`](Self::try_perform).
@@ -104,8 +105,9 @@ impl Cib {
 
     /// Turns a request that is meant for [`perform`](Self::perform) into one that has its effect among peers.
     ///
-    /// Plain requests pass at the cost of their input and XPath. A transaction, and whatever else peers would misread, is carried out on a copy of this
-    /// document and becomes a patch set. An upgrade gets the schema that it reaches, so it needs no coordinator.
+    /// Plain requests pass at the cost of their input and XPath. A transaction, and whatever else peers would misread,
+    /// is carried out on a copy of this document and becomes a patch set. An upgrade gets the schema that it reaches,
+    /// so it needs no coordinator.
     ///
     /// # Errors
     /// The result for the client, if the request is not to be sent.

@@ -32,7 +32,8 @@ pub(super) fn translate(cib: &Cib, mut request: Request) -> Result<Request, Code
             _ => {}
         }
     }
-    // With any other operation this makes a real manager take the sender for one of release 1.1, and ignore all further requests.
+    // With any other operation this makes a real manager take the sender for one of release 1.1, and ignore all further
+    // requests.
     request.final_versions &= request.operation == Operation::Replace;
     request.options = CallOptions::from_bits(request.options.bits() & !NEWER_OPTIONS.bits());
     Ok(request)
@@ -57,7 +58,8 @@ fn is_misread(cib: &Cib, request: &Request) -> bool {
     }
 }
 
-/// Peers create by merging, which keeps neither comments nor siblings that look alike. The attribute `replace` ends them.
+/// Peers create by merging, which keeps neither comments nor siblings that look alike. The attribute `replace` ends
+/// them.
 fn is_more_than_merged(input: &Document) -> bool {
     let mut all = core::iter::once(input.root()).chain(input.descendant_nodes(input.root()));
     all.any(|n| !input.is_element(n) || input.attr(n, "replace").is_some() || super::work::has_twins(input, n))
@@ -71,7 +73,8 @@ fn result_of(cib: &Cib, request: &Request) -> Result<Cib, Code> {
     result.perform(&request, Holder::Member).result.map(|()| result)
 }
 
-/// A patch set without versions, so that it passes changes that are on their way. Where paths cannot name the changes, the whole document.
+/// A patch set without versions, so that it passes changes that are on their way. Where paths cannot name the changes,
+/// the whole document.
 fn as_difference(cib: &Cib, request: Request) -> Result<Request, Code> {
     let wanted = result_of(cib, &request)?.into_document();
     let mut patch =

@@ -62,7 +62,8 @@ impl Work<'_> {
         n
     }
 
-    /// Gives the attributes of an element that was [appended](Self::append) the order of its model. That counts for digests.
+    /// Gives the attributes of an element that was [appended](Self::append) the order of its model. That counts for
+    /// digests.
     pub(super) fn order_like(&mut self, n: XmlNode, from: &Document, model: XmlNode) {
         if from.attrs(model).next().is_some_and(|(first, _)| first == "id") {
             return;
@@ -128,7 +129,8 @@ impl Work<'_> {
     }
 }
 
-/// Whether a comparison finds no change. It takes the first of siblings that it cannot tell apart for each of them, so the others seem to have moved.
+/// Whether a comparison finds no change. It takes the first of siblings that it cannot tell apart for each of them, so
+/// the others seem to have moved.
 fn is_same(old: &Document, o: XmlNode, new: &Document, n: XmlNode) -> bool {
     let alike = |(o, n): (XmlNode, XmlNode)| match old.is_element(o) {
         true => {

@@ -59,9 +59,9 @@ pub(super) fn constrain(
     if let Some(node) = banned {
         Order::ban(id, &node).until(end.as_deref()).give(cib);
         outcome.answer(format!(
-            "WARNING: Creating rsc_location constraint 'cli-ban-{id}-on-{node}' with a score of -INFINITY for resource {id} on {node}.\n\
-             \tThis will prevent {id} from running on {node} until the constraint is removed using the clear option or by editing the CIB with \
-             an appropriate tool\n\
+            "WARNING: Creating rsc_location constraint 'cli-ban-{id}-on-{node}' with a score of -INFINITY for resource \
+             {id} on {node}.\n\tThis will prevent {id} from running on {node} until the constraint is removed using \
+             the clear option or by editing the CIB with an appropriate tool\n\
              \tThis will be the case even if {node} is the last node in the cluster"
         ));
     }

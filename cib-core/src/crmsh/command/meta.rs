@@ -1,4 +1,5 @@
-//! Commands that set meta attributes where they take effect: `start`, `stop`, `manage`, `unmanage`, `maintenance` [SH-12.1].
+//! Commands that set meta attributes where they take effect: `start`, `stop`, `manage`, `unmanage`, `maintenance`
+//! [SH-12.1].
 
 use super::{Children, Circumstances, Outcome, Said};
 use crate::cib::pairs;
@@ -11,8 +12,8 @@ pub(super) fn is_verb(verb: &str) -> bool {
 }
 
 impl Configuration<'_> {
-    /// A command of the level `resource` that the released shell carries out on the working copy: `start`, `stop`, `manage`, `unmanage` and
-    /// `maintenance`; `None` for others. Names may be patterns and tags.
+    /// A command of the level `resource` that the released shell carries out on the working copy: `start`, `stop`,
+    /// `manage`, `unmanage` and `maintenance`; `None` for others. Names may be patterns and tags.
     pub fn resource_command(
         &mut self,
         verb: &str,

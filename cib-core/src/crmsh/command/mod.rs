@@ -1,5 +1,5 @@
-//! The shell's commands on resources, nodes and constraints [SH-12, SH-13], as functions on a document. The shell, a running node and the
-//! simulator's scenarios all use them, and so answer alike.
+//! The shell's commands on resources, nodes and constraints [SH-12, SH-13], as functions on a document. The shell, a
+//! running node and the simulator's scenarios all use them, and so answer alike.
 
 mod attributes;
 mod location;
@@ -92,7 +92,8 @@ impl Outcome {
     }
 }
 
-/// What to do with attributes of a group's members that would override the group's own: the option `core.manage_children`.
+/// What to do with attributes of a group's members that would override the group's own: the option
+/// `core.manage_children`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Children {
@@ -153,8 +154,8 @@ impl Circumstances<'_> {
     }
 }
 
-/// Carries out a command, such as `resource move web n2`, `node standby n1` or `configure group g a b`, on a CIB. `None` for commands that do
-/// not work on a document: cleanup, fencing and the like need a cluster.
+/// Carries out a command, such as `resource move web n2`, `node standby n1` or `configure group g a b`, on a CIB.
+/// `None` for commands that do not work on a document: cleanup, fencing and the like need a cluster.
 ///
 /// ```
 /// use cib_core::crmsh::{Circumstances, command, configure};
@@ -225,7 +226,8 @@ fn on_copy(
     Some(outcome)
 }
 
-/// A command of the level `configure` that changes objects: `delete`, `rename`, `modgroup`, `set`, or one that makes an object.
+/// A command of the level `configure` that changes objects: `delete`, `rename`, `modgroup`, `set`, or one that makes an
+/// object.
 fn configure(cib: &mut Document, words: &[&str], circumstances: &mut Circumstances<'_>) -> Outcome {
     let mut copy = Configuration::with_agents(cib, circumstances.agents, circumstances.preferences.clone());
     copy.take_messages();

@@ -15,8 +15,9 @@ fn cib() -> Document {
            <resources/><constraints/></configuration>{STATUS}</cib>"#
     );
     let mut cib = Document::parse(&text).unwrap();
-    let text = "primitive web Dummy\nprimitive db ocf:pacemaker:Stateful\nclone dbs db meta promotable=true\ngroup shop web\n\
-                primitive far ocf:pacemaker:remote";
+    let text = "primitive web Dummy\nprimitive db ocf:pacemaker:Stateful\n\
+        clone dbs db meta promotable=true\n\
+        group shop web\nprimitive far ocf:pacemaker:remote";
     configure(&mut cib, text).unwrap();
     cib
 }
@@ -149,7 +150,8 @@ fn an_option_has_the_value_that_was_written_last_under_any_name() {
 #[test]
 fn a_default_is_not_overruled_by_another_set_unless_that_has_a_rule() {
     let mut cib = cib();
-    let text = "rsc_defaults priority=1\nrsc_defaults later: priority=2\nrsc_defaults night: rule date spec hours=0-5 priority=3";
+    let text = "rsc_defaults priority=1\nrsc_defaults later: priority=2\n\
+        rsc_defaults night: rule date spec hours=0-5 priority=3";
     configure(&mut cib, text).unwrap();
     assert_eq!(
         run(&mut cib, "configure rsc_defaults priority=4").unwrap(),

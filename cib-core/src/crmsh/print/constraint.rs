@@ -49,7 +49,8 @@ impl Printer<'_> {
         text
     }
 
-    /// The simple form, or sets. With at most `simple` references in all, a plain last set needs a mark, or it would be read as the simple form.
+    /// The simple form, or sets. With at most `simple` references in all, a plain last set needs a mark, or it would be
+    /// read as the simple form.
     fn resources(&self, node: XmlNode, attributes: &[&str], qualifier: &str, simple: usize) -> String {
         if self.doc.child(node, "resource_set").is_some() {
             return self.resource_sets(node, qualifier, simple);

@@ -10,7 +10,8 @@ use crate::rules::parse_milliseconds;
 use crate::xml::XmlNode;
 
 impl Configuration<'_> {
-    /// Checks monitors first, all their intervals before their timeouts; then the other operations in order, and those that are not configured.
+    /// Checks monitors first, all their intervals before their timeouts; then the other operations in order, and those
+    /// that are not configured.
     pub(super) fn check_operations(
         &self,
         node: XmlNode,
@@ -158,10 +159,10 @@ mod tests {
     /// Texts and order as crm 4.4.0 prints them.
     #[test]
     fn monitors_come_first_and_other_operations_one_by_one() {
-        let text = "primitive p1 Stateful op start interval=5 timeout=1s op zzz interval=1 op monitor interval=0 timeout=1s \
-                    op monitor interval=10s op monitor interval=10 timeout=3s op stop interval=7 timeout=1\n\
-                    primitive p2 Stateful op monitor interval=10s op monitor interval=10 role=Stopped\n\
-                    op_defaults timeout=15s\n";
+        let text = "primitive p1 Stateful op start interval=5 timeout=1s op zzz interval=1 op monitor interval=0 \
+            timeout=1s op monitor interval=10s op monitor interval=10 timeout=3s op stop interval=7 timeout=1\n\
+            primitive p2 Stateful op monitor interval=10s op monitor interval=10 role=Stopped\n\
+            op_defaults timeout=15s\n";
         let expected = [
             "p1: interval in monitor should be larger than 0, advised is 10s",
             "p1: interval in monitor must be unique, advised is 10s",

@@ -59,8 +59,8 @@ impl Configuration<'_> {
         found
     }
 
-    /// Turns constraints on a member into constraints on its new container. A later change of the container leaves constraints alone, as in
-    /// crmsh 4.4.1: they then apply to the member itself.
+    /// Turns constraints on a member into constraints on its new container. A later change of the container leaves
+    /// constraints alone, as in crmsh 4.4.1: they then apply to the member itself.
     pub(super) fn redirect_constraints(&mut self, container: Object) {
         let id = self.object_id(container).to_owned();
         let members: Vec<String> =

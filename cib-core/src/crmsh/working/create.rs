@@ -176,8 +176,9 @@ impl Configuration<'_> {
         }
     }
 
-    /// The set for values that must not go into the usual one. A rule applies to its whole set, so values with other rules than the present ones
-    /// need a set of their own. (crmsh 4.4.1 adds them all the same, and the earlier values are then lost whenever the new rule does not hold.)
+    /// The set for values that must not go into the usual one. A rule applies to its whole set, so values with other
+    /// rules than the present ones need a set of their own. (crmsh 4.4.1 adds them all the same, and the earlier values
+    /// are then lost whenever the new rule does not hold.)
     fn set_apart(&self, statement: &Statement) -> Option<String> {
         let (keyword, element) = (statement.keyword, &statement.element);
         let usual = keyword.default_id().filter(|id| element.id(element.root()) == Some(id))?;

@@ -262,8 +262,8 @@ impl Configuration<'_> {
         }
     }
 
-    /// Changes the document of the working copy directly, for commands that work below the level of objects, and then builds the
-    /// index again.
+    /// Changes the document of the working copy directly, for commands that work below the level of objects, and then
+    /// builds the index again.
     pub fn with_document(&mut self, change: impl FnOnce(&mut crate::xml::Document)) {
         change(&mut self.doc);
         // An entry without a name, so that the copy counts as changed.

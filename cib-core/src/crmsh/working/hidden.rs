@@ -7,8 +7,8 @@ use crate::crmsh::print::HIDDEN;
 use crate::xml::XmlNode;
 
 impl Configuration<'_> {
-    /// Replaces the stars in a statement by the hidden values of this copy. Returns an error for each value that this copy does not have, because
-    /// storing the stars would destroy a password.
+    /// Replaces the stars in a statement by the hidden values of this copy. Returns an error for each value that this
+    /// copy does not have, because storing the stars would destroy a password.
     pub(super) fn reveal(&self, statement: &mut Statement) -> Vec<Message> {
         let doc = &statement.element;
         let hidden = |node: &XmlNode| doc.name(*node) == "nvpair" && doc.attr(*node, "value") == Some(HIDDEN);
@@ -33,8 +33,8 @@ impl Configuration<'_> {
                     level: Level::Error,
                     line: (statement.line > 0).then_some(statement.line),
                     text: format!(
-                        "{}: {HIDDEN} is what `show` prints for the value of {name}, and there is none to keep here: write the value itself, \
-                         or load what `save` wrote",
+                        "{}: {HIDDEN} is what `show` prints for the value of {name}, and there is none to keep here: \
+                         write the value itself, or load what `save` wrote",
                         statement.id()
                     ),
                 }),

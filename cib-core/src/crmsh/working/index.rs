@@ -11,7 +11,8 @@ use crate::xml::{Document, XmlNode};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Index {
     objects: BTreeMap<String, smallvec::SmallVec<[Object; 1]>>,
-    /// Constraints and tags by the resources in them, in the order of [`Configuration::objects`]. Some may not name the resource any more.
+    /// Constraints and tags by the resources in them, in the order of [`Configuration::objects`]. Some may not name the
+    /// resource any more.
     users: BTreeMap<String, BTreeSet<(Place, Object)>>,
     /// The place of each constraint and tag in that order.
     places: BTreeMap<XmlNode, Place>,

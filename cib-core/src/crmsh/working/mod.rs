@@ -62,8 +62,8 @@ impl Default for Preferences {
 
 /// The working copy.
 ///
-/// Commands add messages, which [`Configuration::take_messages`] returns. A command that fails leaves the copy as it was, except where the
-/// released program continues (a container whose member does not exist).
+/// Commands add messages, which [`Configuration::take_messages`] returns. A command that fails leaves the copy as it
+/// was, except where the released program continues (a container whose member does not exist).
 #[derive(Clone)]
 pub struct Configuration<'a> {
     doc: Document,

@@ -6,8 +6,9 @@ use crate::schema::{Fate, fate};
 use crate::xml::XmlNode;
 
 impl Configuration<'_> {
-    /// Converts cluster options that schemas from 3.0 on refuse, as `cibadmin --upgrade` does [CB-5.5]: some have another name, some are now
-    /// defaults of resources or operations, and some are kept by the cluster itself. There is a message for each.
+    /// Converts cluster options that schemas from 3.0 on refuse, as `cibadmin --upgrade` does [CB-5.5]: some have
+    /// another name, some are now defaults of resources or operations, and some are kept by the cluster itself. There
+    /// is a message for each.
     ///
     /// They occur in old output of `configure show`, and in tutorials.
     pub fn renew_options(&mut self) {

@@ -5,7 +5,8 @@ use crate::cib::settings;
 use crate::xml::{Document, XmlNode};
 
 impl Configuration<'_> {
-    /// Makes the pairs of `given` count, which were merged into `set`. Whoever names another set than the usual one has chosen its rank.
+    /// Makes the pairs of `given` count, which were merged into `set`. Whoever names another set than the usual one has
+    /// chosen its rank.
     pub(super) fn make_count(&mut self, set: Object, given: &Document) {
         let names: Vec<&str> = given.children(given.root()).filter_map(|pair| given.attr(pair, "name")).collect();
         let is_given = |&pair: &XmlNode| self.doc.attr(pair, "name").is_some_and(|name| names.contains(&name));

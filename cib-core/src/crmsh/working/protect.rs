@@ -6,13 +6,14 @@ use crate::crmsh::running::Running;
 use crate::rules::parse_boolean;
 
 impl Configuration<'_> {
-    /// From now on, resources that run according to these histories are neither deleted nor renamed unless forced. A new copy protects nothing.
+    /// From now on, resources that run according to these histories are neither deleted nor renamed unless forced. A
+    /// new copy protects nothing.
     pub fn protect(&mut self, running: Running) {
         self.running = running;
     }
 
-    /// The objects that are running resources under the cluster's control. Groups are not among them, because their members survive them;
-    /// a template counts as the primitives that use it.
+    /// The objects that are running resources under the cluster's control. Groups are not among them, because their
+    /// members survive them; a template counts as the primitives that use it.
     #[must_use]
     pub fn running_among(&self, ids: &[&str]) -> Vec<String> {
         let mut found = Vec::new();

@@ -124,8 +124,8 @@ impl Configuration<'_> {
         self.add_comments(node, &texts);
     }
 
-    /// Puts comments before the first element of `node`, except for those that it already has. Equal comments are counted, since the lines of a
-    /// frame are all the same.
+    /// Puts comments before the first element of `node`, except for those that it already has. Equal comments are
+    /// counted, since the lines of a frame are all the same.
     pub(super) fn add_comments(&mut self, node: XmlNode, comments: &[String]) {
         let first = self.doc.children(node).next();
         let own = self.doc.nodes(node).filter(|n| self.doc.kind(*n) == Kind::Comment);

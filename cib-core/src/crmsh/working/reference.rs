@@ -5,7 +5,8 @@ use crate::crmsh::keyword::Keyword;
 use crate::xml::XmlNode;
 
 impl Configuration<'_> {
-    /// Resolves the references inside an element: one that names an object is replaced by the id of the object's first element with the same tag.
+    /// Resolves the references inside an element: one that names an object is replaced by the id of the object's first
+    /// element with the same tag.
     pub(super) fn resolve_references(&mut self, node: XmlNode) {
         let all: Vec<XmlNode> = core::iter::once(node).chain(self.doc.descendants(node)).collect();
         for element in all {

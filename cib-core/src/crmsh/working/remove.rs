@@ -66,7 +66,8 @@ impl Configuration<'_> {
         self.remove_named(ids, quiet);
     }
 
-    /// The objects in the order in which they are removed, as (is a node, id): removing one may remove others, so elements would not stay valid.
+    /// The objects in the order in which they are removed, as (is a node, id): removing one may remove others, so
+    /// elements would not stay valid.
     pub(super) fn removal_order(&self, objects: Vec<Object>) -> Vec<(bool, String)> {
         let objects = self.in_print_order(objects).into_iter().rev();
         objects.map(|object| (object.keyword == Keyword::Node, self.object_id(object).to_owned())).collect()

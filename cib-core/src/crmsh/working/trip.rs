@@ -10,7 +10,8 @@ use crate::crmsh::parse::{Origin, Statement, parse_line, with_references};
 use crate::crmsh::text::{Line, is_refused};
 
 impl Configuration<'_> {
-    /// Decides whether the object is printed in the language or as XML. In the language, it gets the ids of its printed form.
+    /// Decides whether the object is printed in the language or as XML. In the language, it gets the ids of its printed
+    /// form.
     pub(super) fn test_round_trip(&mut self, object: Object) {
         if self.survives_round_trip(object) {
             self.only_xml.remove(&object.node);

@@ -1,5 +1,6 @@
-//! Decides when a request is answered. If changes of the configuration need quorum, a change is acknowledged only when all present members
-//! have it on disk, so that every possible next majority has it. A member whose disk takes no writes says so, and is not waited for.
+//! Decides when a request is answered. If changes of the configuration need quorum, a change is acknowledged only when
+//! all present members have it on disk, so that every possible next majority has it. A member whose disk takes no
+//! writes says so, and is not waited for.
 
 use super::{Held, Replica};
 use crate::cib::{Code, Request};
@@ -7,8 +8,8 @@ use crate::replica::{MemberId, Message, Output};
 use crate::xml::Document;
 use core::time::Duration;
 
-/// After this time a change is acknowledged if more than half of all nodes have it on disk: every later majority then has it, too. A member of an earlier
-/// release does not say that it cannot store.
+/// After this time a change is acknowledged if more than half of all nodes have it on disk: every later majority then
+/// has it, too. A member of an earlier release does not say that it cannot store.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// A change that the others must also have on disk before it is acknowledged.
@@ -65,8 +66,9 @@ impl Replica {
         self.answer_confirmed(now);
     }
 
-    /// Sets the members that cannot store at present, because their disks are full or fail; this one may be among them. Changes are acknowledged when
-    /// all others have them on disk. If nobody can store, they are acknowledged when they are made.
+    /// Sets the members that cannot store at present, because their disks are full or fail; this one may be among them.
+    /// Changes are acknowledged when all others have them on disk. If nobody can store, they are acknowledged when they
+    /// are made.
     pub fn handle_unable(&mut self, now: Duration, unable: &[MemberId]) {
         self.unable = unable.to_vec();
         for unconfirmed in self.unconfirmed.values_mut() {
@@ -75,8 +77,9 @@ impl Replica {
         self.answer_confirmed(now);
     }
 
-    /// Sets the number of nodes in the cluster, present or not, if every quorum is more than half of them. When that many have a change on disk, it is
-    /// acknowledged after a second although others have not confirmed it. Until this is called, all present members must.
+    /// Sets the number of nodes in the cluster, present or not, if every quorum is more than half of them. When that
+    /// many have a change on disk, it is acknowledged after a second although others have not confirmed it. Until this
+    /// is called, all present members must.
     pub fn set_voters(&mut self, voters: Option<usize>) {
         self.voters = voters;
     }
@@ -101,7 +104,8 @@ impl Replica {
         }
     }
 
-    /// The copies are compared again, and the chosen one may lack changes that were not yet on all disks. These are sent again.
+    /// The copies are compared again, and the chosen one may lack changes that were not yet on all disks. These are
+    /// sent again.
     pub(super) fn ask_again(&mut self) {
         let origin = self.config.member;
         for (number, Unconfirmed { request, .. }) in core::mem::take(&mut self.unconfirmed) {

@@ -15,7 +15,8 @@ pub(super) struct Held {
 }
 
 impl Replica {
-    /// Sends an own request, after those that still have to be sent again, so that the requests of one member keep their order.
+    /// Sends an own request, after those that still have to be sent again, so that the requests of one member keep
+    /// their order.
     pub(super) fn send(&mut self, number: u64, request: Request) {
         if self.is_beside_pacemaker() {
             return self.share(number, request);
@@ -29,8 +30,8 @@ impl Replica {
         self.sent.insert(number, request);
     }
 
-    /// The membership has changed, and not all present members saw the undecided requests of the last one. Their senders send them again to
-    /// all members.
+    /// The membership has changed, and not all present members saw the undecided requests of the last one. Their
+    /// senders send them again to all members.
     pub(super) fn keep_undecided(&mut self) {
         let me = self.config.member;
         for (origin, number, request) in core::mem::take(&mut self.waiting) {
@@ -89,7 +90,8 @@ impl Replica {
         }
     }
 
-    /// Sends the held requests, so that all members decide on them at the same place of the order. They stay held until they come back.
+    /// Sends the held requests, so that all members decide on them at the same place of the order. They stay held until
+    /// they come back.
     pub(super) fn pass_on(&mut self) {
         let mut held = core::mem::take(&mut self.held);
         held.retain(|h| self.applied.lacks(h.origin, h.number) || self.is_awaited(h));
@@ -109,7 +111,8 @@ impl Replica {
         held.origin == self.config.member && self.unanswered.contains_key(&held.number)
     }
 
-    /// Answers the held requests of local clients: without quorum nobody knows how long they will be held, or whether others have applied them.
+    /// Answers the held requests of local clients: without quorum nobody knows how long they will be held, or whether
+    /// others have applied them.
     pub(super) fn answer_held(&mut self) {
         let me = self.config.member;
         let stuck = self.held.iter().filter(|h| h.origin == me && !self.may_change(&h.request));

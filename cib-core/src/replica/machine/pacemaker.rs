@@ -1,7 +1,8 @@
 //! A copy among those of Pacemaker's managers ([PP-6]).
 //!
-//! These have no rounds of comparison: each carries out every request as it arrives, and the coordinator has a whole document sent to those that join
-//! or differ. The driver speaks that protocol. The replica keeps the document by their rules, stores it, and answers its own clients.
+//! These have no rounds of comparison: each carries out every request as it arrives, and the coordinator has a whole
+//! document sent to those that join or differ. The driver speaks that protocol. The replica keeps the document by their
+//! rules, stores it, and answers its own clients.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -20,7 +21,8 @@ pub(super) enum Company {
     Own,
     /// The same, after it has left Pacemaker's managers since its start.
     Returned,
-    /// Pacemaker's, but it has no copy of their document yet. Its version stays 0.0.0, so that it never wins a join ([PP-10.4]).
+    /// Pacemaker's, but it has no copy of their document yet. Its version stays 0.0.0, so that it never wins a join
+    /// ([PP-10.4]).
     Newcomer,
     /// Pacemaker's, with a copy of their document.
     Peer,
@@ -42,7 +44,8 @@ impl Company {
 }
 
 impl Replica {
-    /// Whether its peers are Pacemaker's managers: after [`Replica::join_pacemaker`], or if the files that it started with say so.
+    /// Whether its peers are Pacemaker's managers: after [`Replica::join_pacemaker`], or if the files that it started
+    /// with say so.
     pub fn is_beside_pacemaker(&self) -> bool {
         matches!(self.company, Company::Newcomer | Company::Peer)
     }
@@ -52,8 +55,9 @@ impl Replica {
         self.company == Company::Peer
     }
 
-    /// Becomes a peer of Pacemaker's managers. Its document is an empty one until [`Replica::handle_copy`], and nothing is stored before that. Requests
-    /// that are on their way fail with `ECOMM`. From here on, requests come out as [`Output::Share`].
+    /// Becomes a peer of Pacemaker's managers. Its document is an empty one until [`Replica::handle_copy`], and nothing
+    /// is stored before that. Requests that are on their way fail with `ECOMM`. From here on, requests come out as
+    /// [`Output::Share`].
     pub fn join_pacemaker(&mut self) {
         let unanswered = core::mem::take(&mut self.unanswered).into_values();
         for id in unanswered.chain(self.postponed.drain(..).filter_map(|(id, _)| id)) {
@@ -89,7 +93,8 @@ impl Replica {
         self.outputs.push_back(Output::Share(Box::new(Request { call_id: number as i32, ..request })));
     }
 
-    /// Answers the own request with this call number, which was handed out as [`Output::Share`]: it has come back, or cannot be sent.
+    /// Answers the own request with this call number, which was handed out as [`Output::Share`]: it has come back, or
+    /// cannot be sent.
     pub fn answer_shared(&mut self, call_id: i32, result: Result<(), Code>) {
         let number = self.unanswered.keys().copied().find(|&number| number as i32 == call_id);
         number.into_iter().for_each(|number| self.reply(number, result, None));
@@ -122,8 +127,9 @@ impl Replica {
         outcome.result
     }
 
-    /// Takes the whole document of a manager as it is ([PP-6.6]), or with `None` keeps its own as the cluster's. A document with the digest of its own
-    /// is no change: managers differ in such things as the time of their last write.
+    /// Takes the whole document of a manager as it is ([PP-6.6]), or with `None` keeps its own as the cluster's. A
+    /// document with the digest of its own is no change: managers differ in such things as the time of their last
+    /// write.
     pub fn handle_copy(&mut self, owner: MemberId, document: Option<Document>) {
         let first = core::mem::replace(&mut self.company, Company::Peer) == Company::Newcomer;
         self.unsaved |= first;

@@ -46,12 +46,14 @@ pub enum UpgradeError {
     Unknown(String),
     /// No schema from the claimed one upwards accepts the document.
     #[error(
-        "Cannot upgrade configuration (claiming {0} schema) to at least pacemaker-4.0 because it does not validate with any schema from {0} to the latest"
+        "Cannot upgrade configuration (claiming {0} schema) to at least pacemaker-4.0 because it does not validate \
+         with any schema from {0} to the latest"
     )]
     NeverValid(String),
     /// A transformation does not lead further.
     #[error(
-        "Cannot upgrade configuration (claiming {0} schema) to at least pacemaker-4.0 because it would not upgrade past {1}"
+        "Cannot upgrade configuration (claiming {0} schema) to at least pacemaker-4.0 because it would not upgrade \
+         past {1}"
     )]
     Stuck(String, String),
 }

@@ -79,8 +79,8 @@ pub(super) fn transform(doc: &mut Document) {
     }
 }
 
-/// Puts a pair into the defaults section. As in the released transformations, its value is lost if its property set has a
-/// rule, or if the section exists but has no set without a rule.
+/// Puts a pair into the defaults section. As in the released transformations, its value is lost if its property set has
+/// a rule, or if the section exists but has no set without a rule.
 fn place(doc: &mut Document, configuration: XmlNode, set: XmlNode, moved: XmlNode, section: &str) {
     let home = if doc.child(set, "rule").is_some() {
         None

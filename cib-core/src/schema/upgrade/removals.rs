@@ -24,7 +24,8 @@ fn options(doc: &mut Document, warnings: &mut Vec<String>) {
                     format!("Dropping {name} meta-attribute from {id} because it is no longer supported")
                 }
                 ("primitive" | "template" | "group" | "clone" | "bundle" | "rsc_defaults", "restart-type") => format!(
-                    "Dropping restart-type meta-attribute from {id} because it is no longer supported. Consider setting the \"kind\" attribute for relevant constraints"
+                    "Dropping restart-type meta-attribute from {id} because it is no longer supported. Consider \
+                     setting the \"kind\" attribute for relevant constraints"
                 ),
                 _ => continue,
             };

@@ -176,8 +176,8 @@ fn operations(doc: &mut Document, resource: XmlNode) {
     }
 }
 
-/// Moves `requires` from operations to their resource. The value is that of the resource itself, else the last attribute of a start or promote
-/// operation, else the last value in their sets [TD-11.4].
+/// Moves `requires` from operations to their resource. The value is that of the resource itself, else the last
+/// attribute of a start or promote operation, else the last value in their sets [TD-11.4].
 fn requires(doc: &mut Document, resource: XmlNode, ops: &[XmlNode]) {
     let own = children(doc, resource, &["meta_attributes"]);
     let defined = own.iter().any(|&set| doc.child(set, "rule").is_none() && pair(doc, set, "requires").is_some());
@@ -234,8 +234,8 @@ fn named(doc: &Document, set: XmlNode, name: &str) -> Vec<XmlNode> {
     doc.children_named(set, "nvpair").filter(|&pair| doc.attr(pair, "name") == Some(name)).collect()
 }
 
-/// Moves instance attributes of an operation that should have been meta attributes. If several sets without a rule have a name, the last one
-/// counts [TD-11.5].
+/// Moves instance attributes of an operation that should have been meta attributes. If several sets without a rule have
+/// a name, the last one counts [TD-11.5].
 fn instance_to_meta(doc: &mut Document, op: XmlNode) {
     let sets = children(doc, op, &["instance_attributes"]);
     for (at, &set) in sets.iter().enumerate() {

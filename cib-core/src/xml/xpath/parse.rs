@@ -56,8 +56,8 @@ impl Parser {
         if self.take(token) { Ok(()) } else { Err(self.error(expected)) }
     }
 
-    /// Operands with operators of one precedence between them, grouped from the left. The number of operands is limited, too,
-    /// because each is one more level of the tree.
+    /// Operands with operators of one precedence between them, grouped from the left. The number of operands is
+    /// limited, too, because each is one more level of the tree.
     fn row(&mut self, operand: fn(&mut Self) -> Parsed, operator: fn(&Token) -> Option<Binary>) -> Parsed {
         let mut left = operand(self)?;
         let mut count = 0;

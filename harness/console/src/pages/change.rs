@@ -128,7 +128,8 @@ fn titled(content: Markup) -> Page {
     Page { title: t!("change"), menu: "/changes", live: false, content }
 }
 
-/// The preview of what is asked for: by a form, by commands, or as the opposite of an earlier change. A form that is wrong comes back.
+/// The preview of what is asked for: by a form, by commands, or as the opposite of an earlier change. A form that is
+/// wrong comes back.
 pub(super) fn page(visit: &Visit<'_>) -> Option<Page> {
     let snapshot = visit.snapshot()?;
     let Some(form) = Form::find(visit.asked, snapshot, &visit.site.places) else {
@@ -274,7 +275,8 @@ pub(super) fn foresight(foreseen: &Foreseen) -> Markup {
     }
 }
 
-/// Where resources were, and where they are under the heading `after`. Those that end up nowhere come first: they must not be left off.
+/// Where resources were, and where they are under the heading `after`. Those that end up nowhere come first: they must
+/// not be left off.
 pub(super) fn table(shifts: &[Shift], after: Markup) -> Markup {
     let node = |(name, promoted): &(String, bool)| html! { (name) @if *promoted { " (" (t!("role.promoted")) ")" } };
     let place = |nodes: &Nodes| match nodes.as_deref() {

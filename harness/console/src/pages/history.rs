@@ -179,7 +179,8 @@ pub(super) fn decision(node: &str, time: i64) -> String {
     address("/transition", &[("node", node), ("at", &time.to_string())])
 }
 
-/// The last decisions that did something, each with the first thing that came of it. `narrow`: only those that are about these stories.
+/// The last decisions that did something, each with the first thing that came of it. `narrow`: only those that are
+/// about these stories.
 fn decisions(entries: &[Arc<Entry>], stories: &[Story<'_>], narrow: bool) -> Markup {
     let step = |entry: &Entry| entry.transition.as_ref().map(|it| (it.step, it.number));
     let ends = entries.iter().enumerate().rev().filter(|(_, entry)| {

@@ -1,4 +1,5 @@
-//! Pictures of a stretch of time: what ran where, and how much each node had to do. They need no script and fit any width: places are per cents.
+//! Pictures of a stretch of time: what ran where, and how much each node had to do. They need no script and fit any
+//! width: places are per cents.
 
 use super::Visit;
 use super::history::Look;
@@ -161,7 +162,8 @@ fn joined(look: &Look, bars: &[Bar]) -> Vec<Bar> {
     joined
 }
 
-/// A row for each resource among `ids`, which are sorted, that ran on a node. Of too many, those are shown that came or went.
+/// A row for each resource among `ids`, which are sorted, that ran on a node. Of too many, those are shown that came or
+/// went.
 fn resources(look: &Look, lane: &Lane<'_>, ids: &[&str], most: usize) -> Markup {
     let mut rows: Vec<_> = lane.resources.iter().filter(|(id, _)| ids.binary_search(id).is_ok()).collect();
     let more = rows.len().saturating_sub(most);

@@ -1,4 +1,5 @@
-//! The pages. Each is a function from what is known to HTML, in which every name that comes from a cluster is text [HC-10.2].
+//! The pages. Each is a function from what is known to HTML, in which every name that comes from a cluster is text
+//! [HC-10.2].
 
 mod change;
 mod constraints;
@@ -125,7 +126,8 @@ impl Site {
                 _ => Reply { status: 403, ..Reply::page(login::page(None, &asked.address())) },
             },
             Err(refusal) => refuse(refusal.status(), refusal.key()),
-            // A page that leads on, and no redirection: a browser that came from another site would leave the cookie out of that.
+            // A page that leads on, and no redirection: a browser that came from another site would leave the cookie
+            // out of that.
             Ok(Admitted::WithToken) if !asked.changes => {
                 Reply { cookie: Some(self.guard.token_cookie()), ..Reply::page(door(&asked.address())) }
             }

@@ -1,4 +1,5 @@
-//! A picture of the cluster: what depends on what, and where it runs. Constraints are reached from it, and drawn in it with two clicks.
+//! A picture of the cluster: what depends on what, and where it runs. Constraints are reached from it, and drawn in it
+//! with two clicks.
 
 use super::parts::{self, Mark, address, node_state, section};
 use super::search::Search;

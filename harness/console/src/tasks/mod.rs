@@ -62,7 +62,8 @@ impl Field {
     }
 }
 
-/// What a form makes of answers that are right each by itself: the shell's lines, or the name of a field and what is wrong with it.
+/// What a form makes of answers that are right each by itself: the shell's lines, or the name of a field and what is
+/// wrong with it.
 type Lines<'s> = Box<dyn Fn(&dyn Fn(&str) -> String) -> Result<String, (&'static str, Markup)> + 's>;
 
 /// A form.

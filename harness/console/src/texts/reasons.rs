@@ -1,4 +1,5 @@
-//! Translates the scheduler's reasons. It gives them in English, so they are recognised by the texts whose keys begin with `why.`.
+//! Translates the scheduler's reasons. It gives them in English, so they are recognised by the texts whose keys begin
+//! with `why.`.
 
 use super::{LANGUAGES, SPOKEN, filled};
 use harness_node::journal::texts::{Piece, pieces};

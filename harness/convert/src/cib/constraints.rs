@@ -153,8 +153,9 @@ mod tests {
     #[test]
     fn orders_keep_their_direction() {
         let (text, _) = constraints(
-            "<rsc_order id='o1' from='a' to='b'/><rsc_order id='o2' from='a' to='b' type='before'/>\
-             <rsc_order id='o3' from='a' action='start' to='b' type='after'/><rsc_order id='o4' from='a' to='b' score='0' symmetrical='false'/>",
+            "<rsc_order id='o1' from='a' to='b'/><rsc_order id='o2' from='a' to='b' type='before'/><rsc_order id='o3' \
+             from='a' action='start' to='b' type='after'/><rsc_order id='o4' from='a' to='b' score='0' \
+             symmetrical='false'/>",
         );
         has(
             &text,
@@ -170,11 +171,11 @@ mod tests {
     #[test]
     fn rules_without_expressions_match_everywhere() {
         let (text, notes) = constraints(
-            "<rsc_location id='l1' rsc='a'><rule id='r1' score='infinity'/></rsc_location>\
-             <rsc_location id='l2' rsc='a'><rule id='r2' boolean_op='or'><expression id='e1' attribute='x' operation='eq' value='1'/>\
-             <expression id='e2' attribute='#uname' operation='eq' value='n'/></rule></rsc_location>\
-             <rsc_location id='cli-x' rsc='a'><rule id='r3' score='1'/></rsc_location>\
-             <rsc_colocation id='c' from='a' to='b' to_role='master' score='-infinity'/>",
+            "<rsc_location id='l1' rsc='a'><rule id='r1' score='infinity'/></rsc_location><rsc_location id='l2' \
+             rsc='a'><rule id='r2' boolean_op='or'><expression id='e1' attribute='x' operation='eq' \
+             value='1'/><expression id='e2' attribute='#uname' operation='eq' \
+             value='n'/></rule></rsc_location><rsc_location id='cli-x' rsc='a'><rule id='r3' \
+             score='1'/></rsc_location><rsc_colocation id='c' from='a' to='b' to_role='master' score='-infinity'/>",
         );
         has(
             &text,

@@ -1,4 +1,5 @@
-//! Reads configurations of Pacemaker of all releases: documents, also from before schema 1.0, and texts of the crm shell [OS-11].
+//! Reads configurations of Pacemaker of all releases: documents, also from before schema 1.0, and texts of the crm
+//! shell [OS-11].
 
 mod constraints;
 mod options;
@@ -24,8 +25,8 @@ const NEW: &str = "pacemaker-3.9";
 /// The statement that cannot be loaded.
 pub(super) fn of_text(text: &str) -> Result<Document, String> {
     let empty = format!(
-        "<cib validate-with=\"{OLD}\" epoch=\"1\" num_updates=\"0\" admin_epoch=\"0\"><configuration><crm_config/><nodes/>\
-         <resources/><constraints/></configuration><status/></cib>"
+        "<cib validate-with=\"{OLD}\" epoch=\"1\" num_updates=\"0\" \
+         admin_epoch=\"0\"><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"
     );
     let mut doc = Document::parse(&empty).map_err(|error| error.to_string())?;
     let mut copy = Configuration::new(&doc);
@@ -215,9 +216,12 @@ mod tests {
 
     #[test]
     fn a_session_with_its_prompts_is_a_configuration() {
-        let text = "crm(live)configure# primitive webip ocf:heartbeat:IPaddr params ip=10.0.0.1\ncrm(live)configure# verify\n\
-            crm configure property no-quorum-policy=ignore\nnode n1 \\\n\tattributes standby=\"off\"\nnode n2 \\\n\tattributes rack=7\n\
-            primitive web lsb:nfs\ngroup g webip web\norder o inf: webip web\ncommit\n";
+        let text = "crm(live)configure# primitive webip ocf:heartbeat:IPaddr params ip=10.0.0.1\n\
+            crm(live)configure# verify\ncrm configure property no-quorum-policy=ignore\n\
+            node n1 \\\n\tattributes standby=\"off\"\n\
+            node n2 \\\n\tattributes rack=7\n\
+            primitive web lsb:nfs\ngroup g webip web\n\
+            order o inf: webip web\ncommit\n";
         let (text, notes) = converted(of_text(text).expect("a document"));
         has(
             &text,

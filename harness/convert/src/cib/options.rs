@@ -125,7 +125,8 @@ fn sort(doc: &mut Document, set: XmlNode) {
     }
 }
 
-/// Attributes of nodes are no part of the result, because the new cluster creates its nodes itself. The notes have commands to set them.
+/// Attributes of nodes are no part of the result, because the new cluster creates its nodes itself. The notes have
+/// commands to set them.
 pub(super) fn node_attributes(doc: &mut Document, configuration: XmlNode, notes: &mut Notes) {
     let Some(nodes) = doc.child(configuration, "nodes") else { return };
     for node in doc.children_named(nodes, "node") {

@@ -105,7 +105,8 @@ fn meta(doc: &mut Document, resource: XmlNode, tag: &str, is_promotable: bool) {
     for params in doc.children_named(resource, "instance_attributes").collect::<Vec<_>>() {
         for pair in doc.children_named(params, "nvpair").collect::<Vec<_>>() {
             let name = doc.attr(pair, "name").unwrap_or_default().replace('_', "-");
-            // Agents have parameters with some of these names, too. A `_` in the name, or a container, shows that no parameter is meant.
+            // Agents have parameters with some of these names, too. A `_` in the name, or a container, shows that no
+            // parameter is meant.
             let is_meta =
                 META.contains(&&*name) && (is_container || doc.attr(pair, "name") != Some(&name) || name.contains('-'));
             if is_meta {
@@ -322,7 +323,8 @@ mod tests {
         has(
             &text,
             &[
-                "primitive p ocf:pacemaker:ping meta is-managed=false op start start-delay=5s enabled=false interval=0 op monitor interval=10s timeout=60s",
+                "primitive p ocf:pacemaker:ping meta is-managed=false op start start-delay=5s enabled=false interval=0 \
+                 op monitor interval=10s timeout=60s",
                 "clone c p meta ordered=true interleave=true clone-max=3",
             ],
         );
@@ -332,7 +334,8 @@ mod tests {
     fn parameters_that_nobody_reads_are_gone() {
         let pairs = "<nvpair id='a' name='x' value='1'/><nvpair id='b' name='y' value='1'/>";
         let (text, _) = resources(&format!(
-            "<primitive id='web' class='heartbeat' type='httpd'><instance_attributes id='i'>{pairs}</instance_attributes></primitive>"
+            "<primitive id='web' class='heartbeat' type='httpd'><instance_attributes \
+             id='i'>{pairs}</instance_attributes></primitive>"
         ));
         has(&text, &["primitive web systemd:httpd"]);
     }
@@ -341,8 +344,9 @@ mod tests {
     fn scripts_of_heartbeat_become_agents() {
         let pair = |name: &str, value: &str| format!("<nvpair id='n{name}' name='{name}' value='{value}'/>");
         let (text, notes) = resources(&format!(
-            "<primitive id='ip' class='heartbeat' type='IPaddr' provider='heartbeat'><instance_attributes id='i'>{}</instance_attributes></primitive>\
-             <primitive id='own' class='heartbeat' type='queue'><instance_attributes id='j'>{}</instance_attributes></primitive>",
+            "<primitive id='ip' class='heartbeat' type='IPaddr' provider='heartbeat'><instance_attributes \
+             id='i'>{}</instance_attributes></primitive><primitive id='own' class='heartbeat' \
+             type='queue'><instance_attributes id='j'>{}</instance_attributes></primitive>",
             pair("1", "10.0.0.1/24/eth0"),
             pair("2", "b") + &pair("1", "a")
         ));

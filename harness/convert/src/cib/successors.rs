@@ -100,6 +100,9 @@ pub(super) fn options(doc: &mut Document, resource: XmlNode, notes: &mut Notes) 
     }
     let operations = doc.children_named(resource, "operations").flat_map(|all| doc.children(all));
     if let Some(needs) = operations.filter_map(|op| doc.attr(op, "prereq").or(doc.attr(op, "requires"))).next() {
-        notes.aside(format!("{id}: prereq or requires has no effect on an operation: set the meta attribute requires={needs} if it matters"));
+        notes.aside(format!(
+            "{id}: prereq or requires has no effect on an operation: set the meta attribute \
+            requires={needs} if it matters"
+        ));
     }
 }

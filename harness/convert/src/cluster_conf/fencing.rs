@@ -72,7 +72,8 @@ pub(super) fn add(doc: &Document, ring: &Ring, cluster: &mut Cluster, notes: &mu
     !resources.is_empty()
 }
 
-/// The devices of each method for a node, each once, because the cluster itself turns a reboot into switching all off, then all on.
+/// The devices of each method for a node, each once, because the cluster itself turns a reboot into switching all off,
+/// then all on.
 fn levels(
     doc: &Document,
     element: XmlNode,

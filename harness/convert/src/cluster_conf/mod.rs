@@ -162,15 +162,16 @@ mod tests {
     #[test]
     fn the_ring_in_full() {
         let doc = Document::parse(
-            "<cluster name='x'><clusternodes><clusternode name='a'><altname name='a-2'/></clusternode>\
-             <clusternode name='b' nodeid='1' votes='3'/><clusternode name='A' nodeid='9'/></clusternodes>\
-             <cman port='6809'/><totem rrp_mode='active' token='5000'/><logging to_syslog='no' logfile='/x' debug='on'/>\
-             <fence_daemon post_fail_delay='20'/><quorumd/><wonder/></cluster>",
+            "<cluster name='x'><clusternodes><clusternode name='a'><altname name='a-2'/></clusternode><clusternode \
+             name='b' nodeid='1' votes='3'/><clusternode name='A' nodeid='9'/></clusternodes><cman port='6809'/><totem \
+             rrp_mode='active' token='5000'/><logging to_syslog='no' logfile='/x' debug='on'/><fence_daemon \
+             post_fail_delay='20'/><quorumd/><wonder/></cluster>",
         );
         let done = convert(&doc.expect("a document"), true);
         let text = write::corosync(done.ring.as_ref().expect("a ring"));
         for part in [
-            "token: 5000\n    link_mode: active\n    interface {\n        linknumber: 0\n        mcastport: 6809\n    }\n",
+            "token: 5000\n    link_mode: active\n    interface {\n        linknumber: 0\n        mcastport: 6809\n    \
+             }\n",
             "name: a\n        nodeid: 2\n        ring0_addr: a\n        ring1_addr: a-2\n",
             "name: b\n        nodeid: 1\n        ring0_addr: b\n        quorum_votes: 3\n",
             "to_syslog: no\n    to_logfile: yes\n    logfile: /var/log/corosync/corosync.log\n    debug: on\n",

@@ -235,14 +235,16 @@ impl<'d> Content<'d, '_> {
 }
 
 impl Content<'_, '_> {
-    /// Warns if two services mount the same file system. rgmanager counted its users, but here each resource unmounts it.
+    /// Warns if two services mount the same file system. rgmanager counted its users, but here each resource unmounts
+    /// it.
     fn compare_mount(&mut self, primitive: &Primitive) {
         let directory = |one: &Primitive| one.params.iter().find(|(name, _)| name == "directory").cloned();
         let mounts =
             |one: &&Primitive| one.agent == "ocf:heartbeat:Filesystem" && directory(one) == directory(primitive);
         if let (true, Some(other)) = (mounts(&primitive), self.cluster.primitives.iter().find(mounts)) {
             let text = format!(
-                "{} is mounted by two services: where both run, the one that stops takes it from the other. Make one clone of it for both",
+                "{} is mounted by two services: where both run, the one that stops takes it from the other. Make one \
+                 clone of it for both",
                 other.id
             );
             self.notes.asides.push(text);
@@ -358,11 +360,12 @@ mod tests {
     #[test]
     fn members_start_as_rgmanager_started_them() {
         let (text, notes) = services(
-            "<resources><ip address='10.0.0.1/24'/><fs name='data' device='/dev/sdb' mountpoint='/d' fsid='7' self_fence='1'>\
-             <action name='start' timeout='90'/></fs></resources>\
-             <service name='web'><apache name='httpd' server_root='/srv/www'/><script name='x' file='/etc/init.d/x'/>\
-             <ip ref='10.0.0.1/24'/><fs ref='data' options='ro'><nfsexport name='e'><nfsclient name='all' target='*' options='rw'/>\
-             </nfsexport></fs><lvm name='lv' vg_name='vg' lv_name='l'/><oracledb name='o'/><script ref='gone'/></service>",
+            "<resources><ip address='10.0.0.1/24'/><fs name='data' device='/dev/sdb' mountpoint='/d' fsid='7' \
+             self_fence='1'><action name='start' timeout='90'/></fs></resources><service name='web'><apache \
+             name='httpd' server_root='/srv/www'/><script name='x' file='/etc/init.d/x'/><ip ref='10.0.0.1/24'/><fs \
+             ref='data' options='ro'><nfsexport name='e'><nfsclient name='all' target='*' \
+             options='rw'/></nfsexport></fs><lvm name='lv' vg_name='vg' lv_name='l'/><oracledb name='o'/><script \
+             ref='gone'/></service>",
         );
         has(
             &text,
@@ -370,11 +373,14 @@ mod tests {
                 "group grp-web lv data all ip-10.0.0.1 x httpd",
                 "primitive data ocf:heartbeat:Filesystem params device=/dev/sdb directory=/d fstype=auto options=ro \
                  op monitor interval=60s op start interval=0 timeout=90s op stop interval=0 on-fail=fence",
-                "primitive all ocf:heartbeat:exportfs params \"clientspec=*\" options=rw directory=/d fsid=7 op monitor interval=30s"
+                "primitive all ocf:heartbeat:exportfs params \"clientspec=*\" options=rw directory=/d fsid=7 op \
+                 monitor interval=30s"
                     .replace("\"clientspec=*\"", "clientspec=\"*\"")
                     .as_str(),
-                "primitive httpd ocf:heartbeat:apache params configfile=/srv/www/conf/httpd.conf op monitor interval=30s",
-                "primitive lv ocf:heartbeat:LVM-activate params vgname=vg lvname=l vg_access_mode=tagging op monitor interval=30s",
+                "primitive httpd ocf:heartbeat:apache params configfile=/srv/www/conf/httpd.conf op monitor \
+                 interval=30s",
+                "primitive lv ocf:heartbeat:LVM-activate params vgname=vg lvname=l vg_access_mode=tagging op monitor \
+                 interval=30s",
             ],
         );
         assert!(notes.contains(&"lost oracledb".to_owned()) && notes.contains(&"lost script".to_owned()), "{notes:?}");

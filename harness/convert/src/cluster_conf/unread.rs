@@ -64,7 +64,10 @@ pub(super) fn note(doc: &Document, notes: &mut Notes) {
         }
         if tag == "ip" && doc.attr(element, "address").is_some() && doc.attr(element, "monitor_link").is_none_or(truth)
         {
-            notes.aside("monitor_link: an address does not move when its link fails. Watch links that the ring does not use with ocf:heartbeat:ethmonitor");
+            notes.aside(
+                "monitor_link: an address does not move when its link fails. Watch links that the ring does \
+                not use with ocf:heartbeat:ethmonitor",
+            );
         }
     }
     unused(doc, notes);

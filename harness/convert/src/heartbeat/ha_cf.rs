@@ -4,10 +4,10 @@ use super::super::model::{Logging, Member, Notes, Ring, among};
 use super::stonith::Device;
 
 /// Directives about inner workings, which are only listed [OS-3.2].
-const INNER: &str = "keepalive warntime initdead deadping udpport baud apiauth conn_logd_time debug coredumps coreroot realtime rtprio \
-    hopfudge hbgenmethod msgfmt compression compression_threshold traditional_compression uuidfrom memreserve normalpoll log_badpack \
-    use_apphbd max_rexmit_delay syslogmsgfmt record_config_changes record_pengine_inputs enable_config_writes crm_daemon_dir \
-    crmd_spawns_pengine";
+const INNER: &str = "keepalive warntime initdead deadping udpport baud apiauth conn_logd_time debug coredumps coreroot \
+    realtime rtprio hopfudge hbgenmethod msgfmt compression compression_threshold traditional_compression uuidfrom \
+    memreserve normalpoll log_badpack use_apphbd max_rexmit_delay syslogmsgfmt record_config_changes \
+    record_pengine_inputs enable_config_writes crm_daemon_dir crmd_spawns_pengine";
 
 /// Programs that Pacemaker starts itself.
 const PARTS: [&str; 8] = ["ccm", "cib", "crmd", "lrmd", "stonithd", "attrd", "mgmtd", "pengine"];

@@ -39,7 +39,8 @@ pub(super) fn is_one(text: &str) -> bool {
     !text.contains('{') && lines(text).iter().any(is_line)
 }
 
-/// Makes a group of the resources of a line. Returns its name for constraints, and its node; `None` if no resource is left.
+/// Makes a group of the resources of a line. Returns its name for constraints, and its node; `None` if no resource is
+/// left.
 pub(super) fn group(line: &Line, node: &str, cluster: &mut Cluster, notes: &mut Notes) -> Option<(String, String)> {
     let mut members: Vec<String> = Vec::new();
     let mut drbd = Vec::new();
@@ -71,7 +72,8 @@ pub(super) enum Made {
     Member(Box<Primitive>),
     /// A DRBD resource by name.
     Drbd(String),
-    /// An administrator's own script, which needs an agent: its name and the number of its arguments, which may be secret.
+    /// An administrator's own script, which needs an agent: its name and the number of its arguments, which may be
+    /// secret.
     Script(String, usize),
     Nothing,
 }
@@ -200,12 +202,16 @@ mod tests {
              MailTo::a@b.c nfs own::1::2 portblock::tcp::80::block\n",
         );
         for line in [
-            "primitive ip-10.0.0.1 ocf:heartbeat:IPaddr2 params ip=10.0.0.1 cidr_netmask=24 nic=eth0 op monitor interval=10s",
-            "primitive ip-fe80-1 ocf:heartbeat:IPaddr2 params ip=fe80::1 cidr_netmask=64 nic=eth0 op monitor interval=10s",
-            "primitive fs-srv-x ocf:heartbeat:Filesystem params device=/dev/sdb1 directory=/srv/x fstype=auto op monitor interval=20s",
+            "primitive ip-10.0.0.1 ocf:heartbeat:IPaddr2 params ip=10.0.0.1 cidr_netmask=24 nic=eth0 op monitor \
+             interval=10s",
+            "primitive ip-fe80-1 ocf:heartbeat:IPaddr2 params ip=fe80::1 cidr_netmask=64 nic=eth0 op monitor \
+             interval=10s",
+            "primitive fs-srv-x ocf:heartbeat:Filesystem params device=/dev/sdb1 directory=/srv/x fstype=auto op \
+             monitor interval=20s",
             "primitive apache ocf:heartbeat:apache params configfile=/etc/a.conf op monitor interval=30s",
             "primitive nfs systemd:nfs-server op monitor interval=30s",
-            "primitive portblock ocf:heartbeat:portblock params protocol=tcp portno=80 action=block op monitor interval=30s",
+            "primitive portblock ocf:heartbeat:portblock params protocol=tcp portno=80 action=block op monitor \
+             interval=30s",
         ] {
             assert!(text.lines().any(|l| l == line), "{line}\nis not in\n{text}");
         }

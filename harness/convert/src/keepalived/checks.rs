@@ -40,13 +40,20 @@ pub(super) fn track(
     for (device, forbids) in interfaces(unit, &owners, notes) {
         if !watched.contains(&device) {
             watched.push(device);
-            notes.aside("install arping (Debian: iputils-arping) on every node: without it ethmonitor does not start, and no interface is watched");
+            notes.aside(
+                "install arping (Debian: iputils-arping) on every node: without it ethmonitor does not start, \
+                and no interface is watched",
+            );
             interface(group, device, forbids, tracked, cluster);
         }
     }
     let addresses = owners.iter().flat_map(|owner| owner.entries("virtual_ipaddress"));
     for device in addresses.filter_map(|address| address.option("dev")).filter(|device| !watched.contains(device)) {
-        notes.aside(format!("{}: keepalived 2 also watched the interface {device} of an address: add it to track_interface and convert again", unit.name));
+        notes.aside(format!(
+            "{}: keepalived 2 also watched the interface {device} of an address: add it to \
+            track_interface and convert again",
+            unit.name
+        ));
     }
 }
 
@@ -210,10 +217,12 @@ mod tests {
 
     #[test]
     fn scripts_and_interfaces_move_addresses() {
-        let text = "vrrp_script a {\n script \"pidof nginx\"\n interval 10\n}\nvrrp_script b {\n script /bin/b x\n}\n\
-            vrrp_instance V {\n interface eth0\n virtual_ipaddress {\n 10.0.0.1\n }\n track_script {\n a weight 5\n b\n gone\n }\n\
-            track_interface {\n eth0\n eth1 weight 0\n }\n}\n\
-            vrrp_instance W {\n interface eth0\n virtual_ipaddress {\n 10.0.0.2\n }\n track_script { a }\n}\n";
+        let text = "vrrp_script a {\n script \"pidof nginx\"\n interval 10\n\
+            }\nvrrp_script b {\n script /bin/b x\n\
+            }\nvrrp_instance V {\n interface eth0\n virtual_ipaddress {\n 10.0.0.1\n }\n track_script {\n a weight 5\n \
+            b\n gone\n }\ntrack_interface {\n eth0\n eth1 weight 0\n }\n\
+            }\nvrrp_instance W {\n interface eth0\n virtual_ipaddress {\n 10.0.0.2\n }\n track_script { a }\n\
+            }\n";
         let (_, text, notes) = converted(&[("n1", text), ("n2", text)]);
         for line in [
             "primitive nginx systemd:nginx op monitor interval=10s",

@@ -1,5 +1,5 @@
-//! Reads the language of `keepalived.conf` [OS-8.1]: first directives that work on lines (included files, conditions, definitions, repetitions), then
-//! statements with their blocks.
+//! Reads the language of `keepalived.conf` [OS-8.1]: first directives that work on lines (included files, conditions,
+//! definitions, repetitions), then statements with their blocks.
 
 use std::collections::HashMap;
 
@@ -363,8 +363,11 @@ mod tests {
 
     #[test]
     fn lines_are_for_a_node_defined_and_repeated() {
-        let text = "$NIC=eth5\n@lb1 priority 101\n@lb2 priority 100\n@^lb1 x\ninterface ${NIC}\n~SEQ(i, 1, 2, 5) 10.0.0.$i\n\
-            include one.conf\ninclude none*.conf\n$TWO=a 1 \\\nb 2\n$TWO\n";
+        let text = "$NIC=eth5\n@lb1 priority 101\n\
+            @lb2 priority 100\n@^lb1 x\ninterface ${NIC}\n\
+            ~SEQ(i, 1, 2, 5) 10.0.0.$i\ninclude one.conf\n\
+            include none*.conf\n$TWO=a 1 \\\n\
+            b 2\n$TWO\n";
         let lb1 = shown(&parsed(text, "lb1.example.org").expect("statements"));
         assert_eq!(lb1, "priority 101;interface eth5;10.0.0.1;10.0.0.3;10.0.0.5;priority 7;a 1;b 2");
         assert!(shown(&parsed(text, "lb2").expect("statements")).starts_with("priority 100;x;"));

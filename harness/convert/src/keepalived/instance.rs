@@ -5,14 +5,15 @@ use super::Side;
 use super::grammar::Statement;
 
 /// Statements that are converted.
-const READ: &str = "state priority interface virtual_ipaddress virtual_ipaddress_excluded virtual_routes nopreempt preempt advert_int \
-    unicast_src_ip unicast_peer track_interface track_script dont_track_primary accept group";
+const READ: &str = "state priority interface virtual_ipaddress virtual_ipaddress_excluded virtual_routes nopreempt \
+    preempt advert_int unicast_src_ip unicast_peer track_interface track_script dont_track_primary accept group";
 
 /// Statements about VRRP itself, which are only listed.
-const PROTOCOL: &str = "virtual_router_id authentication mcast_src_ip unicast_ttl version track_src_ip native_ipv6 debug strict_mode \
-    skip_check_adv_addr lower_prio_no_advert higher_prio_send_advert kernel_rx_buf_size linkbeat_use_polling linkbeat_interfaces \
-    unicast_fault_no_peer unicast_fault_no_peers down_timer_adverts checksum_compatibility check_unicast_src thread_timer_expired \
-    mcast_dst_ip mcast_ttl old_unicast_checksum global_tracking sync_group_tracking_weight";
+const PROTOCOL: &str = "virtual_router_id authentication mcast_src_ip unicast_ttl version track_src_ip native_ipv6 \
+    debug strict_mode skip_check_adv_addr lower_prio_no_advert higher_prio_send_advert kernel_rx_buf_size \
+    linkbeat_use_polling linkbeat_interfaces unicast_fault_no_peer unicast_fault_no_peers down_timer_adverts \
+    checksum_compatibility check_unicast_src thread_timer_expired mcast_dst_ip mcast_ttl old_unicast_checksum \
+    global_tracking sync_group_tracking_weight";
 
 /// An instance, with its statements in the files of all nodes that have it.
 pub(super) struct Instance<'s> {
@@ -20,7 +21,8 @@ pub(super) struct Instance<'s> {
     sides: Vec<(&'s str, &'s Statement)>,
 }
 
-/// All instances. Those in different files belong together if they have the same name, or else the same number and address family [OS-8.2].
+/// All instances. Those in different files belong together if they have the same name, or else the same number and
+/// address family [OS-8.2].
 pub(super) fn all(sides: &[Side]) -> Vec<Instance<'_>> {
     let mut all: Vec<Instance<'_>> = Vec::new();
     let of = |side: &Side, name: &str| side.statements.iter().any(|s| s.name() == "vrrp_instance" && s.value() == name);

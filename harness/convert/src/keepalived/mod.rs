@@ -156,7 +156,8 @@ fn services(
     }
 }
 
-/// Adds the preferred node, which is the one with the highest priority. If there is only one file, its role tells which node that is [OS-8.3].
+/// Adds the preferred node, which is the one with the highest priority. If there is only one file, its role tells which
+/// node that is [OS-8.3].
 fn place(group: &str, instance: &Instance<'_>, sides: &[Side], ring: &Ring, cluster: &mut Cluster) {
     if let ([side], [_, others @ ..]) = (sides, &ring.nodes[..]) {
         let is_master = instance.on(&side.node).and_then(|one| one.setting("state")) == Some("MASTER");
@@ -258,7 +259,8 @@ fn route(words: &[String]) -> Option<(String, Pairs)> {
 mod tests {
     use super::*;
 
-    /// Converts files, given as (node, text). Returns the ring, the resources with each statement on one line, and the notes.
+    /// Converts files, given as (node, text). Returns the ring, the resources with each statement on one line, and the
+    /// notes.
     pub(super) fn converted(files: &[(&str, &str)]) -> (String, String, Vec<String>) {
         let inputs: Vec<Input<'_>> =
             files.iter().map(|(node, text)| Input { node: (*node).to_owned(), file: node, text }).collect();
@@ -280,8 +282,10 @@ mod tests {
         let (ring, text, notes) = converted(&[("a", &one), ("b", &two)]);
         assert!(ring.contains("token: 4500\n"), "{ring}");
         for line in [
-            "primitive ip-10.0.0.1 ocf:heartbeat:IPaddr2 params ip=10.0.0.1 cidr_netmask=24 nic=eth1 iflabel=7 broadcast=10.0.0.255 op monitor interval=10s",
-            "primitive ip-2001-db8-1 ocf:heartbeat:IPaddr2 params ip=2001:db8::1 cidr_netmask=128 nic=eth0 op monitor interval=10s",
+            "primitive ip-10.0.0.1 ocf:heartbeat:IPaddr2 params ip=10.0.0.1 cidr_netmask=24 nic=eth1 iflabel=7 \
+             broadcast=10.0.0.255 op monitor interval=10s",
+            "primitive ip-2001-db8-1 ocf:heartbeat:IPaddr2 params ip=2001:db8::1 cidr_netmask=128 nic=eth0 op monitor \
+             interval=10s",
             "group grp-WEB ip-10.0.0.1 ip-2001-db8-1 meta resource-stickiness=1000",
             "location loc-grp-WEB-a grp-WEB 100: a",
             "location loc-grp-WEB-b grp-WEB 200: b",
@@ -323,7 +327,9 @@ mod tests {
         let text = sync.to_owned()
             + &instance(
                 "IN",
-                "virtual_ipaddress {\n 10.0.0.1\n}\nvirtual_routes {\n src 10.0.0.1 to 10.9.0.0/16 via 10.0.0.254 dev eth0\n}",
+                "virtual_ipaddress {\n 10.0.0.1\n\
+                 }\nvirtual_routes {\n src 10.0.0.1 to 10.9.0.0/16 via 10.0.0.254 dev eth0\n\
+                 }",
             )
             + &instance("OUT", "preempt_delay 30\nvirtual_ipaddress {\n 192.0.2.1\n}");
         let (_, text, notes) = converted(&[("a", &text), ("b", &text)]);

@@ -1,12 +1,13 @@
-//! Accounts for the statements of keepalived that are not converted [OS-2.6]. The names are those of keepalived.conf(5), release 2.2.7.
+//! Accounts for the statements of keepalived that are not converted [OS-2.6]. The names are those of
+//! keepalived.conf(5), release 2.2.7.
 
 use super::super::model::{Losses, Notes, among};
 use super::Side;
 use super::grammar::Statement;
 
 /// Statements at the top level that only tune keepalived, or define what counts where it is tracked.
-const TOP: &str = "vrrp_track_process vrrp_track_file track_file bfd_instance instance use_pid_dir linkbeat_use_polling \
-    linkbeat_interfaces child_wait_time namespace_with_ipsets garp_group";
+const TOP: &str = "vrrp_track_process vrrp_track_file track_file bfd_instance instance use_pid_dir \
+    linkbeat_use_polling linkbeat_interfaces child_wait_time namespace_with_ipsets garp_group";
 
 const GLOBAL: &Losses = &[
     ("startup_script shutdown_script", "let systemd run it"),
@@ -14,11 +15,13 @@ const GLOBAL: &Losses = &[
     ("lvs_sync_daemon", "connections do not survive a move, unless you run ipvsadm --start-daemon on the nodes"),
     ("lvs_timeouts", "set them with ipvsadm --set"),
     (
-        "notify_fifo notify_fifo_script vrrp_notify_fifo vrrp_notify_fifo_script lvs_notify_fifo lvs_notify_fifo_script",
+        "notify_fifo notify_fifo_script vrrp_notify_fifo vrrp_notify_fifo_script lvs_notify_fifo \
+         lvs_notify_fifo_script",
         "use an alert agent",
     ),
     (
-        "enable_snmp_vrrp enable_snmp_checker enable_snmp_rfc enable_snmp_rfcv2 enable_snmp_rfcv3 enable_traps enable_dbus",
+        "enable_snmp_vrrp enable_snmp_checker enable_snmp_rfc enable_snmp_rfcv2 enable_snmp_rfcv3 enable_traps \
+         enable_dbus",
         "use an alert agent, or metronome metrics",
     ),
     ("vrrp_startup_delay", "addresses start as soon as the cluster has formed"),

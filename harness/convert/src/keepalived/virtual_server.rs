@@ -11,14 +11,15 @@ use super::{Side, unread};
 const RANGE: u32 = 1024;
 
 /// Statements of virtual and real servers that are converted.
-const READ: &str = "delay_loop lb_algo lvs_sched lb_kind lvs_method persistence_timeout persistence_granularity protocol real_server \
-    sorry_server sorry_server_lvs_method weight connect_timeout ops";
+const READ: &str = "delay_loop lb_algo lvs_sched lb_kind lvs_method persistence_timeout persistence_granularity \
+    protocol real_server sorry_server sorry_server_lvs_method weight connect_timeout ops";
 
 /// Statements that tune the checks, and are only listed.
-const TUNING: &str = "ip_family nat_mask alpha omega retry nb_get_retry delay_before_retry warmup connect_port connect_ip connect_to \
-    bindto bind_port fwmark log_all_failures virtualhost";
+const TUNING: &str = "ip_family nat_mask alpha omega retry nb_get_retry delay_before_retry warmup connect_port \
+    connect_ip connect_to bindto bind_port fwmark log_all_failures virtualhost";
 
-/// The text of the configuration, if the nodes had virtual servers. If files differ, the first one counts, and a note says so.
+/// The text of the configuration, if the nodes had virtual servers. If files differ, the first one counts, and a note
+/// says so.
 pub(super) fn write(sides: &[Side], notes: &mut Notes) -> Option<String> {
     let texts: Vec<(String, &Side)> =
         sides.iter().filter_map(|side| Some((of(side, &mut Notes::default())?, side))).collect();
@@ -219,7 +220,10 @@ fn check(reals: &[&Statement], notes: &mut Notes) -> Vec<String> {
         "SMTP_CHECK" => vec!["checktype=negotiate".to_owned(), "service=smtp".to_owned()],
         "MISC_CHECK" => {
             let command = check.get("misc_path").map(Statement::rest).unwrap_or_default();
-            notes.aside("MISC_CHECK: ldirectord calls one script for all real servers, with the virtual and the real address and port as its arguments");
+            notes.aside(
+                "MISC_CHECK: ldirectord calls one script for all real servers, with the virtual and the real \
+                address and port as its arguments",
+            );
             vec!["checktype=external".to_owned(), format!("checkcommand={command}")]
         }
         other => {
@@ -255,17 +259,25 @@ mod tests {
 
     #[test]
     fn every_kind_of_virtual_server() {
-        let text = "virtual_server_group G {\n 10.0.0.1-2 80\n fwmark 9\n}\n\
-            virtual_server group G {\n lvs_method TUN\n real_server 10.1.0.1 80 {\n MISC_CHECK {\n misc_path \"/bin/c a\"\n }\n notify_up /x\n }\n}\n\
-            virtual_server fwmark 3 {\n delay_loop 4\n lb_algo sh\n persistence_timeout 0\n real_server fd00::1 443 {\n SSL_GET {\n connect_timeout 7\n url {\n path /\n }\n }\n }\n}\n";
+        let text = "virtual_server_group G {\n 10.0.0.1-2 80\n fwmark 9\n\
+            }\nvirtual_server group G {\n lvs_method TUN\n real_server 10.1.0.1 80 {\n MISC_CHECK {\n misc_path \
+            \"/bin/c a\"\n }\n notify_up /x\n }\n\
+            }\nvirtual_server fwmark 3 {\n delay_loop 4\n lb_algo sh\n persistence_timeout 0\n real_server fd00::1 443 \
+            {\n SSL_GET {\n connect_timeout 7\n url {\n path /\n }\n }\n }\n\
+            }\n";
         let inputs =
             [Input { node: "a".to_owned(), file: "a", text }, Input { node: "b".to_owned(), file: "b", text: "" }];
         let done = convert(&inputs, &|_, _| Ok(Vec::new())).expect("a configuration");
         let external = "\treal=10.1.0.1:80 ipip 1\n\tprotocol=tcp\n\tchecktype=external\n\tcheckcommand=/bin/c a\n";
         let marked = external.replace("tcp", "fwm");
         let expected = format!(
-            "checktimeout=7\ncheckinterval=4\nautoreload=yes\nquiescent=no\n\nvirtual=10.0.0.1:80\n{external}\nvirtual=10.0.0.2:80\n{external}\
-             \nvirtual=9\n{marked}\nvirtual6=3\n\treal6=[fd00::1]:443 masq 1\n\tscheduler=sh\n\tprotocol=fwm\n\tchecktype=negotiate\n\
+            "checktimeout=7\ncheckinterval=4\n\
+             autoreload=yes\nquiescent=no\n\n\
+             virtual=10.0.0.1:80\n{external}\n\
+             virtual=10.0.0.2:80\n{external}\n\
+             virtual=9\n{marked}\nvirtual6=3\n\
+             \treal6=[fd00::1]:443 masq 1\n\tscheduler=sh\n\
+             \tprotocol=fwm\n\tchecktype=negotiate\n\
              \tservice=https\n\trequest=\"/\"\n"
         );
         assert_eq!(done.director.as_deref(), Some(&*expected));

@@ -72,7 +72,8 @@ impl Authority {
         }
     }
 
-    /// Gives the arbiter a new key and certificate, and returns their file. `None`: they are in Corosync's database, and stay.
+    /// Gives the arbiter a new key and certificate, and returns their file. `None`: they are in Corosync's database,
+    /// and stay.
     ///
     /// # Errors
     /// The file cannot be written.

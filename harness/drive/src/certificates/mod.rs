@@ -1,4 +1,5 @@
-//! Certificates of the arbiter, its clusters and the web console: reading them, noticing that they were renewed, and warning before they end.
+//! Certificates of the arbiter, its clusters and the web console: reading them, noticing that they were renewed, and
+//! warning before they end.
 
 pub mod authority;
 mod nss;

@@ -1,4 +1,5 @@
-//! The databases that `corosync-qnetd-certutil` and `corosync-qdevice-net-certutil` make. They are NSS's, so its tools read them: certutil(1), pk12util(1).
+//! The databases that `corosync-qnetd-certutil` and `corosync-qdevice-net-certutil` make. They are NSS's, so its tools
+//! read them: certutil(1), pk12util(1).
 
 use super::{AUTHORITY, unusable};
 use std::io;
@@ -28,7 +29,8 @@ impl Database {
     /// A certificate with its private key, PEM.
     pub(super) fn export(&self, name: &str) -> io::Result<Vec<u8>> {
         let file = tempfile::NamedTempFile::new()?;
-        // Each key that is derived from the empty password takes a second of a slow processor, and protects nothing in a file that only we can read.
+        // Each key that is derived from the empty password takes a second of a slow processor, and protects nothing in
+        // a file that only we can read.
         let words = ["-n", name, "-W", "", "-C", "NONE", "-o"];
         self.run(self.tool("pk12util").args(words).arg(file.path()).arg("-k").arg(self.password()))?;
         let words = ["pkcs12", "-nodes", "-nomacver", "-passin", "pass:", "-in"];

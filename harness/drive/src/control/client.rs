@@ -8,7 +8,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use thiserror::Error;
 
-/// A socket that is there, and nobody listens: the node has ended without leaving, and its guardian starts it again within this time.
+/// A socket that is there, and nobody listens: the node has ended without leaving, and its guardian starts it again
+/// within this time.
 const RESTART: Duration = Duration::from_secs(2);
 
 /// A tool's side of the socket. The node may run any release.

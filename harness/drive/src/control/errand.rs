@@ -1,7 +1,9 @@
-//! What root on one node asks of the machines of all members, over the ring: to show and take files, and to change `corosync.conf` and the key together.
+//! What root on one node asks of the machines of all members, over the ring: to show and take files, and to change
+//! `corosync.conf` and the key together.
 //!
-//! A change has steps, and the tool goes on only when every member has done the last one: [offer](Errand::Offer), [write](Step::Write), [use](Step::Use),
-//! [look](Errand::Look) until nothing is pending, [keep](Step::Keep). A member that hears of no next step within [`TRIAL`] goes back by itself.
+//! A change has steps, and the tool goes on only when every member has done the last one: [offer](Errand::Offer),
+//! [write](Step::Write), [use](Step::Use), [look](Errand::Look) until nothing is pending, [keep](Step::Keep). A member
+//! that hears of no next step within [`TRIAL`] goes back by itself.
 
 use super::{from_hex, to_hex};
 use serde::{Deserialize, Serialize};

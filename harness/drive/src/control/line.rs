@@ -13,7 +13,8 @@ const TOO_LONG: &str = "the request is too long: a node accepts at most 64 MiB";
 pub(crate) const TOO_MANY: &str = "too many tools are connected to this node: try again later";
 /// The newest format.
 pub(super) const NEWEST: u32 = 2;
-/// A node's answer to a known request with an unknown version. This is how the first release answers every newer question.
+/// A node's answer to a known request with an unknown version. This is how the first release answers every newer
+/// question.
 pub(super) const OTHER_VERSION: Answer = Answer::Error(3);
 
 #[derive(Serialize, Deserialize)]
@@ -79,7 +80,8 @@ pub(crate) fn of_reply(reply: Reply) -> Vec<u8> {
 /// Reads a tool's line.
 ///
 /// # Errors
-/// The line asks nothing that this release knows. The error is the reply to it, which says what is wrong in a form that the tool's release can read.
+/// The line asks nothing that this release knows. The error is the reply to it, which says what is wrong in a form that
+/// the tool's release can read.
 #[expect(clippy::result_large_err, reason = "one of the two is sent at once, whichever it is")]
 pub(crate) fn question(line: &[u8]) -> Result<Question, Reply> {
     let asked = match serde_json::from_slice(line) {
@@ -96,8 +98,8 @@ pub(crate) fn question(line: &[u8]) -> Result<Question, Reply> {
     }
 }
 
-/// Puts the lines of one tool together from the pieces that arrive. It never keeps more than [`LIMIT`] bytes: a longer line is skipped and
-/// reported.
+/// Puts the lines of one tool together from the pieces that arrive. It never keeps more than [`LIMIT`] bytes: a longer
+/// line is skipped and reported.
 #[derive(Debug, Default)]
 pub(crate) struct Lines {
     begun: Vec<u8>,

@@ -8,11 +8,12 @@
 //!
 //! # Releases
 //!
-//! A tool and its node may run different releases. **Format 1** is the format of the first release: [`Request`], [`Answer`] and the types in
-//! them. Every node answers it, every tool can read the answers, and it never changes: `format1.txt` holds its lines.
+//! A tool and its node may run different releases. **Format 1** is the format of the first release: [`Request`],
+//! [`Answer`] and the types in them. Every node answers it, every tool can read the answers, and it never changes:
+//! `format1.txt` holds its lines.
 //!
-//! Everything later is a [`Question`] with a [`Reply`]. Its lines hold a request that the first release knows, with a version that it does not
-//! know. So that release answers with an error instead of hanging up:
+//! Everything later is a [`Question`] with a [`Reply`]. Its lines hold a request that the first release knows, with a
+//! version that it does not know. So that release answers with an error instead of hanging up:
 //!
 //! ```text
 //! {"version":2,"request":"quorum","question":"about"}
@@ -21,17 +22,19 @@
 //! {"version":2,"answer":{"unknown":{"reason":"unknown variant ..."}}}   (a release that does not know this question)
 //! ```
 //!
-//! [`Client::inquire`] turns the last two into one error, which names the node and its release and says that it has to be upgraded first. So
-//! tools need not check versions themselves.
+//! [`Client::inquire`] turns the last two into one error, which names the node and its release and says that it has to
+//! be upgraded first. So tools need not check versions themselves.
 //!
 //! # To add a request
 //!
-//! 1. Give [`Question`] a variant with all that it needs, and [`Reply`] one for the answer. Structs in them are `#[non_exhaustive]`.
-//! 2. Answer it in `drive::node::answers` if only a whole node can, or in [`Desk::reply`](super::desk::Desk::reply) if every member of a ring can. Check
-//!    there that the user has the right to ask. Drivers that do not know it refuse it by default; a remote host passes it on to its node.
+//! 1. Give [`Question`] a variant with all that it needs, and [`Reply`] one for the answer. Structs in them are
+//!    `#[non_exhaustive]`.
+//! 2. Answer it in `drive::node::answers` if only a whole node can, or in [`Desk::reply`](super::desk::Desk::reply) if
+//!    every member of a ring can. Check there that the user has the right to ask. Drivers that do not know it refuse it
+//!    by default; a remote host passes it on to its node.
 //! 3. Add its lines to `later.txt`; a test compares them.
-//! 4. A request that has been released keeps its name and meaning for ever. It may get new fields with `#[serde(default)]`. Nodes of older
-//!    releases ignore them; if they must not, make it a new request.
+//! 4. A request that has been released keeps its name and meaning for ever. It may get new fields with
+//!    `#[serde(default)]`. Nodes of older releases ignore them; if they must not, make it a new request.
 
 mod client;
 pub mod errand;

@@ -47,7 +47,8 @@ pub enum Question {
         /// Resource and node of each, as in [`crate::cluster::Request::CleanUp`].
         histories: Vec<(Option<String>, Option<String>)>,
     },
-    /// Set or remove a private node attribute, which is not written to the CIB. It needs the same rights as other attributes.
+    /// Set or remove a private node attribute, which is not written to the CIB. It needs the same rights as other
+    /// attributes.
     SetPrivateAttribute {
         /// The node; the asked one if absent.
         node: Option<String>,
@@ -56,7 +57,8 @@ pub enum Question {
         /// The value; absent to unset it.
         value: Option<String>,
     },
-    /// Change node attributes in a way that format 1 cannot say: their delay or set, or all whose names match. It needs the same rights.
+    /// Change node attributes in a way that format 1 cannot say: their delay or set, or all whose names match. It needs
+    /// the same rights.
     ChangeAttributes {
         /// The change.
         request: attributes::Request,

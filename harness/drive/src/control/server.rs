@@ -25,16 +25,16 @@ pub(super) struct Tool {
     open: bool,
 }
 
-/// A node's side of the socket. It never blocks: the node's loop waits for [`fds`](Server::fds), among others, and calls
-/// [`serve`](Server::serve) when one of them is ready.
+/// A node's side of the socket. It never blocks: the node's loop waits for [`fds`](Server::fds), among others, and
+/// calls [`serve`](Server::serve) when one of them is ready.
 pub struct Server {
     listener: UnixListener,
     path: PathBuf,
     pub(super) tools: Vec<Tool>,
 }
 
-/// Opens a non-blocking socket at `path`, for the owner only. It replaces one that a dead node has left there. With any umask, others can neither
-/// use the socket nor put another one in its place.
+/// Opens a non-blocking socket at `path`, for the owner only. It replaces one that a dead node has left there. With any
+/// umask, others can neither use the socket nor put another one in its place.
 pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     own(folder)?;
@@ -55,8 +55,8 @@ fn make(hidden: &Path, path: &Path) -> io::Result<UnixListener> {
     Ok(listener)
 }
 
-/// Makes a folder that everybody may read and only its owner may change. If there is one already that belongs to this user, others lose the right
-/// to write to it. A shared folder with a sticky bit, such as `/tmp`, stays as it is.
+/// Makes a folder that everybody may read and only its owner may change. If there is one already that belongs to this
+/// user, others lose the right to write to it. A shared folder with a sticky bit, such as `/tmp`, stays as it is.
 fn own(folder: &Path) -> io::Result<()> {
     const STICKY: u32 = 0o1000;
     const STRANGERS: u32 = 0o002;
@@ -100,8 +100,8 @@ impl Server {
         });
     }
 
-    /// Accepts tools of every release, answers their questions, and forgets tools that are gone. A line that cannot be read is answered with an
-    /// error.
+    /// Accepts tools of every release, answers their questions, and forgets tools that are gone. A line that cannot be
+    /// read is answered with an error.
     pub fn serve_all(&mut self, mut reply: impl FnMut(Question) -> Reply) {
         while let Ok((stream, _)) = self.listener.accept() {
             if stream.set_nonblocking(true).is_ok() {
@@ -143,7 +143,8 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Another node may already have put its own socket there. Then this fails, or removes its name, and tools try again.
+        // Another node may already have put its own socket there. Then this fails, or removes its name, and tools try
+        // again.
         let _ = std::fs::remove_file(&self.path);
     }
 }

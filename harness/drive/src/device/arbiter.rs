@@ -158,7 +158,8 @@ impl ArbiterServer {
                 let (stream, from) = match listener.accept() {
                     Ok(accepted) => accepted,
                     Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
-                    // Without a free descriptor the connection stays in the queue, and `poll` would report it again at once.
+                    // Without a free descriptor the connection stays in the queue, and `poll` would report it again at
+                    // once.
                     Err(_) => {
                         self.resting = Some(now + REST);
                         break;

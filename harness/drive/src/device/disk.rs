@@ -1,4 +1,5 @@
-//! The shared disk: one thread writes this node's slot and reads all slots. If the disk hangs, the device's votes stop, but not the ring.
+//! The shared disk: one thread writes this node's slot and reads all slots. If the disk hangs, the device's votes stop,
+//! but not the ring.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -23,7 +24,8 @@ impl Worker {
         Ok(Worker { slots })
     }
 
-    /// Orders the thread to write this node's slot and read all slots. While it is busy, the order is dropped, and the others count that as silence.
+    /// Orders the thread to write this node's slot and read all slots. While it is busy, the order is dropped, and the
+    /// others count that as silence.
     pub(super) fn write(&self, slot: Slot) {
         let _ = self.slots.try_send(slot);
     }

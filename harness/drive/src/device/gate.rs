@@ -1,4 +1,5 @@
-//! The arbiter's side of TLS [QG-4.4]. It stands between a connection and the arbiter, which sees only messages that may count.
+//! The arbiter's side of TLS [QG-4.4]. It stands between a connection and the arbiter, which sees only messages that
+//! may count.
 
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};

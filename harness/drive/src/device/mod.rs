@@ -1,5 +1,5 @@
-//! Runs the quorum device of the configuration and passes its votes to the quorum service. Everything that may block has threads of its own, so that
-//! the ring's loop never waits: connecting, pinging, disks and commands.
+//! Runs the quorum device of the configuration and passes its votes to the quorum service. Everything that may block
+//! has threads of its own, so that the ring's loop never waits: connecting, pinging, disks and commands.
 
 mod arbiter;
 mod checks;
@@ -397,7 +397,8 @@ impl DeviceDriver {
         self.log.extend(certificates::warnings(certificates).map(advice));
     }
 
-    /// Runs the configured heuristics, unless they run already. They may take longer when the device waits for them after a change of the ring.
+    /// Runs the configured heuristics, unless they run already. They may take longer when the device waits for them
+    /// after a change of the ring.
     fn check(&mut self, in_round: bool) {
         let Some(HeuristicsSettings { timeout, sync_timeout, commands, .. }) = &self.settings.heuristics else {
             return;

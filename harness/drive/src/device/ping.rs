@@ -9,7 +9,8 @@ use socket2::{Domain, Protocol, Socket, Type};
 /// Marks this program's requests, in addition to the sequence number.
 const MARK: &[u8; 8] = b"metronom";
 
-/// A socket for echo requests. Without the privilege for a raw one, it is of the kind that some systems allow everybody.
+/// A socket for echo requests. Without the privilege for a raw one, it is of the kind that some systems allow
+/// everybody.
 fn socket(v6: bool) -> io::Result<(Socket, bool)> {
     let (domain, protocol) = if v6 { (Domain::IPV6, Protocol::ICMPV6) } else { (Domain::IPV4, Protocol::ICMPV4) };
     match Socket::new(domain, Type::RAW, Some(protocol)) {

@@ -1,8 +1,9 @@
 //! Lets `corosync-qdevice` in, which asks for the server `Qnetd Server`.
 //!
-//! That is no host name (RFC 6066, 3), and rustls ends such a handshake, without a setting against it. So rustls reads a hyphen in place of the blank,
-//! and its hash function puts the blank back. The transcript that both sides sign is therefore what was really sent. The arbiter makes no use of the name.
-//! This needs TLS 1.3, where only hashes of the transcript are signed (RFC 8446, 4.4.3).
+//! That is no host name (RFC 6066, 3), and rustls ends such a handshake, without a setting against it. So rustls reads
+//! a hyphen in place of the blank, and its hash function puts the blank back. The transcript that both sides sign is
+//! therefore what was really sent. The arbiter makes no use of the name. This needs TLS 1.3, where only hashes of the
+//! transcript are signed (RFC 8446, 4.4.3).
 
 use crate::certificates::crypto_provider;
 use rustls::crypto::hash::{Context, Hash, HashAlgorithm, Output};

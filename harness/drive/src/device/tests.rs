@@ -17,12 +17,20 @@ use crate::certificates::{self, AUTHORITY, NODE};
 
 fn config(device: &str) -> Config {
     let text = format!(
-        "totem {{\nversion: 2\ntransport: udpu\ncluster_name: c\ntoken: 300\n}}\nquorum {{\nprovider: corosync_votequorum\ndevice {{\nvotes: 1\ntimeout: 4000\n{device}}}\n}}\nnodelist {{\nnode {{\nring0_addr: 127.0.0.1\nnodeid: 1\nname: a\n}}\nnode {{\nring0_addr: 127.0.0.2\nnodeid: 2\nname: b\n}}\n}}\n"
+        "totem {{\nversion: 2\ntransport: udpu\n\
+         cluster_name: c\ntoken: 300\n}}\n\
+         quorum {{\nprovider: corosync_votequorum\n\
+         device {{\nvotes: 1\ntimeout: 4000\n\
+         {device}}}\n}}\nnodelist {{\nnode {{\n\
+         ring0_addr: 127.0.0.1\nnodeid: 1\n\
+         name: a\n}}\nnode {{\nring0_addr: 127.0.0.2\n\
+         nodeid: 2\nname: b\n}}\n}}\n"
     );
     Config::read(&text, Mode::Strict, &Host::new("a", [])).unwrap()
 }
 
-/// Runs node 1, cut off from node 2, until `enough` says so or `limit` has passed. Returns whether it had quorum then, and the log.
+/// Runs node 1, cut off from node 2, until `enough` says so or `limit` has passed. Returns whether it had quorum then,
+/// and the log.
 fn runs_alone(config: &Config, limit: Duration, enough: impl Fn(bool, &[String]) -> bool) -> (bool, Vec<String>) {
     let options = Options::at_start(&config.quorum, Roster::of(config), 0, &mut Vec::new()).unwrap();
     let member_config = member::Config::of(config, Some(options));

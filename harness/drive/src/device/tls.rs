@@ -1,4 +1,5 @@
-//! TLS to an arbiter, as Corosync's devices use it: both sides say unencrypted whether they want it, and then everything else is encrypted [QG-4.4].
+//! TLS to an arbiter, as Corosync's devices use it: both sides say unencrypted whether they want it, and then
+//! everything else is encrypted [QG-4.4].
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -99,7 +100,8 @@ pub(super) struct Opened {
 /// Agrees on TLS with an arbiter. The socket must have time limits, because this waits for answers.
 ///
 /// # Errors
-/// The arbiter does not answer, one side requires TLS and the other cannot or may not use it, or the arbiter's certificate is not valid.
+/// The arbiter does not answer, one side requires TLS and the other cannot or may not use it, or the arbiter's
+/// certificate is not valid.
 pub(super) fn open(mut socket: TcpStream, cluster: &str, wish: Wish, folder: &Path) -> io::Result<Opened> {
     if wish == Wish::Off {
         return Ok(Opened { line: Line::Clear(socket), greeting: None, certificates: Vec::new() });
@@ -167,18 +169,21 @@ fn certificates(folder: &Path) -> io::Result<(ClientConfig, Vec<Summary>)> {
     Ok((config, summaries))
 }
 
-/// Tries whether an arbiter and the certificates in a folder accept each other, without asking for a vote. Returns the certificates of both sides.
+/// Tries whether an arbiter and the certificates in a folder accept each other, without asking for a vote. Returns the
+/// certificates of both sides.
 ///
 /// # Errors
 /// Why a node could not use them.
 #[doc(hidden)]
 pub fn try_arbiter(socket: TcpStream, cluster: &str, folder: &Path) -> io::Result<Vec<Summary>> {
-    // An arbiter that has just been started listens at once, but needs seconds of a processor to get its key out of an NSS database.
+    // An arbiter that has just been started listens at once, but needs seconds of a processor to get its key out of an
+    // NSS database.
     const PATIENCE: Duration = Duration::from_secs(60);
     socket.set_read_timeout(Some(PATIENCE))?;
     socket.set_write_timeout(Some(PATIENCE))?;
     let tried = open(socket, cluster, Wish::Required, folder).and_then(|mut opened| {
-        // In TLS 1.3 a client's handshake ends before its certificate is checked (RFC 8446, 4.4.2.4). Any answer shows that it was taken.
+        // In TLS 1.3 a client's handshake ends before its certificate is checked (RFC 8446, 4.4.2.4). Any answer shows
+        // that it was taken.
         opened.line.write_all(&Message::numbered(Kind::EchoRequest, 3).encode())?;
         receive(&mut opened.line)?;
         Ok(opened.certificates)
@@ -211,7 +216,8 @@ impl ServerCertVerifier for Verifier {
         let algorithms = self.provider.signature_verification_algorithms.all;
         let parsed = ParsedCertificate::try_from(certificate)?;
         verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, algorithms)?;
-        // The nodes' own certificates come from the same authority, so the name has to be checked: theirs is that of the cluster.
+        // The nodes' own certificates come from the same authority, so the name has to be checked: theirs is that of
+        // the cluster.
         match Summary::of(certificate).is_some_and(|summary| summary.name == ARBITER_NAME) {
             true => Ok(ServerCertVerified::assertion()),
             false => Err(CertificateError::NotValidForName.into()),

@@ -1,5 +1,5 @@
-//! Lets an administrator or the service manager start a node that its guardian has already started again. The guardian's process ends at once and
-//! leaves the services running, and the new one finds them.
+//! Lets an administrator or the service manager start a node that its guardian has already started again. The
+//! guardian's process ends at once and leaves the services running, and the new one finds them.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
@@ -13,12 +13,14 @@ fn place(state: &Path) -> PathBuf {
     state.join("guard/room.sock")
 }
 
-/// Asks the process that uses this state directory to make room. Returns false if there is none that does, because it was not started by a guardian.
+/// Asks the process that uses this state directory to make room. Returns false if there is none that does, because it
+/// was not started by a guardian.
 pub fn ask(state: &Path) -> bool {
     let wait = || -> io::Result<()> {
         let mut stream = StdStream::connect(place(state))?;
         stream.set_read_timeout(Some(Duration::from_secs(5)))?;
-        // It sends nothing. The connection ends when the process does, perhaps before it has read this, or accepted the connection.
+        // It sends nothing. The connection ends when the process does, perhaps before it has read this, or accepted the
+        // connection.
         match stream.write_all(b"\n").and_then(|()| stream.read(&mut [0])) {
             Err(error) if !matches!(error.kind(), ErrorKind::ConnectionReset | ErrorKind::BrokenPipe) => Err(error),
             _ => Ok(()),
@@ -38,7 +40,8 @@ impl Room {
         Room(None)
     }
 
-    /// Opens the socket. If that fails, for instance because the name of the state directory is too long for one, the node just cannot be asked.
+    /// Opens the socket. If that fails, for instance because the name of the state directory is too long for one, the
+    /// node just cannot be asked.
     pub fn open(state: &Path) -> Room {
         let path = place(state);
         let folder = path.parent().expect("it lies in a folder");
@@ -47,7 +50,8 @@ impl Room {
         Room(UnixListener::bind(&path).ok())
     }
 
-    /// Waits until another process wants to take over. Keep the connection open until this process has released the directory.
+    /// Waits until another process wants to take over. Keep the connection open until this process has released the
+    /// directory.
     pub async fn wanted(&self) -> tokio::net::UnixStream {
         match &self.0 {
             Some(listener) => loop {

@@ -23,7 +23,8 @@ pub(super) const LIMIT: usize = 4 * WINDOW;
 const SIGNALS: usize = 1024;
 /// A client streams if it is so many requests [ahead](Connection::ahead).
 const STREAM: u32 = 8;
-/// Then its next ones gather in its ring, so long for each of those. One that waits for its messages to come back would have waited about as long.
+/// Then its next ones gather in its ring, so long for each of those. One that waits for its messages to come back would
+/// have waited about as long.
 const GATHER: Duration = Duration::from_micros(16);
 /// No more of them count, which makes a millisecond. A token that [waits for them](super::floor) has more patience.
 const AHEAD: u32 = 64;
@@ -38,7 +39,8 @@ pub(crate) struct Rings {
 }
 
 impl Rings {
-    /// Makes them in a new folder in `memory`, in which the client can change nothing. Returns the answer that names them, too.
+    /// Makes them in a new folder in `memory`, in which the client can change nothing. Returns the answer that names
+    /// them, too.
     pub(crate) fn create(memory: &Path, service: &str, owner: Owner) -> io::Result<(Rings, Vec<u8>)> {
         let closed = Permissions::from_mode(0o700);
         let folder = tempfile::Builder::new().prefix(FOLDER).permissions(closed).tempdir_in(memory)?;
@@ -101,8 +103,8 @@ impl Connection {
         self.unserved < LIMIT && !self.gathers
     }
 
-    /// How long to leave its next requests in its ring, if it streams. Otherwise each one would wake this thread and those of all members, which go before
-    /// the client, and it would never get further than one message.
+    /// How long to leave its next requests in its ring, if it streams. Otherwise each one would wake this thread and
+    /// those of all members, which go before the client, and it would never get further than one message.
     pub(super) fn gathering(&self) -> Option<Duration> {
         (self.ahead >= STREAM).then(|| GATHER * self.ahead)
     }
@@ -154,7 +156,8 @@ impl Connection {
         }
     }
 
-    /// Passes on what waits, as far as the client has made room, and tells it whether it may multicast. Returns whether a message has gone.
+    /// Passes on what waits, as far as the client has made room, and tells it whether it may multicast. Returns whether
+    /// a message has gone.
     ///
     /// # Errors
     /// If it has damaged its files.

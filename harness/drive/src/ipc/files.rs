@@ -1,8 +1,10 @@
-//! The two files of a ring in shared memory, used so that nothing a client does to them can end this process [CI-4.1, CI-15].
+//! The two files of a ring in shared memory, used so that nothing a client does to them can end this process [CI-4.1,
+//! CI-15].
 //!
-//! The client owns the files, and can shorten them at any time. A process that then touches its mapping gets `SIGBUS` (mmap(2)). So no byte of a mapping is
-//! touched here. Bytes are copied with `pread` and `pwrite`, and the kernel changes the words that both sides use at once: `FUTEX_WAKE_OP` does that atomically,
-//! and fails with `EFAULT` where there is no page (futex(2)). The mapping only gives these words an address.
+//! The client owns the files, and can shorten them at any time. A process that then touches its mapping gets `SIGBUS`
+//! (mmap(2)). So no byte of a mapping is touched here. Bytes are copied with `pread` and `pwrite`, and the kernel
+//! changes the words that both sides use at once: `FUTEX_WAKE_OP` does that atomically, and fails with `EFAULT` where
+//! there is no page (futex(2)). The mapping only gives these words an address.
 
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
@@ -32,7 +34,8 @@ pub(super) enum Word {
 }
 
 impl Word {
-    /// Clients wait only on the semaphore. For the other words the kernel need not find out which page of which file they are in.
+    /// Clients wait only on the semaphore. For the other words the kernel need not find out which page of which file
+    /// they are in.
     fn flags(self) -> Flags {
         if matches!(self, Word::Semaphore) { Flags::empty() } else { Flags::PRIVATE }
     }
@@ -104,7 +107,8 @@ impl Files {
     pub(super) fn load(&self, word: Word) -> io::Result<Option<u32>> {
         let mut bytes = [0; 4];
         self.header.read_exact_at(&mut bytes, word as u64)?;
-        // The copy may have some bytes of an old value and some of a new one. This call moves nobody, and only compares the whole word.
+        // The copy may have some bytes of an old value and some of a new one. This call moves nobody, and only compares
+        // the whole word.
         let (value, address) = (u32::from_ne_bytes(bytes), self.address(word)?);
         match futex::cmp_requeue(address, word.flags(), 0, 0, address, value) {
             Ok(_) => Ok(Some(value)),
@@ -130,8 +134,8 @@ impl Files {
         self.change(word, WakeOp::Add, count as u32)
     }
 
-    /// Moves a position `count` words on, and returns the new one. That may take several steps, each of which ends between the two: a client that looks meanwhile
-    /// sees less room than there is, and never more.
+    /// Moves a position `count` words on, and returns the new one. That may take several steps, each of which ends
+    /// between the two: a client that looks meanwhile sees less room than there is, and never more.
     pub(super) fn advance(&self, word: Word, position: u32, count: u32) -> io::Result<u32> {
         let goal = (position + count) % self.words;
         let mut left = count;
@@ -148,7 +152,8 @@ impl Files {
     }
 }
 
-/// Makes a file with all its pages, so that a full file system refuses the connection, and does not end the client later.
+/// Makes a file with all its pages, so that a full file system refuses the connection, and does not end the client
+/// later.
 fn create(path: &Path, size: usize, owner: Owner) -> io::Result<File> {
     let file = OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(path)?;
     fallocate(&file, FallocateFlags::empty(), 0, size as u64)?;

@@ -1,8 +1,9 @@
 //! Keeps the token at the member whose client has the floor.
 //!
-//! An idle token goes round at full speed for many rotations [TM-12]. That takes the processors from the clients, and the next message has to wait for it. So
-//! where the next message is likely to be this member's, the token stays in its socket until that message is there. It is likely after a message of its
-//! own in a monologue, and after another member's in a dialogue. The others still have a visit after each message, and one that speaks out of turn ends this.
+//! An idle token goes round at full speed for many rotations [TM-12]. That takes the processors from the clients, and
+//! the next message has to wait for it. So where the next message is likely to be this member's, the token stays in its
+//! socket until that message is there. It is likely after a message of its own in a monologue, and after another
+//! member's in a dialogue. The others still have a visit after each message, and one that speaks out of turn ends this.
 
 use std::time::Duration;
 
@@ -43,7 +44,8 @@ pub(super) struct Floor {
 }
 
 impl Floor {
-    /// How long the turn that begins should leave the token waiting. There is one such turn each time that the ring comes to rest.
+    /// How long the turn that begins should leave the token waiting. There is one such turn each time that the ring
+    /// comes to rest.
     pub(super) fn wait(&mut self, now: Duration, traffic: Traffic) -> Option<Duration> {
         if traffic.needs_token || (self.sent, self.heard) == (traffic.sent, traffic.heard) {
             return None;

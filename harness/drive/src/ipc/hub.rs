@@ -19,10 +19,12 @@ use std::time::{Duration, Instant};
 use totem_core::ipc::{ClientId, Output, Peer, Request};
 use totem_core::quorum::LogLine;
 
-/// What stands for the timer and the orders among the descriptors. Listeners have the numbers below them, clients those above.
+/// What stands for the timer and the orders among the descriptors. Listeners have the numbers below them, clients those
+/// above.
 const TIMER: u64 = 7;
 const ORDERS: u64 = 8;
-/// Nothing tells when a client has made room in a ring. So it is looked at soon while clients take something, and seldom when they have not for a while.
+/// Nothing tells when a client has made room in a ring. So it is looked at soon while clients take something, and
+/// seldom when they have not for a while.
 const SOON: Duration = Duration::from_millis(1);
 const SELDOM: Duration = Duration::from_millis(50);
 /// The time between two lines about refused callers, who may be anybody.
@@ -57,7 +59,8 @@ pub(super) struct Hub {
     last_id: u64,
     /// Connections for which something has changed in this turn, or still waits.
     unflushed: BTreeSet<ClientId>,
-    /// Connections whose requests gather until the timer runs out. The time limit of `epoll_wait` counts whole milliseconds.
+    /// Connections whose requests gather until the timer runs out. The time limit of `epoll_wait` counts whole
+    /// milliseconds.
     gathering: Vec<ClientId>,
     timer: OwnedFd,
     /// Listeners that may have more callers, and whether the system has refused to accept one.

@@ -1,7 +1,9 @@
-//! Corosync's local sockets, through which programs that use its libraries reach a ring member: Pacemaker, `sbd`, `dlm_controld`, `corosync-qdevice` [CI-2 to CI-6].
+//! Corosync's local sockets, through which programs that use its libraries reach a ring member: Pacemaker, `sbd`,
+//! `dlm_controld`, `corosync-qdevice` [CI-2 to CI-6].
 //!
-//! The ring's loop has [`Sockets`], with the [`Server`] that answers requests. All that a client can make slow has a thread of its own: accepting it, its files,
-//! and copying its bytes. The two exchange batches, and bound what waits for each other.
+//! The ring's loop has [`Sockets`], with the [`Server`] that answers requests. All that a client can make slow has a
+//! thread of its own: accepting it, its files, and copying its bytes. The two exchange batches, and bound what waits
+//! for each other.
 
 mod connection;
 mod door;
@@ -35,7 +37,8 @@ use totem_core::member::{self, Member};
 use totem_core::quorum::{Level, LogLine};
 use totem_core::ring::State;
 
-/// The most bytes that wait for clients which do not read, all together. Beyond that, the one with the most is disconnected.
+/// The most bytes that wait for clients which do not read, all together. Beyond that, the one with the most is
+/// disconnected.
 const BACKLOG: usize = 256 << 20;
 /// With this file, the libraries look for the sockets elsewhere [CI-2].
 const ELSEWHERE: &str = "/etc/libqb/force-filesystem-sockets";
@@ -57,7 +60,8 @@ impl Sockets {
     /// Opens the sockets for `server`, whose member has not run yet.
     ///
     /// # Errors
-    /// If another ring member in this network namespace has them, or this process is not root's: Pacemaker trusts no other [CI-3.1].
+    /// If another ring member in this network namespace has them, or this process is not root's: Pacemaker trusts no
+    /// other [CI-3.1].
     pub fn open(server: Server, config: &Config) -> io::Result<Sockets> {
         if !rustix::process::geteuid().is_root() {
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, "only root opens them"));
@@ -98,8 +102,8 @@ impl Sockets {
         self.server.poll_timeout()
     }
 
-    /// How long the turn that begins should leave datagrams in their sockets, so that the token takes a client's next message along: 2 ms at most, and
-    /// only where this member has lately always been the next to send.
+    /// How long the turn that begins should leave datagrams in their sockets, so that the token takes a client's next
+    /// message along: 2 ms at most, and only where this member has lately always been the next to send.
     pub fn keeps_token(&mut self, now: Duration, member: &Member) -> Option<Duration> {
         let member::Status { ring, synchronising, outgoing, .. } = member.status();
         let changes = synchronising || ring.state != State::Operational;

@@ -1,4 +1,5 @@
-//! Messages in the rings of a connection, many at a time [CI-4.2, CI-4.3]. The server's positions are kept here, since the client can write to the files.
+//! Messages in the rings of a connection, many at a time [CI-4.2, CI-4.3]. The server's positions are kept here, since
+//! the client can write to the files.
 
 use super::files::{Files, STEP, Word};
 use bytes::Bytes;

@@ -42,7 +42,11 @@ impl Node {
     fn with_backlog(backlog: usize) -> Node {
         let user = rustix::process::geteuid().as_raw();
         let text = format!(
-            "totem {{\nversion: 2\ntransport: udpu\n}}\nnodelist {{\nnode {{\nnodeid: 1\nname: a\nring0_addr: 10.0.0.1\n}}\n}}\nuidgid {{\nuid: {user}\n}}\n"
+            "totem {{\nversion: 2\ntransport: udpu\n\
+             }}\nnodelist {{\nnode {{\nnodeid: 1\n\
+             name: a\nring0_addr: 10.0.0.1\n\
+             }}\n}}\nuidgid {{\nuid: {user}\n\
+             }}\n"
         );
         let config = Config::read(&text, Mode::Strict, &Host::new("a", [])).unwrap();
         let (now, memory) = (Duration::ZERO, tempfile::tempdir().unwrap());

@@ -19,7 +19,8 @@ use tokio::sync::oneshot;
 
 /// The most answers that may be outstanding. Further tools are told to try again.
 const OUTSTANDING: usize = 1024;
-/// Marks the numbers of changes of attributes, because a program that embeds the node gets acknowledgements with numbers of its own.
+/// Marks the numbers of changes of attributes, because a program that embeds the node gets acknowledgements with
+/// numbers of its own.
 const OF_ATTRIBUTES: u64 = 1 << 63;
 
 /// Parts of the driver that answer some questions.
@@ -41,8 +42,8 @@ impl Answers {
         Answers { last, ..Answers::default() }
     }
 
-    /// Answers a tool at once, or when [`end`](Answers::end) gets the result. Questions about the ring are answered by its own loop, and those that take
-    /// long by a worker. A simulated node has no such `parts`.
+    /// Answers a tool at once, or when [`end`](Answers::end) gets the result. Questions about the ring are answered by
+    /// its own loop, and those that take long by a worker. A simulated node has no such `parts`.
     pub(super) fn ask(&mut self, node: &mut Services, parts: Option<Parts<'_>>, now: Duration, asked: Asked) {
         let request = match asked.question {
             Question::Request(control::Request::Cluster(request)) => request,
@@ -308,7 +309,8 @@ fn command_of(text: &str) -> Result<CibRequest, String> {
     CibRequest::from_message(&doc, doc.root()).map_err(|code| code.text().to_owned())
 }
 
-/// The node's report. Its digest reads the whole CIB, and it takes a run of the scheduler to know whether the cluster is as configured.
+/// The node's report. Its digest reads the whole CIB, and it takes a run of the scheduler to know whether the cluster
+/// is as configured.
 fn status(node: &Services, now: Duration) -> When {
     let (mut report, snapshot) = (report(node), node.snapshot(now));
     When::Computed(Box::new(move || {

@@ -37,13 +37,15 @@ impl DeviceSlot {
         Ok(DeviceSlot { basis: basis(config), driver: DeviceDriver::start(config)?, has_news: false, aside: false })
     }
 
-    /// Ends the device for good, because another program has registered as the device, such as `corosync-qdevice`. Returns a line for the log, once.
+    /// Ends the device for good, because another program has registered as the device, such as `corosync-qdevice`.
+    /// Returns a line for the log, once.
     pub fn stand_aside(&mut self) -> Option<String> {
         (self.aside, self.has_news) = (true, false);
         self.driver.take().map(|_| "another program has registered, and votes from now on".to_owned())
     }
 
-    /// Starts, replaces or ends the device, after the votes have taken a new configuration. The last vote of one that is replaced counts until it expires.
+    /// Starts, replaces or ends the device, after the votes have taken a new configuration. The last vote of one that
+    /// is replaced counts until it expires.
     ///
     /// # Errors
     /// As [`open`](Self::open); then the old device stays.

@@ -47,8 +47,8 @@ pub struct NodeHandle {
 }
 
 impl NodeHandle {
-    /// Calls `look` with the node and its present time, and returns the result; `None` if the node has ended. `look` runs between two turns of the
-    /// node's loop and must not block.
+    /// Calls `look` with the node and its present time, and returns the result; `None` if the node has ended. `look`
+    /// runs between two turns of the node's loop and must not block.
     pub async fn with<T: Send + 'static>(
         &self,
         look: impl FnOnce(&mut Services, Duration) -> T + Send + 'static,
@@ -63,8 +63,8 @@ impl NodeHandle {
     }
 }
 
-/// A cluster node that a program starts and runs. Unlike [`drive`](super::drive), it has native agents, its future can run on any tokio runtime, and
-/// there are no [`Adapters`] to put together.
+/// A cluster node that a program starts and runs. Unlike [`drive`](super::drive), it has native agents, its future can
+/// run on any tokio runtime, and there are no [`Adapters`] to put together.
 ///
 /// ```no_run
 /// use agents::native::{Agent, Context, Progress, Registry};
@@ -107,8 +107,9 @@ pub struct Embedded {
 }
 
 impl Embedded {
-    /// Opens the sockets for this configuration, and the state directory with its files. Fills in time, links, random seed and number of starts of the
-    /// configuration. A new cluster begins with [`NodeConfig::initial_cib`], or else with an empty configuration.
+    /// Opens the sockets for this configuration, and the state directory with its files. Fills in time, links, random
+    /// seed and number of starts of the configuration. A new cluster begins with [`NodeConfig::initial_cib`], or else
+    /// with an empty configuration.
     ///
     /// # Errors
     /// Something cannot be used. Nothing has been sent yet.
@@ -139,7 +140,8 @@ impl Embedded {
         })
     }
 
-    /// Sets agents written in Rust. If the configuration names `ocf:PROVIDER:TYPE`, the agent registered under that name is used, otherwise a program.
+    /// Sets agents written in Rust. If the configuration names `ocf:PROVIDER:TYPE`, the agent registered under that
+    /// name is used, otherwise a program.
     #[must_use]
     pub fn agents(self, agents: Registry) -> Self {
         Embedded { agents, ..self }
@@ -168,8 +170,8 @@ impl Embedded {
         NodeHandle { looks: self.looks.0.clone() }
     }
 
-    /// Runs the node until `stop` is done and its resources have moved away. The node has threads of its own, so a busy runtime does not delay the ring.
-    /// If the future is dropped, the node ends at once, as in a crash.
+    /// Runs the node until `stop` is done and its resources have moved away. The node has threads of its own, so a busy
+    /// runtime does not delay the ring. If the future is dropped, the node ends at once, as in a crash.
     ///
     /// # Errors
     /// The node has ended without leaving the cluster.

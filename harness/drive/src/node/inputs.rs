@@ -1,5 +1,5 @@
-//! The scheduler's inputs on disk, as the released coordinator keeps them [HC-1.1]: files such as `pe-input-12.bz2`, and `pe-input.last` with the
-//! next number.
+//! The scheduler's inputs on disk, as the released coordinator keeps them [HC-1.1]: files such as `pe-input-12.bz2`,
+//! and `pe-input.last` with the next number.
 //!
 //! Services matter more than their history: if the disk is too slow for an input, it is left out, and the log says so.
 

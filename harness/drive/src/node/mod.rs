@@ -1,10 +1,12 @@
 //! A whole cluster node on this machine: sockets, files, agents, clock and tools around [`Node`].
 //!
-//! [`drive`] runs the node in several threads. The ring member has one of its own, which waits for nothing but datagrams. The calling task serves
-//! everything above the ring. Writing to disk, starting programs, long questions and the scheduler have further threads.
+//! [`drive`] runs the node in several threads. The ring member has one of its own, which waits for nothing but
+//! datagrams. The calling task serves everything above the ring. Writing to disk, starting programs, long questions and
+//! the scheduler have further threads.
 //!
-//! A slow disk delays only what relies on it: changes are acknowledged when they are written, and a ring is entered when its number is. If the disk
-//! cannot be written to any more, the node says so, tries again, and keeps its resources.
+//! A slow disk delays only what relies on it: changes are acknowledged when they are written, and a ring is entered
+//! when its number is. If the disk cannot be written to any more, the node says so, tries again, and keeps its
+//! resources.
 
 mod answers;
 mod clients;
@@ -266,7 +268,8 @@ pub async fn drive_guarded(node: Node, io: Adapters, guard: &mut Guard, beside: 
     Driver::start(node, io, guard, beside).await?.run().await
 }
 
-/// Whether a node has ended because it, or whoever stopped it, wanted so. After any other end it may be started again at once.
+/// Whether a node has ended because it, or whoever stopped it, wanted so. After any other end it may be started again
+/// at once.
 fn was_decided(end: &Result<(), DriveError>) -> bool {
     matches!(end, Ok(()) | Err(DriveError::Ended { .. } | DriveError::Reset))
 }
@@ -456,7 +459,8 @@ impl<'g> Driver<'g> {
         let end = self.end.take().expect("the loop ended");
         let code = end.as_ref().map_or_else(DriveError::exit_code, |()| 0);
         self.note(Kind::Fault, format!("cluster software has ended (code {code})"));
-        // The loop may not have had to wait since a tool asked it to leave. That tool's task has yet to write the answer, and ends with the runtime.
+        // The loop may not have had to wait since a tool asked it to leave. That tool's task has yet to write the
+        // answer, and ends with the runtime.
         tokio::task::yield_now().await;
         end
     }

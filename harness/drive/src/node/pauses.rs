@@ -1,4 +1,5 @@
-//! Measures how punctual a loop is: its longest turn, and pauses after which the other members would nearly have given up the node.
+//! Measures how punctual a loop is: its longest turn, and pauses after which the other members would nearly have given
+//! up the node.
 
 use std::time::Duration;
 
@@ -18,8 +19,8 @@ impl std::fmt::Display for Pause {
         let (span, threshold) = (self.span.as_secs_f64() * 1e3, self.threshold.as_secs_f64() * 1e3);
         write!(
             f,
-            "the ring was not served for {span:.1} ms (threshold is {threshold:.1} ms): this machine is overloaded, or stood still. \
-             A longer totem.token bears it"
+            "the ring was not served for {span:.1} ms (threshold is {threshold:.1} ms): this machine is overloaded, or \
+             stood still. A longer totem.token bears it"
         )
     }
 }

@@ -1,4 +1,5 @@
-//! Reads the node's journal, saved inputs and configuration for tools and other nodes, in parts, by threads that may wait.
+//! Reads the node's journal, saved inputs and configuration for tools and other nodes, in parts, by threads that may
+//! wait.
 
 use super::workers::Workers;
 use bzip2::Compression;

@@ -1,4 +1,5 @@
-//! Reads the configuration again while the node runs. That may have to wait for a name service, and for keys on disk, so it has a thread of its own.
+//! Reads the configuration again while the node runs. That may have to wait for a name service, and for keys on disk,
+//! so it has a thread of its own.
 
 use super::{Ask, Driver};
 use crate::control::{Answer, Question, Reply, Request};
@@ -140,7 +141,8 @@ impl Rereading {
 const REFUSED: Answer = Answer::Error(CsError::InvalidParam as u8);
 
 impl Driver<'_> {
-    /// Reads the configuration and reports the result as `news`, which runs in a thread that may wait. Without a reader, the node's `reread` reads at once.
+    /// Reads the configuration and reports the result as `news`, which runs in a thread that may wait. Without a
+    /// reader, the node's `reread` reads at once.
     fn read_again(&mut self, news: impl FnOnce(Read) -> News + Send + 'static) {
         let read: Box<dyn FnOnce() -> _ + Send> = match self.rereading.reader.clone() {
             Some(reader) => Box::new(move || reader()),

@@ -1,10 +1,12 @@
-//! The ring's own thread, with the ring member and its sockets. Between their [turns](crate::turn) it answers tools about the ring and the clients of Corosync's libraries, and runs the
-//! quorum device.
+//! The ring's own thread, with the ring member and its sockets. Between their [turns](crate::turn) it answers tools
+//! about the ring and the clients of Corosync's libraries, and runs the quorum device.
 //!
-//! If the token is late, the others take this member for lost and start its services, which then run twice. So nothing here waits for a disk, a
-//! log, a name service, a starting program or a long computation. All of that is done by the loop of the [services](harness_node::Services).
+//! If the token is late, the others take this member for lost and start its services, which then run twice. So nothing
+//! here waits for a disk, a log, a name service, a starting program or a long computation. All of that is done by the
+//! loop of the [services](harness_node::Services).
 //!
-//! Two [bounded queues](crate::queues) connect the loops. While too much waits for the ring, the services take no more requests.
+//! Two [bounded queues](crate::queues) connect the loops. While too much waits for the ring, the services take no more
+//! requests.
 
 use super::device::DeviceSlot;
 use super::errands::{self, Survey};

@@ -1,5 +1,5 @@
-//! The control socket of a node, on the tokio runtime. Each tool has a task of its own that reads its requests and waits for the answers, so a slow
-//! tool or a slow answer delays no other tool.
+//! The control socket of a node, on the tokio runtime. Each tool has a task of its own that reads its requests and
+//! waits for the answers, so a slow tool or a slow answer delays no other tool.
 
 use crate::control::line::{self, Lines};
 use crate::control::{self, Answer, Event, Question, Reply, Request};
@@ -41,7 +41,8 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Listens at `path`, for the owner and the members of the group `haclient`. Replaces a socket that a dead node has left there.
+    /// Listens at `path`, for the owner and the members of the group `haclient`. Replaces a socket that a dead node has
+    /// left there.
     ///
     /// # Errors
     /// If the socket cannot be made.
@@ -52,8 +53,8 @@ impl Listener {
         Ok(Listener { listener, path, ring_users: RingUsers::default() })
     }
 
-    /// Also admits the users and groups in the `uidgid` sections of the configuration. They may use everything of the ring, and nothing of the cluster
-    /// above it.
+    /// Also admits the users and groups in the `uidgid` sections of the configuration. They may use everything of the
+    /// ring, and nothing of the cluster above it.
     ///
     /// # Errors
     /// If the permissions of the socket cannot be changed.
@@ -68,7 +69,8 @@ impl Listener {
 
 impl Drop for Listener {
     fn drop(&mut self) {
-        // Another node may already have put its own socket there. Then this fails, or removes its name, and tools try again.
+        // Another node may already have put its own socket there. Then this fails, or removes its name, and tools try
+        // again.
         let _ = std::fs::remove_file(&self.path);
     }
 }
@@ -145,7 +147,8 @@ impl Counter {
     }
 }
 
-/// Limits the number of tools. One that finds no place is told at once, because if it just waited, the node would seem to hang.
+/// Limits the number of tools. One that finds no place is told at once, because if it just waited, the node would seem
+/// to hang.
 struct Room {
     tools: Arc<Semaphore>,
     guests: Arc<Semaphore>,
@@ -203,7 +206,8 @@ async fn accept(
     }
 }
 
-/// Tells a tool that there is no room, and waits a little until it has read that, since it may still be writing its request.
+/// Tells a tool that there is no room, and waits a little until it has read that, since it may still be writing its
+/// request.
 fn turn_away(mut stream: UnixStream, places: &Arc<Semaphore>) {
     let Ok(place) = places.clone().try_acquire_owned() else { return };
     tokio::spawn(async move {

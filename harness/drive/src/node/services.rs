@@ -1,4 +1,5 @@
-//! Handles what the ring's services tell the driver: lines for the log, and requests to stop or to read the configuration again.
+//! Handles what the ring's services tell the driver: lines for the log, and requests to stop or to read the
+//! configuration again.
 
 use super::{DriveError, Driver};
 use crate::traced::{self, About};

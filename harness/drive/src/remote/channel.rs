@@ -5,9 +5,10 @@
 //! | 1 | commit 4bdb6c3 | a piece of a message |
 //! | 2 | the commit that adds this table | the same, sealed once more |
 //!
-//! The Noise protocol numbers its packets, and each number may seal one content only. A virtual machine that is set back to a snapshot while it has a connection
-//! sends other contents with these numbers before the connection breaks. So they are sealed inside in a way that allows it (AES-256-GCM-SIV, RFC 8452).
-//! The side that connects names the newest format that it speaks in its part of the handshake. If that is 2 or more, the other one answers with a key. A
+//! The Noise protocol numbers its packets, and each number may seal one content only. A virtual machine that is set
+//! back to a snapshot while it has a connection sends other contents with these numbers before the connection breaks.
+//! So they are sealed inside in a way that allows it (AES-256-GCM-SIV, RFC 8452). The side that connects names the
+//! newest format that it speaks in its part of the handshake. If that is 2 or more, the other one answers with a key. A
 //! program that speaks only format 1 leaves both parts empty, and passes over what is in them.
 
 use crate::transport::random;
@@ -83,8 +84,9 @@ impl Key {
         Key(Held::Secret(digest(secret)))
     }
 
-    /// A key that is read from this file for each connection, so that the file may be installed or replaced at any time. A host also lets in
-    /// nodes with the key in `FILE.next`, so that a key can be renewed one machine after the other.
+    /// A key that is read from this file for each connection, so that the file may be installed or replaced at any
+    /// time. A host also lets in nodes with the key in `FILE.next`, so that a key can be renewed one machine after the
+    /// other.
     pub fn in_file(path: impl Into<PathBuf>) -> Key {
         Key(Held::File(path.into()))
     }

@@ -1,5 +1,5 @@
-//! A node's end of its connections to remote hosts. Each connection has a task of its own, whose events wait until the node takes them. A host that
-//! does not read its messages is disconnected.
+//! A node's end of its connections to remote hosts. Each connection has a task of its own, whose events wait until the
+//! node takes them. A host that does not read its messages is disconnected.
 
 use super::channel::{self, HandshakeError, Key, Receiver};
 use super::{Frame, NOT_UNDERSTOOD, send_all};
@@ -198,8 +198,8 @@ async fn receive_all(line: &Line, mut receiver: Receiver, asks: mpsc::Sender<Ask
     }
 }
 
-/// Answers a tool on a remote host, as if it ran on a node of that name. Requests and answers of format 1 are sent without the frame of their
-/// line.
+/// Answers a tool on a remote host, as if it ran on a node of that name. Requests and answers of format 1 are sent
+/// without the frame of their line.
 async fn answer(remote: &str, asker: Asker, text: &str, asks: &mpsc::Sender<Ask>) -> String {
     let question = match serde_json::from_slice(text.as_bytes()) {
         Ok(Request::Leave) => return refused("a remote host does not leave by itself"),

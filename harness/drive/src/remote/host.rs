@@ -42,7 +42,8 @@ pub struct HostAdapters {
     pub key: Key,
     /// The folders of its agents.
     pub places: Places,
-    /// Whether the host is in standby (`true`) or online (`false`) each time the cluster begins to use it; `None` leaves that as it was.
+    /// Whether the host is in standby (`true`) or online (`false`) each time the cluster begins to use it; `None`
+    /// leaves that as it was.
     pub start_state: Option<bool>,
     /// The socket for tools, if there is one.
     pub control: Option<Listener>,
@@ -280,7 +281,8 @@ impl Host {
 fn reply(text: &str) -> Option<Reply> {
     match serde_json::from_slice(text.as_bytes()) {
         Ok(Answer::Refused { reason }) if reason == NOT_UNDERSTOOD => Some(line::refusal(
-            "the node that is connected to this host has an older release, which cannot do this. Upgrade that node first",
+            "the node that is connected to this host has an older release, which cannot do this. Upgrade that node \
+             first",
         )),
         Ok(answer) => Some(Reply::Answer(control::Answer::Cluster(answer))),
         Err(_) => line::reply(text.as_bytes()).ok(),

@@ -1,11 +1,12 @@
 //! Remote hosts on real machines. They run agents for the cluster, over a connection from one of its nodes.
 //!
-//! A host runs [`serve`]; the node's side is part of [`drive`](super::node::drive). Both have the same secret [`Key`]. A connection is TCP, encrypted
-//! by the Noise protocol (`NNpsk0`, X25519, ChaCha20-Poly1305). Without the key there is no answer at all, and recorded traffic stays secret even if
-//! the key becomes known later. This is not the protocol of Pacemaker's remote daemon, which is tied to Pacemaker's own executor.
+//! A host runs [`serve`]; the node's side is part of [`drive`](super::node::drive). Both have the same secret [`Key`].
+//! A connection is TCP, encrypted by the Noise protocol (`NNpsk0`, X25519, ChaCha20-Poly1305). Without the key there is
+//! no answer at all, and recorded traffic stays secret even if the key becomes known later. This is not the protocol of
+//! Pacemaker's remote daemon, which is tied to Pacemaker's own executor.
 //!
-//! Tools on the host, such as `crm_attribute`, `attrd_updater` and `crm_master`, which agents call, are answered by the node at the other end, as if
-//! they ran on a node with the host's name.
+//! Tools on the host, such as `crm_attribute`, `attrd_updater` and `crm_master`, which agents call, are answered by the
+//! node at the other end, as if they ran on a node with the host's name.
 
 pub(crate) mod channel;
 mod connections;
@@ -25,8 +26,9 @@ pub const PORT: u16 = 3121;
 /// The answer of a node of the first release to a question that it does not know.
 const NOT_UNDERSTOOD: &str = "not understood";
 
-/// A message over a connection, in either direction. There can be no new kinds, because the first release ends a connection when it receives one.
-/// Anything new goes inside these; for the rules, see `node::remote::message`, and [`control`](super::control) for questions of tools.
+/// A message over a connection, in either direction. There can be no new kinds, because the first release ends a
+/// connection when it receives one. Anything new goes inside these; for the rules, see `node::remote::message`, and
+/// [`control`](super::control) for questions of tools.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Frame {
     /// A message between node and executor.

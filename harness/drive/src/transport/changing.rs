@@ -1,4 +1,5 @@
-//! Lets a member and its sockets follow a configuration that was read again: other addresses and ports, more links or fewer [LK-16.7].
+//! Lets a member and its sockets follow a configuration that was read again: other addresses and ports, more links or
+//! fewer [LK-16.7].
 
 use super::{Transport, Zones, interface_mtu, is_linked, link_options};
 use crate::keys;
@@ -15,7 +16,8 @@ fn is_at(sockets: &RingSockets, own: SocketAddr) -> bool {
 }
 
 impl Transport {
-    /// Checks that the member can take a configuration while it runs, and opens the sockets that it does not have yet. Nothing changes.
+    /// Checks that the member can take a configuration while it runs, and opens the sockets that it does not have yet.
+    /// Nothing changes.
     pub(crate) fn prepare(
         &self,
         member: &Member,
@@ -87,12 +89,14 @@ impl Transport {
 
 fn other_packets(config: &Config) -> RingError {
     RingError::Config(format!(
-        "with transport {}, the second link and encryption cannot come or go while the ring runs: stop all nodes, and start them with the new file",
+        "with transport {}, the second link and encryption cannot come or go while the ring runs: stop all nodes, and \
+         start them with the new file",
         config.totem.transport.name()
     ))
 }
 
-/// Plain datagrams have no heartbeats that could try an address, so only nodes that are not in the ring may get another.
+/// Plain datagrams have no heartbeats that could try an address, so only nodes that are not in the ring may get
+/// another.
 fn check_plain(member: &Member, config: &Config) -> Result<(), RingError> {
     if config.links.len() > 1 {
         return Err(other_packets(config));
@@ -102,7 +106,8 @@ fn check_plain(member: &Member, config: &Config) -> Result<(), RingError> {
     match member::Config::of(config, None).peers.iter().find(|peer| runs(peer.node) && moves(peer)) {
         None => Ok(()),
         Some(peer) => Err(RingError::Config(format!(
-            "with transport {}, node {} cannot get another address while it runs: stop it, let the others read the new file, and start it with that",
+            "with transport {}, node {} cannot get another address while it runs: stop it, let the others read the new \
+             file, and start it with that",
             config.totem.transport.name(),
             peer.node
         ))),

@@ -1,5 +1,5 @@
-//! Link-local IPv6 addresses, which mean something only together with an interface (ipv6(7), `sin6_scope_id`). A socket that is bound to one sends through
-//! that interface, so the addresses of other nodes need none.
+//! Link-local IPv6 addresses, which mean something only together with an interface (ipv6(7), `sin6_scope_id`). A socket
+//! that is bound to one sends through that interface, so the addresses of other nodes need none.
 
 use super::addresses;
 use crate::ring::RingError;
@@ -55,7 +55,8 @@ impl Zones {
         }
     }
 
-    /// The number of a link's interface, if its socket is bound to another: the interface has come late, or was made anew.
+    /// The number of a link's interface, if its socket is bound to another: the interface has come late, or was made
+    /// anew.
     pub(super) fn moved(&self, link: u8, own: SocketAddr) -> Option<u32> {
         let SocketAddr::V6(own) = own else { return None };
         index(self.0.get(&link)?).filter(|index| *index != own.scope_id())

@@ -108,7 +108,8 @@ impl Tracking {
 
 #[doc(hidden)]
 impl Services {
-    /// From here on there are [messages](crate::ServicesOutput::Guardian) for a guardian. Call this before any other input.
+    /// From here on there are [messages](crate::ServicesOutput::Guardian) for a guardian. Call this before any other
+    /// input.
     ///
     /// `inherited` is what an earlier process of this node has left since the machine booted. Unless
     /// that is `complete`, anything may be active.

@@ -6,7 +6,8 @@ use super::story::Teller;
 use super::{Entry, Severity};
 use policy_core::coordinator::controller::{Alert, Event};
 
-/// Follows the events of a controller, which logs what has happened to a node or a resource before it sends alerts about that.
+/// Follows the events of a controller, which logs what has happened to a node or a resource before it sends alerts
+/// about that.
 #[derive(Debug, Default)]
 pub(crate) struct AlertSentences {
     teller: Teller,

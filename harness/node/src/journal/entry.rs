@@ -188,7 +188,8 @@ pub struct Change {
     /// The node where it was asked for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
-    /// The objects that changed, each with the names of what changed in it. Values are left out, because they may be secret.
+    /// The objects that changed, each with the names of what changed in it. Values are left out, because they may be
+    /// secret.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub objects: Vec<String>,
 }
@@ -243,7 +244,8 @@ impl Entry {
         self.result.as_ref().is_some_and(Outcome::is_failure)
     }
 
-    /// Whether an operation went wrong. A probe that finds its resource running has an unexpected result, but is no fault.
+    /// Whether an operation went wrong. A probe that finds its resource running has an unexpected result, but is no
+    /// fault.
     pub fn is_fault(&self) -> bool {
         // The OCF codes for running, not running, promoted, and the degraded forms.
         let is_state = |result: &Outcome| matches!(result.code, 0 | 7 | 8 | 190 | 191) && result.status <= 1;

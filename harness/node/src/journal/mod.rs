@@ -1,16 +1,16 @@
-//! The journal of a node: members of the cluster, decisions with their reasons, results of agents, fencing, and changes of the configuration with the
-//! user who made them.
+//! The journal of a node: members of the cluster, decisions with their reasons, results of agents, fencing, and changes
+//! of the configuration with the user who made them.
 //!
-//! A journal is a folder of files with one JSON object on each line, the oldest first. `events-N.jsonl` begins with entry number N. Each node has its
-//! own, in the folder `journal` of its state directory:
+//! A journal is a folder of files with one JSON object on each line, the oldest first. `events-N.jsonl` begins with
+//! entry number N. Each node has its own, in the folder `journal` of its state directory:
 //!
 //! ```text
 //! {"number":41,"time":1766217000123,"up":51234,"life":3,"node":"n1","dc":"n1","ring":"1.c","quorate":true,"severity":"error","kind":"resource",
 //!  "text":"Result of monitor operation for web on n1: not running","resource":"web","operation":"monitor","target":"n1","result":{"code":7,...}}
 //! ```
 //!
-//! [`Writer`] adds entries without waiting for the disk, and keeps the journal within [`Limits`]. [`Reader`] gives the entries that a [`Filter`] selects,
-//! and continues from there when there are more:
+//! [`Writer`] adds entries without waiting for the disk, and keeps the journal within [`Limits`]. [`Reader`] gives the
+//! entries that a [`Filter`] selects, and continues from there when there are more:
 //!
 //! ```
 //! use harness::journal::{Entry, Filter, Kind, Limits, Reader, Writer};
@@ -35,8 +35,9 @@
 //!
 //! # Rules for the format
 //!
-//! This is format 1. New fields may be added, but none is removed or changes its meaning. All fields except `time`, `node` and `text` may be missing.
-//! Readers ignore fields and lines that they do not know, and replace an unknown kind or severity by a general one.
+//! This is format 1. New fields may be added, but none is removed or changes its meaning. All fields except `time`,
+//! `node` and `text` may be missing. Readers ignore fields and lines that they do not know, and replace an unknown kind
+//! or severity by a general one.
 
 mod alerts;
 mod entry;

@@ -42,7 +42,8 @@ impl Reader {
         Reader { folder: folder.to_owned(), place: None, behind: None, times: i64::MIN..i64::MAX }
     }
 
-    /// All entries since the last call that the filter selects. Lines that are no entries or not yet complete are no error.
+    /// All entries since the last call that the filter selects. Lines that are no entries or not yet complete are no
+    /// error.
     ///
     /// # Errors
     /// The folder or a file in it cannot be read.

@@ -16,7 +16,8 @@ const SOON: u64 = 3_000;
 /// The most lines of the ring in a minute, so that a broken link does not push out the history of a year.
 const RING_LINES: u32 = 30;
 const MINUTE: u64 = 60_000;
-/// The load is noted when it has changed by so many per cent of the processors, and at most once in so many milliseconds.
+/// The load is noted when it has changed by so many per cent of the processors, and at most once in so many
+/// milliseconds.
 const LOAD_STEP: u32 = 20;
 const LOAD_PAUSE: u64 = 5 * MINUTE;
 /// A load that stays is noted again after so many milliseconds.
@@ -95,7 +96,8 @@ pub(super) fn happening(event: &ControllerEvent) -> Option<Entry> {
                 waited_ms: report.queue_ms,
                 said: report.exit_reason.clone(),
             };
-            // A probe that finds a running resource is worth an entry, but is no failure. A successful monitor is not worth one.
+            // A probe that finds a running resource is worth an entry, but is no failure. A successful monitor is not
+            // worth one.
             let looks = task == "monitor";
             let severity = match (result.is_failure(), looks) {
                 (true, true) if *interval_ms == 0 => Severity::Notice,
@@ -177,7 +179,8 @@ impl Recorder {
         entry
     }
 
-    /// For the log of the coordinator: a fault and what came of it in one sentence, if the last entry says that a resource runs again.
+    /// For the log of the coordinator: a fault and what came of it in one sentence, if the last entry says that a
+    /// resource runs again.
     pub fn take_recovery(&mut self) -> Option<String> {
         self.recovery.take()
     }

@@ -42,8 +42,8 @@ struct Failure {
 }
 
 impl Recoveries {
-    /// Takes the next entry. Returns a recovery that ends with it. A fault that needed no action does not count, nor does one that leaves its
-    /// resource stopped.
+    /// Takes the next entry. Returns a recovery that ends with it. A fault that needed no action does not count, nor
+    /// does one that leaves its resource stopped.
     pub fn take(&mut self, entry: &Entry) -> Option<Recovery> {
         let lost = entry.kind == Kind::Node && entry.operation.as_deref() == Some("lost");
         let failed = entry.kind == Kind::Resource && entry.severity == Severity::Error;
@@ -96,7 +96,8 @@ impl Recoveries {
         self.open().is_some_and(|(begin, _)| self.unrecovered().any(|(_, time, _)| time >= begin))
     }
 
-    /// Resources that have stayed stopped since a failure: the name, the time of the failure in milliseconds since 1970, and its text.
+    /// Resources that have stayed stopped since a failure: the name, the time of the failure in milliseconds since
+    /// 1970, and its text.
     pub fn unrecovered(&self) -> impl Iterator<Item = (&str, i64, &str)> {
         let down = self.failed.iter().filter(|(_, failure)| failure.down);
         down.map(|(resource, failure)| (resource.as_str(), failure.time, failure.text.as_str()))

@@ -1,4 +1,5 @@
-//! Tells entries of journals as a person would: a failure and its recovery are one sentence, and the engine's own steps are left out.
+//! Tells entries of journals as a person would: a failure and its recovery are one sentence, and the engine's own steps
+//! are left out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +49,8 @@ pub fn stories<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> Vec<Story<'e
     stories
 }
 
-/// Whether an entry only says that a node which has just come learns what the others know: who is there, and the configuration.
+/// Whether an entry only says that a node which has just come learns what the others know: who is there, and the
+/// configuration.
 pub fn is_catching_up(entry: &Entry) -> bool {
     match (entry.kind, &entry.change) {
         (Kind::Configuration, Some(change)) => change.objects.is_empty(),
@@ -353,7 +355,8 @@ mod tests {
             result(1100, "db", "stop", "n1", 0),
             result(13_000, "db", "start", "n2", 0),
         ];
-        let expected = "db could not start on n1 at 00:00:01 UTC: something that it needs is not installed there; started on n2 after 12 s";
+        let expected = "db could not start on n1 at 00:00:01 UTC: something that it needs is not installed there; \
+            started on n2 after 12 s";
         assert_eq!(sentences(&entries), [expected]);
     }
 

@@ -55,8 +55,8 @@ enum Message {
     Flush(mpsc::Sender<()>),
 }
 
-/// Adds entries to a journal without waiting for the disk. While the disk takes nothing, for instance because it is full, up to 16,384 entries wait in
-/// memory. Further ones are lost, and the journal later says how many.
+/// Adds entries to a journal without waiting for the disk. While the disk takes nothing, for instance because it is
+/// full, up to 16,384 entries wait in memory. Further ones are lost, and the journal later says how many.
 #[derive(Debug)]
 pub struct Writer {
     messages: SyncSender<Message>,

@@ -94,7 +94,8 @@ impl Services {
         }
     }
 
-    /// Notes whether the cluster of Metronome's nodes is in service. Members of the ring that run Corosync alone may yet start Pacemaker, so most must be in it.
+    /// Notes whether the cluster of Metronome's nodes is in service. Members of the ring that run Corosync alone may
+    /// yet start Pacemaker, so most must be in it.
     pub(crate) fn note_service(&mut self) {
         if self.neighbours.in_service || !self.quorate || self.is_beside_pacemaker() {
             return;
@@ -104,7 +105,8 @@ impl Services {
         self.neighbours.in_service = resources && self.coming.is_none() && self.in_group.len() * 2 > self.members.len();
     }
 
-    /// Warns of Pacemakers that this node will not speak with. If they are the cluster and this node the stranger, it ends.
+    /// Warns of Pacemakers that this node will not speak with. If they are the cluster and this node the stranger, it
+    /// ends.
     pub(crate) fn warn_of_pacemaker(&mut self) {
         if self.coming.is_some() || self.peers.is_some() {
             return;
@@ -117,24 +119,27 @@ impl Services {
         let names = real.iter().map(|&id| self.name_of(id)).collect::<Vec<_>>().join(", ");
         let text = if self.neighbours.in_service || real.len() < self.in_group.len() {
             format!(
-                "Pacemaker runs on {names}, but this cluster does not speak its protocol: stop it there, or both will start the services"
+                "Pacemaker runs on {names}, but this cluster does not speak its protocol: stop it there, or both will \
+                 start the services"
             )
         } else {
             self.ending = Some(STAY_DOWN);
             format!(
-                "Pacemaker runs on {names}, but this node's state directory is of a cluster that has left its protocol. This node ends and stays down: \
-                 move the directory away to join them"
+                "Pacemaker runs on {names}, but this node's state directory is of a cluster that has left its \
+                 protocol. This node ends and stays down: move the directory away to join them"
             )
         };
         self.tell(Event::Warning(format!("{ATTENTION}{text}")));
     }
 
-    /// Ends this node if a coordinator is of a later release than it can follow: its copy of the CIB would go wrong, and with it its decisions.
+    /// Ends this node if a coordinator is of a later release than it can follow: its copy of the CIB would go wrong,
+    /// and with it its decisions.
     pub(super) fn refuses_release(&mut self, coordinator: NodeId, feature_set: &FeatureSet) -> bool {
         let is_later = *feature_set >= LATER.parse().expect("infallible");
         if is_later && self.ending.replace(STAY_DOWN).is_none() {
             self.tell(Event::Warning(format!(
-                "{ATTENTION}{} runs a Pacemaker of feature set {feature_set}, and this node can join only those below {LATER}. It ends and stays down",
+                "{ATTENTION}{} runs a Pacemaker of feature set {feature_set}, and this node can join only those below \
+                 {LATER}. It ends and stays down",
                 self.name_of(coordinator)
             )));
         }
@@ -155,23 +160,24 @@ impl Services {
         self.is_beside_pacemaker() && self.in_group.contains(&id) && !self.neighbours.own.contains(&id)
     }
 
-    /// Takes a message in Metronome's own tongue while this node speaks Pacemaker's. Nodes send some before they notice Pacemaker, but no offers to join.
+    /// Takes a message in Metronome's own tongue while this node speaks Pacemaker's. Nodes send some before they notice
+    /// Pacemaker, but no offers to join.
     pub(crate) fn overhear(&mut self, from: NodeId, envelope: &Envelope) {
         let me = Receiver::Node(self.config.id);
         if from != self.config.id
             && matches!(envelope, Envelope::Controller(to, controller::Message::JoinOffer { .. }) if *to == me)
         {
             self.tell(Event::Warning(format!(
-                "{ATTENTION}{} coordinates a cluster that does not speak Pacemaker's protocol, but this node's state directory is of one that does. \
-                 This node ends and stays down: move the directory away to join",
+                "{ATTENTION}{} coordinates a cluster that does not speak Pacemaker's protocol, but this node's state \
+                 directory is of one that does. This node ends and stays down: move the directory away to join",
                 self.name_of(from)
             )));
             self.ending = Some(STAY_DOWN);
         }
     }
 
-    /// The upgrade was confirmed: all parts go on in Metronome's own group. Pacemaker's groups are heard until the copies have been compared, because each
-    /// member's last message there comes before its part in that comparison.
+    /// The upgrade was confirmed: all parts go on in Metronome's own group. Pacemaker's groups are heard until the
+    /// copies have been compared, because each member's last message there comes before its part in that comparison.
     pub(crate) fn leave_pacemaker(&mut self, now: Duration) {
         self.replica.leave_pacemaker();
         self.neighbours.in_service = true;

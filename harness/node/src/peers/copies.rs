@@ -1,4 +1,5 @@
-//! This node's part among the managers of the CIB ([PP-6]): requests, the whole document in a join, and the comparison of digests.
+//! This node's part among the managers of the CIB ([PP-6]): requests, the whole document in a join, and the comparison
+//! of digests.
 
 use super::tongue::{Client, Group, Manager};
 use crate::{Event, Services};
@@ -10,7 +11,8 @@ use std::time::Duration;
 
 /// How long after the last change the coordinator compares digests ([PP-6.5]).
 const QUIET: Duration = Duration::from_secs(5);
-/// How often a copy is sent in one join, if each is outdated when it arrives. After that, the comparison of digests repairs the rest.
+/// How often a copy is sent in one join, if each is outdated when it arrives. After that, the comparison of digests
+/// repairs the rest.
 const ATTEMPTS: u8 = 4;
 
 /// What the coordinator's manager keeps.
@@ -156,8 +158,8 @@ impl Services {
         self.answer_managers(now, &Manager::Request(client, Box::new(request)));
     }
 
-    /// Takes a whole document unless its own is newer, as all managers do. A repair is taken in any case, so that a copy that has gone wrong does not
-    /// become everybody's at the next join ([PP-6.7]).
+    /// Takes a whole document unless its own is newer, as all managers do. A repair is taken in any case, so that a
+    /// copy that has gone wrong does not become everybody's at the next join ([PP-6.7]).
     fn take_copy(&mut self, now: Duration, from: NodeId, client: &Client, repairs: bool, document: Document) {
         let is_newer = Version::of(&document, document.root(), 0) >= self.replica.cib().version();
         let is_taken = from != self.config.id && (is_newer || repairs);

@@ -1,8 +1,8 @@
 //! A node among Pacemaker's nodes ([PP-1] to [PP-10]).
 //!
-//! Its parts are the same as ever. Their messages travel in Pacemaker's groups and [`tongue`], and its copy of the CIB follows their managers' protocol
-//! (`copies`). It stays in its own group, too, where Metronome's nodes introduce themselves and read each other's journals. `choice` decides which tongue
-//! a node speaks.
+//! Its parts are the same as ever. Their messages travel in Pacemaker's groups and [`tongue`], and its copy of the CIB
+//! follows their managers' protocol (`copies`). It stays in its own group, too, where Metronome's nodes introduce
+//! themselves and read each other's journals. `choice` decides which tongue a node speaks.
 
 mod choice;
 mod copies;
@@ -46,7 +46,8 @@ impl Peers {
         nodes
     }
 
-    /// Takes a change of a group, and returns the nodes that have left and those that have come. A node stays if one of its processes does.
+    /// Takes a change of a group, and returns the nodes that have left and those that have come. A node stays if one of
+    /// its processes does.
     fn regroup(&mut self, group: Group, change: &GroupChange) -> (Vec<NodeId>, Vec<NodeId>) {
         let among =
             |list: &[Address], process: &Address| list.iter().any(|p| (p.node, p.pid) == (process.node, process.pid));
@@ -64,7 +65,8 @@ impl Peers {
 }
 
 impl Services {
-    /// Whether this node speaks Pacemaker's tongue: since it has met one of its nodes, and until the upgrade is confirmed.
+    /// Whether this node speaks Pacemaker's tongue: since it has met one of its nodes, and until the upgrade is
+    /// confirmed.
     pub fn is_beside_pacemaker(&self) -> bool {
         self.replica.is_beside_pacemaker()
     }

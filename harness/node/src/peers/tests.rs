@@ -12,9 +12,11 @@ use totem_core::member::{self, GroupChange, QuorumChange};
 use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::{NodeId, RingId};
 
-const CONF: &str = "totem {\n version: 2\n transport: udpu\n}\nquorum {\n provider: corosync_votequorum\n}\nnodelist {\n \
-    node {\n ring0_addr: 10.0.0.1\n name: ash\n nodeid: 1\n }\n node {\n ring0_addr: 10.0.0.2\n name: birch\n nodeid: 2\n }\n \
-    node {\n ring0_addr: 10.0.0.3\n name: cedar\n nodeid: 3\n }\n}\n";
+const CONF: &str = "totem {\n version: 2\n transport: udpu\n\
+    }\nquorum {\n provider: corosync_votequorum\n\
+    }\nnodelist {\n node {\n ring0_addr: 10.0.0.1\n name: ash\n nodeid: 1\n }\n node {\n ring0_addr: 10.0.0.2\n name: \
+    birch\n nodeid: 2\n }\n node {\n ring0_addr: 10.0.0.3\n name: cedar\n nodeid: 3\n }\n\
+    }\n";
 /// A document that would replace everybody's.
 const OWN: &str = r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="100" num_updates="0"><configuration><crm_config/><nodes/>
     <resources><primitive id="mine" class="ocf" provider="pacemaker" type="Dummy"/></resources><constraints/></configuration><status/></cib>"#;
@@ -205,7 +207,8 @@ fn an_older_copy_is_taken_only_as_a_repair() {
     assert_eq!(ash.services.cib_version().1, 6);
 }
 
-/// When two nodes join shortly after each other, one of them may name a later version of the coordinator's own document than the coordinator did.
+/// When two nodes join shortly after each other, one of them may name a later version of the coordinator's own document
+/// than the coordinator did.
 #[test]
 fn a_coordinator_that_gets_its_own_document_back_calls_no_election() {
     let mut ash = Ash::joined();

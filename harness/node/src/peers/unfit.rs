@@ -18,7 +18,8 @@ const NOT_RUNNING: i32 = 7;
 const NOT_INSTALLED: i32 = 5;
 
 impl Services {
-    /// Corrects the result of a probe. A guest's connection is always on the node that runs the guest, so one that is not running here cannot run here.
+    /// Corrects the result of a probe. A guest's connection is always on the node that runs the guest, so one that is
+    /// not running here cannot run here.
     pub(crate) fn keep_guests_away(&self, resource: &str, report: &mut Report) {
         let doc = self.cib();
         let ids = |xpath| doc.select(xpath).into_iter().filter_map(|found| doc.id(found.element()?));

@@ -7,19 +7,20 @@
 //! | 1 | commit 4bdb6c3 | a [`ToRemote`] or [`FromRemote`] as postcard writes it; `format-1.txt` holds every kind of it, byte for byte |
 //! | 2 | the commit that adds this table | the same, or `Later`: the name of a kind, and its body |
 //!
-//! A program that speaks format 1 silently ignores `Later`, as it does everything that it cannot read. So both sides may send an [`Introduction`]
-//! first, and a side that has sent none speaks format 1.
+//! A program that speaks format 1 silently ignores `Later`, as it does everything that it cannot read. So both sides
+//! may send an [`Introduction`] first, and a side that has sent none speaks format 1.
 //!
 //! # Rules
 //!
 //! **The kinds of format 1** stay as they are, with all that they carry: their numbers and fields are on the wire.
 //!
-//! **A new kind** gets a struct of its own, a variant of [`Later`], and a name in [`Later::decode`] that no other kind ever had. It may be sent
-//! at any time; a program that does not know it says so in its log and goes on. A kind that must not be missed is sent only to those whose
-//! [`Introduction`] names a format that has it: for such a kind, [`FORMAT`] grows by one and the table gets a row.
+//! **A new kind** gets a struct of its own, a variant of [`Later`], and a name in [`Later::decode`] that no other kind
+//! ever had. It may be sent at any time; a program that does not know it says so in its log and goes on. A kind that
+//! must not be missed is sent only to those whose [`Introduction`] names a format that has it: for such a kind,
+//! [`FORMAT`] grows by one and the table gets a row.
 //!
-//! **To change a kind**, append a new field to its struct, and read it with [`field`], which gives `None` if an older sender leaves it out.
-//! **To retire a kind**, stop sending it; its name is never used again.
+//! **To change a kind**, append a new field to its struct, and read it with [`field`], which gives `None` if an older
+//! sender leaves it out. **To retire a kind**, stop sending it; its name is never used again.
 
 use agents::transcript::Transcript;
 use bytes::Bytes;

@@ -1,8 +1,8 @@
 //! Pacemaker Remote: a host that runs agents for the cluster without being a member of it ([CT-7.8]).
 //!
-//! [`RemoteExecutor`] is the remote side, sans-IO like [`Node`](super::Node). A cluster node that runs the connection resource asks its driver for a
-//! connection with [`RemoteOutput::Connect`]; driver and remote host carry messages between the two, in order and without loss while the
-//! connection stands.
+//! [`RemoteExecutor`] is the remote side, sans-IO like [`Node`](super::Node). A cluster node that runs the connection
+//! resource asks its driver for a connection with [`RemoteOutput::Connect`]; driver and remote host carry messages
+//! between the two, in order and without loss while the connection stands.
 
 mod message;
 mod surplus;
@@ -25,7 +25,8 @@ use std::time::Duration;
 /// What the driver has to do for a connection to a remote host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RemoteOutput {
-    /// Connect; answer with [`RemoteEvent::Connected`] or [`RemoteEvent::Refused`]. An older connection to the same host is dropped.
+    /// Connect; answer with [`RemoteEvent::Connected`] or [`RemoteEvent::Refused`]. An older connection to the same
+    /// host is dropped.
     Connect {
         /// Host name or address.
         address: String,
@@ -181,7 +182,8 @@ impl RemoteExecutor {
         }
     }
 
-    /// Whether the host is in standby or online each time the cluster begins to use it; `None` leaves that as it was ([CT-7.8]).
+    /// Whether the host is in standby or online each time the cluster begins to use it; `None` leaves that as it was
+    /// ([CT-7.8]).
     #[must_use]
     pub fn with_start_state(self, standby: Option<bool>) -> Self {
         RemoteExecutor { standby, ..self }

@@ -27,7 +27,8 @@ pub struct Introduction {
     pub(crate) confirmed: u32,
     /// Features of the program that embeds the engine on the sender.
     pub(crate) features: Vec<String>,
-    /// Whether it reads what large clusters send: several orders in one message, probes that are sent ahead, and packed messages. This is the second field of the body.
+    /// Whether it reads what large clusters send: several orders in one message, probes that are sent ahead, and packed
+    /// messages. This is the second field of the body.
     #[serde(skip)]
     pub(crate) reads_bulk: bool,
 }

@@ -1,11 +1,15 @@
 //! Upgrading a cluster one node at a time, while its services run.
 //!
-//! Whenever a node joins, all introduce themselves: their release, the message [formats](Release::formats) that they speak, and the features of
-//! their program. Introductions travel in the total order like all messages, so every member comes to the same answer at the same point.
+//! Whenever a node joins, all introduce themselves: their release, the message [formats](Release::formats) that they
+//! speak, and the features of their program. Introductions travel in the total order like all messages, so every member
+//! comes to the same answer at the same point.
 //!
-//! 1. Each node is stopped, gets the new release, and is started again. Members use the oldest format meanwhile, and each node can go back.
-//! 2. When [`Node::upgrade`](super::Node::upgrade) shows that all nodes run the new release, an administrator confirms the upgrade: [`Node::confirm_upgrade`](super::Node::confirm_upgrade).
-//! 3. From then on members use the newer format, keep its number on their disks, and the old release can no longer take part.
+//! 1. Each node is stopped, gets the new release, and is started again. Members use the oldest format meanwhile, and
+//!    each node can go back.
+//! 2. When [`Node::upgrade`](super::Node::upgrade) shows that all nodes run the new release, an administrator confirms
+//!    the upgrade: [`Node::confirm_upgrade`](super::Node::confirm_upgrade).
+//! 3. From then on members use the newer format, keep its number on their disks, and the old release can no longer take
+//!    part.
 //!
 //! ```
 //! # use harness::node::{Node, NodeConfig, Stored};
@@ -49,8 +53,9 @@ impl Services {
         status
     }
 
-    /// Asks the cluster to give up its old message format, and with it the releases that speak no other. `without` names nodes that are gone for
-    /// good. Returns the new format. It is in force when [`Status::confirmed`] shows it; from then on the old release cannot come back.
+    /// Asks the cluster to give up its old message format, and with it the releases that speak no other. `without`
+    /// names nodes that are gone for good. Returns the new format. It is in force when [`Status::confirmed`] shows it;
+    /// from then on the old release cannot come back.
     ///
     /// # Errors
     /// Something has to be done first; nothing has changed.
@@ -141,8 +146,8 @@ impl Services {
         }
     }
 
-    /// Whether to act on a message. A member that does not speak the confirmed format can still ask to join, so that it can be refused, but it gives no
-    /// orders and fences nobody.
+    /// Whether to act on a message. A member that does not speak the confirmed format can still ask to join, so that it
+    /// can be refused, but it gives no orders and fences nobody.
     fn heeds(&mut self, from: u32, stamp: Stamp, envelope: &Envelope) -> bool {
         use controller::Message::{DoShutdown, Invoke, JoinOffer, JoinRequest};
         if !self.releases.speaks_newer() {
@@ -166,8 +171,9 @@ impl Services {
         let newest = self.releases.formats().newest;
         if format > newest {
             self.tell(Event::Warning(format!(
-                "The cluster was upgraded to message format {format}, as {by} says, and this release speaks {newest} at most. \
-                 This node ends and stays down: install the release of the other nodes here, then start it again"
+                "The cluster was upgraded to message format {format}, as {by} says, and this release speaks {newest} \
+                 at most. This node ends and stays down: install the release of the other nodes here, then start it \
+                 again"
             )));
             self.ending = Some(STAY_DOWN);
             return;
@@ -185,7 +191,8 @@ impl Services {
             self.begin_formats();
         }
         self.tell(Event::Warning(format!(
-            "{by} has confirmed the upgrade: members now use message format {format}, and releases that do not support it cannot join any more"
+            "{by} has confirmed the upgrade: members now use message format {format}, and releases that do not support \
+             it cannot join any more"
         )));
     }
 }

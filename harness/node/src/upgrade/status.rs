@@ -17,7 +17,8 @@ pub struct Release {
     pub name: String,
     /// Whether it is in the group of the node that was asked.
     pub present: bool,
-    /// Its release; for a node that is away, the last one known. `None`: it has never introduced itself, as the first release does not.
+    /// Its release; for a node that is away, the last one known. `None`: it has never introduced itself, as the first
+    /// release does not.
     pub release: Option<String>,
     /// Message formats that it speaks; 0 alone if it runs Pacemaker.
     pub formats: RangeInclusive<u32>,
@@ -33,7 +34,8 @@ pub struct Status {
     pub confirmed: u32,
     /// The message format that members use now; 0 is Pacemaker's protocol.
     pub in_use: u32,
-    /// The newest format of the node that was asked. [`Node::confirm_upgrade`](crate::Node::confirm_upgrade) confirms this one.
+    /// The newest format of the node that was asked. [`Node::confirm_upgrade`](crate::Node::confirm_upgrade) confirms
+    /// this one.
     pub newest: u32,
     /// Whether the node that was asked is in a partition with quorum.
     pub quorate: bool,

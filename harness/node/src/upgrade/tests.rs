@@ -3,9 +3,11 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::{Node, NodeConfig, NodeError, Output, Persist, Stored};
 
-const CONF: &str = "totem {\n version: 2\n transport: udpu\n}\nquorum {\n provider: corosync_votequorum\n}\nnodelist {\n \
-    node {\n ring0_addr: 10.0.0.1\n name: n1\n nodeid: 1\n }\n node {\n ring0_addr: 10.0.0.2\n name: n2\n nodeid: 2\n }\n \
-    node {\n ring0_addr: 10.0.0.3\n name: n3\n nodeid: 3\n }\n}\n";
+const CONF: &str = "totem {\n version: 2\n transport: udpu\n\
+    }\nquorum {\n provider: corosync_votequorum\n\
+    }\nnodelist {\n node {\n ring0_addr: 10.0.0.1\n name: n1\n nodeid: 1\n }\n node {\n ring0_addr: 10.0.0.2\n name: \
+    n2\n nodeid: 2\n }\n node {\n ring0_addr: 10.0.0.3\n name: n3\n nodeid: 3\n }\n\
+    }\n";
 
 fn config() -> NodeConfig {
     NodeConfig::new("n1", &["10.0.0.1".parse().unwrap()], CONF, Duration::ZERO).unwrap()
@@ -130,7 +132,8 @@ fn a_node_that_is_too_old_says_so_and_ends() {
     assert!(outputs.iter().any(told), "{outputs:?}");
 }
 
-/// Orders of a member that does not know the confirmed format are ignored until it introduces itself again after its start.
+/// Orders of a member that does not know the confirmed format are ignored until it introduces itself again after its
+/// start.
 #[test]
 fn orders_count_from_those_who_know_the_confirmed_format() {
     use controller::{Message::DoShutdown, Receiver};

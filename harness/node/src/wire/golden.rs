@@ -1,5 +1,5 @@
-//! Pins the formats byte for byte: one message of every kind, compared with its bytes in `format-N.txt`. Those of format 1 were written by commit
-//! 4bdb6c3.
+//! Pins the formats byte for byte: one message of every kind, compared with its bytes in `format-N.txt`. Those of
+//! format 1 were written by commit 4bdb6c3.
 
 use super::{Confirmation, Envelope, Finding, Inquiry, Introduction, Message, Orders, Stamp};
 use crate::{RecordPart, RecordQuestion};

@@ -1,7 +1,8 @@
 //! Long messages, compressed.
 //!
-//! A sender transmits each datagram to every member, and orders, results and whole copies of the CIB repeat themselves. The body of a message of the kind
-//! `packed` is a [`Packed`]. It holds the message that it stands for, stamp included, as one block of LZ4.
+//! A sender transmits each datagram to every member, and orders, results and whole copies of the CIB repeat themselves.
+//! The body of a message of the kind `packed` is a [`Packed`]. It holds the message that it stands for, stamp included,
+//! as one block of LZ4.
 
 use super::{Stamp, block, framed};
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,5 @@
-//! `crm_attribute`: attributes of nodes, promotion scores and options of the cluster, in a file, a shadow copy or the running cluster
-//! [TD-7]. Administrators use it by hand, and agents to report their state [RA-2.10].
+//! `crm_attribute`: attributes of nodes, promotion scores and options of the cluster, in a file, a shadow copy or the
+//! running cluster [TD-7]. Administrators use it by hand, and agents to report their state [RA-2.10].
 
 use std::process::ExitCode;
 
@@ -396,7 +396,8 @@ impl<'a> Call<'a> {
             Failure(format!("{} is set, but another value may overrule it: {error}", pair.name), error.code().exit())
         })?;
         said.iter().for_each(|text| self.output.info(text));
-        // Other attributes may have both lifetimes on purpose: an agent reports what it finds, and the lasting value is for the time before.
+        // Other attributes may have both lifetimes on purpose: an agent reports what it finds, and the lasting value is
+        // for the time before.
         if let (Place::Permanent { node, utilization: false }, true) = (place, self.source.is_live()) {
             let mut transient =
                 Place::Transient(node.clone()).pairs(&self.source, None).unwrap_or_default().into_iter();

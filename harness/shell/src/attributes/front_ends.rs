@@ -53,7 +53,8 @@ pub const STANDBY: Tool = Tool {
 #[doc(hidden)]
 pub const MASTER: Tool = Tool {
     name: "crm_master",
-    about: "Shows and sets the promotion score of a resource on a node. This tool is deprecated: use crm_attribute --promotion",
+    about: "Shows and sets the promotion score of a resource on a node. This tool is deprecated: use crm_attribute \
+        --promotion",
     parameters: "",
     groups: &[Group {
         key: "commands",

@@ -5,7 +5,8 @@ use cib_core::options::{CLUSTER_OPTIONS, ClusterOption, Standing};
 use policy_core::display::report::Report;
 
 const TITLE: &str = "Pacemaker cluster options";
-const ABOUT: &str = "These options apply to the whole cluster. crm_attribute --name=NAME --update=VALUE sets one, --delete restores its default.";
+const ABOUT: &str = "These options apply to the whole cluster. crm_attribute --name=NAME --update=VALUE sets one, \
+    --delete restores its default.";
 
 /// An option under one of its names.
 struct Row {

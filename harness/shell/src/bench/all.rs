@@ -37,7 +37,8 @@ impl Row {
 pub(super) fn all(args: &[String]) -> ExitCode {
     if !args.is_empty() {
         eprintln!(
-            "Usage: metronome bench all\n\nMeasures for about a minute. The released side needs the packages pacemaker-cli-utils and corosync."
+            "Usage: metronome bench all\n\n\
+             Measures for about a minute. The released side needs the packages pacemaker-cli-utils and corosync."
         );
         return ExitCode::from(if matches!(args[0].as_str(), "--help" | "-h") { 0 } else { 64 });
     }

@@ -1,4 +1,5 @@
-//! `metronome bench cib`: how fast a large CIB is read, compared, patched, written and hashed, and how the time grows with its size.
+//! `metronome bench cib`: how fast a large CIB is read, compared, patched, written and hashed, and how the time grows
+//! with its size.
 
 use super::schedule::{processor_time, slope};
 use benches::large_cib::{document, pair};

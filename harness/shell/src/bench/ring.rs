@@ -1,5 +1,6 @@
-//! `metronome bench ring`: members as processes over UDP in network namespaces, compared with as many Corosync daemons and a client in the same
-//! conditions. Latency is the median of single messages, from sending until the sender gets them back.
+//! `metronome bench ring`: members as processes over UDP in network namespaces, compared with as many Corosync daemons
+//! and a client in the same conditions. Latency is the median of single messages, from sending until the sender gets
+//! them back.
 
 use benches::PEER_CLIENT;
 use bytes::Bytes;
@@ -264,7 +265,8 @@ impl Members {
     /// Runs a command inside a node's namespace, with its own host name and state.
     fn inside(&self, node: usize, command: &str, output: Stdio) -> Result<Child, Box<dyn Error>> {
         let script = format!(
-            "hostname mb{node}; for m in /dev/shm /run /var/log /var/lib/corosync; do mkdir -p $m; mount -t tmpfs none $m; done; {command}"
+            "hostname mb{node}; for m in /dev/shm /run /var/log /var/lib/corosync; do mkdir -p $m; mount -t tmpfs none \
+             $m; done; {command}"
         );
         let mut c = Command::new("ip");
         c.args(["netns", "exec", &format!("mb{node}"), "unshare", "-m", "-u", "sh", "-c", &script]);

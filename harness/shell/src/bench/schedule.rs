@@ -155,8 +155,8 @@ fn least(text: &str) -> Option<Duration> {
     (0..3).filter_map(|_| once()).min()
 }
 
-/// Prints processor times for 1, 2, 4 and 8 times a size for each shape, and the exponent of the growth, which is the slope of a line through the
-/// logarithms.
+/// Prints processor times for 1, 2, 4 and 8 times a size for each shape, and the exponent of the growth, which is the
+/// slope of a line through the logarithms.
 fn growth() {
     for (name, shape, size) in Shape::ALL {
         let mut points = Vec::new();

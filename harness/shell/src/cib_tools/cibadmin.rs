@@ -18,8 +18,8 @@ use harness_drive::users::groups_of;
 #[doc(hidden)]
 pub const TOOL: Tool = Tool {
     name: "cibadmin",
-    about: "Queries and changes the configuration and the status of a cluster: the shadow copy that CIB_shadow names, or the file that CIB_file\n\
-            names, or else the CIB of the node that runs here",
+    about: "Queries and changes the configuration and the status of a cluster: the shadow copy that CIB_shadow names, \
+        or the file that CIB_file\nnames, or else the CIB of the node that runs here",
     parameters: "",
     groups: &[
         Group {
@@ -113,7 +113,8 @@ const COMMANDS: [&str; 13] = [
     "md5-sum-versioned",
 ];
 
-const DANGEROUS: &str = "The supplied command is considered dangerous. To prevent accidental destruction of the cluster, the --force flag is required in order to proceed.";
+const DANGEROUS: &str = "The supplied command is considered dangerous. To prevent accidental destruction of the \
+    cluster, the --force flag is required in order to proceed.";
 
 /// `cibadmin`: query and change a CIB.
 pub fn cibadmin(args: &[String]) -> ExitCode {

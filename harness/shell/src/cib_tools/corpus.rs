@@ -1,4 +1,5 @@
-//! Runs the corpus of operations, access control and schemas through the tools, and compares output, errors, exit codes and files.
+//! Runs the corpus of operations, access control and schemas through the tools, and compares output, errors, exit codes
+//! and files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -30,8 +31,8 @@ fn run(program: &str, args: &[String], around: &Surroundings) -> Finished {
     }
 }
 
-/// The part of standard error to compare. After a usage error, the corpus has only the first line of the help. For an input that cannot be read, these
-/// tools first print a line that says where, which the released programs do not have.
+/// The part of standard error to compare. After a usage error, the corpus has only the first line of the help. For an
+/// input that cannot be read, these tools first print a line that says where, which the released programs do not have.
 fn comparable(stderr: &str) -> String {
     if stderr.contains("non-option ARGV-elements") {
         return stderr.lines().next().unwrap_or_default().to_owned();
@@ -39,15 +40,17 @@ fn comparable(stderr: &str) -> String {
     stderr.split_inclusive('\n').filter(|line| !(line.contains(": line ") && line.contains(", column "))).collect()
 }
 
-/// Cases in which the released program contradicts itself, and what this one does instead. They must differ: if one is equal after all, or does not
-/// contradict itself, the test fails. (Release 2.1.5 ends this case with success and the same document.)
+/// Cases in which the released program contradicts itself, and what this one does instead. They must differ: if one is
+/// equal after all, or does not contradict itself, the test fails. (Release 2.1.5 ends this case with success and the
+/// same document.)
 const DIFFERENT: &[(&str, &str)] = &[(
     "w-delete-own",
     "the released program stores the valid result, but says that it does not follow its schema; here it is a success",
 )];
 
-/// Whether a case says both that the operation failed because its result is not valid, and that this result was stored, which is valid. After a
-/// failure the document must be unchanged [CB-6.2], and a file is written only after success [CB-12.6].
+/// Whether a case says both that the operation failed because its result is not valid, and that this result was stored,
+/// which is valid. After a failure the document must be unchanged [CB-6.2], and a file is written only after success
+/// [CB-12.6].
 fn contradicts_itself(dir: &Path, name: &str) -> bool {
     let file = |suffix: &str| fs::read_to_string(dir.join(format!("{name}.{suffix}"))).ok();
     let (Some(err), Some(out)) = (file("err"), file("out.xml")) else { return false };

@@ -34,7 +34,8 @@ pub const TOOL: Tool = Tool {
                     "cib",
                     Takes::Nothing,
                     "",
-                    "as CIBs are compared: the order of attributes does not matter, and a patch has\na digest and fits one version only",
+                    "as CIBs are compared: the order of attributes does not matter, and a patch has\n\
+                     a digest and fits one version only",
                 ),
                 Opt('u', "no-version", Takes::Nothing, "", "leave the versions out of the patch"),
             ],

@@ -16,8 +16,8 @@ use policy_core::scheduler::model::Level;
 #[doc(hidden)]
 pub const TOOL: Tool = Tool {
     name: "crm_verify",
-    about: "Checks a configuration: whether it is well-formed XML, follows its schema, and what the scheduler says of it.\n\
-            Without an input it checks the running cluster, or the file that CIB_file names",
+    about: "Checks a configuration: whether it is well-formed XML, follows its schema, and what the scheduler says of \
+        it.\nWithout an input it checks the running cluster, or the file that CIB_file names",
     parameters: "",
     groups: &[
         Group {
@@ -82,7 +82,8 @@ fn read(args: &Arguments, around: &Surroundings) -> Result<(String, Document), F
     Ok((named.to_owned(), doc))
 }
 
-/// Reads the CIB that all tools use. It is no error if it does not follow its schema, because this tool is there to say so.
+/// Reads the CIB that all tools use. It is no error if it does not follow its schema, because this tool is there to say
+/// so.
 fn present(args: &Arguments, around: &Surroundings) -> Result<(String, Document), Failure> {
     let source = Source::of(around, args.value("socket"));
     let name = |source: &Source| if source.is_live() { "the running cluster" } else { "the CIB" }.to_owned();
@@ -100,7 +101,8 @@ fn present(args: &Arguments, around: &Surroundings) -> Result<(String, Document)
     }
 }
 
-/// Gives every node of the configuration a state. Without one, all would seem lost, and the messages would not be about the configuration.
+/// Gives every node of the configuration a state. Without one, all would seem lost, and the messages would not be about
+/// the configuration.
 fn add_states(doc: &mut Document) {
     let root = doc.root();
     let nodes = doc.path(root, &["configuration", "nodes"]);
@@ -140,7 +142,8 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
     let shown = findings.messages.clone();
     findings.messages.retain(|message| !checker::is_about_age(message));
     let verdict = findings.verdict();
-    // Outdated names still work, so they are only shown with `-VVV`: crmsh asks with `-VV`, and takes every line after the first for an error.
+    // Outdated names still work, so they are only shown with `-VVV`: crmsh asks with `-VV`, and takes every line after
+    // the first for an error.
     let is_shown = |message: &&policy_core::scheduler::model::Message| match message.level {
         Level::ConfigError | Level::ConfigWarning => verbosity > if verdict == Verdict::Fine { 2 } else { 0 },
         level => verbosity > 1 && checker::verbosity(level) <= verbosity,

@@ -1,6 +1,8 @@
-//! Queries that ask for a node's state in the words of Pacemaker 2.1.5, as Debian's agent `rabbitmq-cluster` does [CB-15.8].
+//! Queries that ask for a node's state in the words of Pacemaker 2.1.5, as Debian's agent `rabbitmq-cluster` does
+//! [CB-15.8].
 //!
-//! Later feature sets store the time since when a node is there, or 0 [CT-4.7]. Such a query would find no node in them.
+//! Later feature sets store the time since when a node is there, or 0 [CT-4.7]. Such a query would find no node in
+//! them.
 
 use cib_core::cib::presence::{WORDS, word};
 use cib_core::xml::Document;

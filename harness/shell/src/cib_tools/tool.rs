@@ -27,7 +27,8 @@ pub struct Surroundings {
 impl Surroundings {
     /// The surroundings of this process.
     pub fn of_process() -> Self {
-        // Variables that are not UTF-8 are useless but must not be left out: without `CIB_file`, a tool would use the running cluster.
+        // Variables that are not UTF-8 are useless but must not be left out: without `CIB_file`, a tool would use the
+        // running cluster.
         let text = |text: OsString| text.to_string_lossy().into_owned();
         let environment = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
         Surroundings { environment, directory: PathBuf::from("."), input: None }

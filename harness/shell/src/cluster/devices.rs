@@ -1,4 +1,5 @@
-//! The part of `stonith_admin` about fence devices and their agents. Agents are run on this machine, even if no node runs here.
+//! The part of `stonith_admin` about fence devices and their agents. Agents are run on this machine, even if no node
+//! runs here.
 
 use super::fencing::{Failure, NO_DEVICE, TOO_LATE};
 use crate::cib_tools::tool::{Arguments, Report as Output, escape};
@@ -131,7 +132,8 @@ pub(super) fn validate(args: &Arguments, timeout_s: u64, output: &mut Output) ->
         };
         let said = said("stdout", &stdout) + &said("stderr", &stderr);
         output.raw(&format!(
-            "  <validate agent=\"{}\" valid=\"{valid}\">\n    <command code=\"{code}\">\n{said}    </command>\n  </validate>\n",
+            "  <validate agent=\"{}\" valid=\"{valid}\">\n    <command code=\"{code}\">\n\
+             {said}    </command>\n  </validate>\n",
             escape(name)
         ));
     } else if !args.has("quiet") {

@@ -45,7 +45,8 @@ pub const TOOL: Tool = Tool {
                     "confirm",
                     Takes::Value,
                     "NODE",
-                    "tell the cluster that NODE is down for certain: it starts elsewhere what ran there. Whoever\nsays that of a node that still runs has two of everything and loses data",
+                    "tell the cluster that NODE is down for certain: it starts elsewhere what ran there. Whoever\n\
+                     says that of a node that still runs has two of everything and loses data",
                 ),
                 Opt('t', "timeout", Takes::Value, "SECONDS", "how long a device may take (120)"),
                 Opt(
@@ -93,7 +94,8 @@ pub const TOOL: Tool = Tool {
                     "history",
                     Takes::Value,
                     "NODE",
-                    "the last fencing of each kind of NODE, or of all nodes ('*'); with -V all that are\nremembered; with -q only when, in seconds since 1970",
+                    "the last fencing of each kind of NODE, or of all nodes ('*'); with -V all that are\n\
+                     remembered; with -q only when, in seconds since 1970",
                 ),
                 Opt('c', "cleanup", Takes::Nothing, "", "with --history: delete completed ones on all nodes"),
                 Opt('b', "broadcast", Takes::Nothing, "", "with --history: as all nodes know it, which it always is"),
@@ -296,7 +298,8 @@ fn fence(live: &Live, args: &Arguments, option: &str, target: &str, timeout_s: u
         _ => "reboot",
     };
     let mut order = FencingOrder::new(target, action, timeout_s);
-    // The name is the same for everybody, so that requests are merged: if two administrators reset a node at the same time, it is reset once.
+    // The name is the same for everybody, so that requests are merged: if two administrators reset a node at the same
+    // time, it is reset once.
     let name = args.value("tag").map_or_else(|| "stonith_admin".to_owned(), |tag| format!("stonith_admin.{tag}"));
     order.client = format!("{name}.{}", crate::simulated::process_id());
     order.tolerance_s = duration(args, "tolerance")?;
@@ -443,7 +446,8 @@ mod tests {
         };
         assert_eq!(
             told(false, "text"),
-            "reboot of n1 for pacemaker-controld.9@n2 pending\nreboot of n1 by n3 for pacemaker-controld.9@n2 last successful at 1970-01-01 00:01:00.000005Z\n"
+            "reboot of n1 for pacemaker-controld.9@n2 pending\n\
+             reboot of n1 by n3 for pacemaker-controld.9@n2 last successful at 1970-01-01 00:01:00.000005Z\n"
         );
         assert_eq!(told(true, "text").lines().count(), 3);
         let event = r#"<fence_event action="reboot" target="n1" client="pacemaker-controld.9" origin="n2" status="success" delegate="n3" completed="1970-01-01 00:01:00Z"/>"#;

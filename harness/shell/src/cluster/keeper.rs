@@ -1,5 +1,5 @@
-//! Watchdogs that cannot be stopped (`nowayout`). After a node has left, its machine must not be reset, so a small process, the keeper, goes on feeding the
-//! watchdog until the next node takes it over or the machine shuts down.
+//! Watchdogs that cannot be stopped (`nowayout`). After a node has left, its machine must not be reset, so a small
+//! process, the keeper, goes on feeding the watchdog until the next node takes it over or the machine shuts down.
 
 use crate::signals;
 use harness_drive::guard::room::{self, Room};
@@ -78,7 +78,8 @@ pub(super) fn keep(device: &Path, timeout: Duration, state: &Path) -> io::Result
     if asker.is_none() {
         let left = watchdog.postpone().as_secs();
         say(&format!(
-            "the watchdog {watchdog} cannot be stopped (nowayout), and nobody feeds it any more: it resets this machine in {left} s"
+            "the watchdog {watchdog} cannot be stopped (nowayout), and nobody feeds it any more: it resets this \
+             machine in {left} s"
         ));
     }
     // Who asks opens the watchdog as soon as the connection ends.

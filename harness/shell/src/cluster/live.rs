@@ -14,13 +14,15 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// How long a tool waits for an answer. This is longer than any election and fencing that a change may have to wait for.
+/// How long a tool waits for an answer. This is longer than any election and fencing that a change may have to wait
+/// for.
 const PATIENCE: Duration = Duration::from_secs(120);
 /// How long a tool waits until a transient attribute shows in the CIB.
 const SETTLING: Duration = Duration::from_secs(1);
 
 const UNCERTAIN: &str = "The change may have been made all the same: look before you repeat it.";
-const NOWHERE: &str = "The change is made, but no node can store it, and it is lost if all of them stop before one can: `crm status` says what is wrong with their disks.";
+const NOWHERE: &str = "The change is made, but no node can store it, and it is lost if all of them stop before one \
+    can: `crm status` says what is wrong with their disks.";
 
 /// The node on this machine, if it runs.
 #[derive(Clone, Debug)]
@@ -248,7 +250,8 @@ impl Live {
         }
     }
 
-    /// Changes the CIB from `before` to `after`. Only the differences are sent, so that changes by others in the meantime stay.
+    /// Changes the CIB from `before` to `after`. Only the differences are sent, so that changes by others in the
+    /// meantime stay.
     #[doc(hidden)]
     pub fn write(&self, before: &Document, after: &Document, client: &str) -> Result<Result<(), Code>, Silent> {
         let send = |before: &Document| {
@@ -270,7 +273,8 @@ impl Live {
         Ok(result)
     }
 
-    /// Sets a transient attribute, with the oldest request that can say it, so that agents also work with a node that is not upgraded yet.
+    /// Sets a transient attribute, with the oldest request that can say it, so that agents also work with a node that
+    /// is not upgraded yet.
     pub(crate) fn update(&self, update: Update, until: Option<SyncPoint>) -> Result<(), Silent> {
         if until.is_some() || update.set_delay || update.utilization || update.set.is_some() {
             match self.inquire(Question::ChangeAttributes { request: Change::Update(vec![update.clone()]), until }) {
@@ -287,7 +291,8 @@ impl Live {
         self.order(Request::SetAttribute { node, name, value, delay_ms, permanent: false })
     }
 
-    /// Waits a moment until the CIB shows this value of a transient attribute, so that the next command finds it. One with a delay takes longer.
+    /// Waits a moment until the CIB shows this value of a transient attribute, so that the next command finds it. One
+    /// with a delay takes longer.
     #[doc(hidden)]
     pub fn await_transient(&self, node: &str, name: &str, value: Option<&str>) -> Result<(), Silent> {
         let (node, name) = (literal(node), literal(name));

@@ -196,9 +196,9 @@ mod tests {
     #[test]
     fn members_are_the_nodes_of_the_ring() {
         let cib = Document::parse(
-            "<cib><configuration><nodes><node id='1' uname='a'/><node id='2' uname='b' type='member'/><node id='3' uname='c'/>\
-             <node id='r' uname='r' type='remote'/></nodes></configuration>\
-             <status><node_state id='2' in_ccm='1700000000'/><node_state id='3' in_ccm='0'/></status></cib>",
+            "<cib><configuration><nodes><node id='1' uname='a'/><node id='2' uname='b' type='member'/><node id='3' \
+             uname='c'/><node id='r' uname='r' type='remote'/></nodes></configuration><status><node_state id='2' \
+             in_ccm='1700000000'/><node_state id='3' in_ccm='0'/></status></cib>",
         )
         .unwrap();
         let mut output = Report::new("crm_node", &[], None);

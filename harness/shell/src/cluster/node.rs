@@ -45,13 +45,13 @@ const JOURNAL: &str = "journal";
 /// The limit on open files. A node may be connected to 1,000 remote hosts, beside its agents and local programs.
 const DESCRIPTORS: u64 = 16_384;
 
-/// Run a node of a high-availability cluster on this machine: ring, quorum, configuration, scheduler, resource agents and
-/// fencing in one process. If it finds Pacemaker in its ring, it joins that cluster as one of its nodes.
+/// Run a node of a high-availability cluster on this machine: ring, quorum, configuration, scheduler, resource agents
+/// and fencing in one process. If it finds Pacemaker in its ring, it joins that cluster as one of its nodes.
 ///
-/// The cluster is described by corosync.conf, the resources by the configuration that all nodes share: see it and change it
-/// with `metronome crm` while the node runs. SIGTERM, SIGINT or SIGQUIT makes the node leave: its resources move away first. The
-/// exit status is 0 then, 1 after an error, 100 if the node must stay down. SIGHUP does the same as `corosync-cfgtool -R`: all
-/// nodes read corosync.conf again, and the log says whether this one can use it.
+/// The cluster is described by corosync.conf, the resources by the configuration that all nodes share: see it and
+/// change it with `metronome crm` while the node runs. SIGTERM, SIGINT or SIGQUIT makes the node leave: its resources
+/// move away first. The exit status is 0 then, 1 after an error, 100 if the node must stay down. SIGHUP does the same
+/// as `corosync-cfgtool -R`: all nodes read corosync.conf again, and the log says whether this one can use it.
 #[derive(Parser)]
 #[command(name = "metronome node")]
 #[doc(hidden)]
@@ -62,12 +62,12 @@ pub struct Arguments {
     /// The directory for the node's state: its copy of the shared configuration, ring and vote numbers.
     #[arg(long, value_name = "DIR", default_value = STATE)]
     state_dir: PathBuf,
-    /// The folder for the scheduler's inputs, from which `crm_simulate -x FILE` repeats a decision; the default is `pengine` in the state directory if
-    /// that is given, or else /var/lib/pacemaker/pengine.
+    /// The folder for the scheduler's inputs, from which `crm_simulate -x FILE` repeats a decision; the default is
+    /// `pengine` in the state directory if that is given, or else /var/lib/pacemaker/pengine.
     #[arg(long, value_name = "DIR")]
     inputs: Option<PathBuf>,
-    /// The folder for a current `cib.xml`, which other programs read and restore; the default is /var/lib/pacemaker/cib if the state directory is the usual
-    /// one or lies in /var/lib/pacemaker, or else none.
+    /// The folder for a current `cib.xml`, which other programs read and restore; the default is /var/lib/pacemaker/cib
+    /// if the state directory is the usual one or lies in /var/lib/pacemaker, or else none.
     #[arg(long, value_name = "DIR")]
     cib_dir: Option<PathBuf>,
     /// The node's name; the default is the host's.
@@ -91,11 +91,12 @@ pub struct Arguments {
     /// What to do if this machine has to be reset at once.
     #[arg(long, value_enum, default_value_t = Reset::End)]
     on_reset: Reset,
-    /// The watchdog device. It resets this machine if the node hangs, or has lost its cluster while services run. The other nodes rely on
-    /// `stonith-watchdog-timeout` only for nodes that have one.
+    /// The watchdog device. It resets this machine if the node hangs, or has lost its cluster while services run. The
+    /// other nodes rely on `stonith-watchdog-timeout` only for nodes that have one.
     #[arg(long, value_name = "DEVICE")]
     watchdog: Option<PathBuf>,
-    /// After how many seconds without feeding the watchdog resets the machine. The cluster's `stonith-watchdog-timeout` must be at least twice as long.
+    /// After how many seconds without feeding the watchdog resets the machine. The cluster's `stonith-watchdog-timeout`
+    /// must be at least twice as long.
     #[arg(long, value_name = "SECONDS", default_value_t = 5)]
     watchdog_timeout: u64,
     /// Log everything, not only what matters to administrators.
@@ -121,7 +122,8 @@ impl StartState {
     }
 }
 
-/// The role of a process that was started by a node or its guardian. Standard input of the first two is the connection to the other one.
+/// The role of a process that was started by a node or its guardian. Standard input of the first two is the connection
+/// to the other one.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Role {
     /// Watches over the node.
@@ -233,8 +235,9 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         println!("the watchdog {watchdog} resets this machine {} s after the node hangs", watchdog.timeout().as_secs());
         if !watchdog.outlives_node() {
             book.warn(&format!(
-                "the watchdog {watchdog} stops when the node's process ends, whatever the reason: its driver has no \"Magic Close\". So the other nodes \
-                 do not rely on it (stonith-watchdog-timeout). They can if the driver is loaded with nowayout=1"
+                "the watchdog {watchdog} stops when the node's process ends, whatever the reason: its driver has no \
+                 \"Magic Close\". So the other nodes do not rely on it (stonith-watchdog-timeout). They can if the \
+                 driver is loaded with nowayout=1"
             ));
         }
     }
@@ -349,7 +352,8 @@ fn journal(arguments: &Arguments, node: &str, life: u32) -> Option<Journal> {
     opened.inspect_err(|error| eprintln!("node: {}: {error}: no journal is kept", folder.display())).ok()
 }
 
-/// The folder for `cib.xml`. A node with a state directory elsewhere may be one of several on this machine, so it leaves Pacemaker's folder alone.
+/// The folder for `cib.xml`. A node with a state directory elsewhere may be one of several on this machine, so it
+/// leaves Pacemaker's folder alone.
 fn cib_folder(arguments: &Arguments) -> Option<PathBuf> {
     let (state, pacemaker) = (&arguments.state_dir, Path::new("/var/lib/pacemaker"));
     let usual = (state == Path::new(STATE) || state.starts_with(pacemaker)).then(|| pacemaker.join("cib"));
@@ -377,7 +381,8 @@ fn to_log<T: ?Sized + 'static>(book: &Rc<RefCell<Logbook>>, take: fn(&mut Logboo
     Box::new(move |said| take(&mut book.borrow_mut(), said))
 }
 
-/// Opens the watchdog from the command line, or else from `resources {}` in `corosync.conf`. As with Corosync, the device of the latter may be missing.
+/// Opens the watchdog from the command line, or else from `resources {}` in `corosync.conf`. As with Corosync, the
+/// device of the latter may be missing.
 fn watchdog(
     arguments: &Arguments,
     config: &Config,
@@ -480,7 +485,8 @@ fn launch_guardian() -> io::Result<UnixStream> {
     Ok(ours)
 }
 
-/// Runs the guardian as long as there is a node to guard. It ignores signals, because those that are meant for both are handled by the node.
+/// Runs the guardian as long as there is a node to guard. It ignores signals, because those that are meant for both are
+/// handled by the node.
 fn stand_guard(arguments: &Arguments) -> Result<(), Problem> {
     let socket = arguments.socket.clone().unwrap_or_else(socket_path);
     let places = places(arguments, &socket)?;

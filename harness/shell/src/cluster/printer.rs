@@ -1,5 +1,5 @@
-//! Writes log lines to standard output or elsewhere by a thread of its own, so that a node does not wait for a stopped terminal or a pipe that nobody
-//! reads.
+//! Writes log lines to standard output or elsewhere by a thread of its own, so that a node does not wait for a stopped
+//! terminal or a pipe that nobody reads.
 
 use harness_drive::priority;
 use harness_drive::threads::{self, Job};

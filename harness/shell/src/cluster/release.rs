@@ -6,8 +6,8 @@ use harness_drive::control::{About, Question, Reply};
 use std::fmt::Display;
 use std::process::ExitCode;
 
-/// Show which release of Metronome the node on this machine runs, and the newest formats that it knows. After new packages were installed, a node runs
-/// the old release until it is started again.
+/// Show which release of Metronome the node on this machine runs, and the newest formats that it knows. After new
+/// packages were installed, a node runs the old release until it is started again.
 #[derive(Parser)]
 #[command(name = "metronome release")]
 #[doc(hidden)]

@@ -15,9 +15,9 @@ use std::process::ExitCode;
 
 /// Run resource agents on this machine for a cluster, without being a member.
 ///
-/// In the cluster's configuration it is a resource of the agent ocf:pacemaker:remote, or the meta attribute remote-node of the resource that contains it.
-/// The cluster's nodes (`metronome node`) must have the same key file. After SIGTERM or SIGINT, its resources move away before it ends. A second signal
-/// ends it at once.
+/// In the cluster's configuration it is a resource of the agent ocf:pacemaker:remote, or the meta attribute remote-node
+/// of the resource that contains it. The cluster's nodes (`metronome node`) must have the same key file. After SIGTERM
+/// or SIGINT, its resources move away before it ends. A second signal ends it at once.
 #[derive(Parser)]
 #[command(name = "metronome remote")]
 #[doc(hidden)]

@@ -1,4 +1,5 @@
-//! Makes the cluster's tools available to resource agents: a directory of links to this program, and environment variables that lead there.
+//! Makes the cluster's tools available to resource agents: a directory of links to this program, and environment
+//! variables that lead there.
 
 use agents::process::Places;
 use std::io;
@@ -39,8 +40,8 @@ pub const TOOLS: &[&str] = &[
     "pacemakerd",
 ];
 
-/// Fills `directory` with links to this program, and sets the agents' environment: their shell library finds tools by `HA_SBIN_DIR` [RA-10.2], others
-/// by `PATH`, and the tools find the node by `METRONOME_SOCKET`.
+/// Fills `directory` with links to this program, and sets the agents' environment: their shell library finds tools by
+/// `HA_SBIN_DIR` [RA-10.2], others by `PATH`, and the tools find the node by `METRONOME_SOCKET`.
 pub(super) fn offer(places: &mut Places, directory: &Path, socket: &Path) -> io::Result<()> {
     let program = harness_tool::program::path()?;
     std::fs::create_dir_all(directory)?;

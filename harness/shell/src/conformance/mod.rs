@@ -1,8 +1,9 @@
 //! Runs a corpus of scheduler cases and reports for each output how many are equal [SM-14].
 //!
-//! A corpus is a folder with `cases.tsv` (name, extra arguments, description) and the folders `xml`, `exp` (graphs), `dot`,
-//! `scores` and `summary`. Each case is run as `crm_simulate -x XML -S` for the summary and as
-//! `crm_simulate -x XML -D DOT -G GRAPH -sSQ` for the rest, with its own arguments after these; both share one schedule.
+//! A corpus is a folder with `cases.tsv` (name, extra arguments, description) and the folders `xml`, `exp` (graphs),
+//! `dot`, `scores` and `summary`. Each case is run as `crm_simulate -x XML -S` for the summary and as
+//! `crm_simulate -x XML -D DOT -G GRAPH -sSQ` for the rest, with its own arguments after these; both share one
+//! schedule.
 
 mod compare;
 

@@ -1,4 +1,5 @@
-//! Puts into words why a coordinator had to decide. The journals of all nodes together tell more than any one node knew at the time.
+//! Puts into words why a coordinator had to decide. The journals of all nodes together tell more than any one node knew
+//! at the time.
 
 use super::transitions::BEFORE;
 use super::{History, Period, Transition, triggers};
@@ -21,7 +22,8 @@ const NO_AGENT: i32 = 7;
 /// The most failures that are named for one decision.
 const NAMED: usize = 3;
 
-/// The reasons for a decision in short: lost nodes, cuts of the network and failed operations, then those that its coordinator gives.
+/// The reasons for a decision in short: lost nodes, cuts of the network and failed operations, then those that its
+/// coordinator gives.
 #[doc(hidden)]
 pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
     let (mut found, causes) = own_reasons(history, all, at);
@@ -93,7 +95,8 @@ fn lost_with<'h>(history: &'h History, loss: &Entry) -> BTreeSet<&'h str> {
     journal(history, &loss.node).iter().filter(together).filter_map(|entry| about(entry, "lost")).collect()
 }
 
-/// The two sides of a cut, in words. Nodes that miss each other at the same time are both running, so it is the network that has failed.
+/// The two sides of a cut, in words. Nodes that miss each other at the same time are both running, so it is the network
+/// that has failed.
 fn sides(history: &History, loss: &Entry) -> Option<String> {
     let other = about(loss, "lost")?;
     // Nodes that are restarted in turn also lose each other, but meet in between.

@@ -17,7 +17,8 @@ const MOST: usize = 5;
 /// How far back they go, in milliseconds.
 const DAY: i64 = 24 * 60 * 60 * 1000;
 
-/// The section for `crm status`: the failures of the last day that are not cleaned up, and what came of them. Empty if there are none.
+/// The section for `crm status`: the failures of the last day that are not cleaned up, and what came of them. Empty if
+/// there are none.
 #[doc(hidden)]
 pub fn of_failures(live: &Live, cib: &Document) -> String {
     let status = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.descendants(status));

@@ -106,7 +106,8 @@ pub struct History {
     pub live: Option<Live>,
 }
 
-/// An entry as a line for people, with time, node and text. Control characters in texts of agents and users are made harmless.
+/// An entry as a line for people, with time, node and text. Control characters in texts of agents and users are made
+/// harmless.
 #[doc(hidden)]
 pub fn line(entry: &Entry) -> String {
     let mark = match entry.severity {
@@ -124,7 +125,8 @@ fn quoted<'l>(lines: impl Iterator<Item = &'l str>) -> String {
     lines.map(|line| format!("      | {}\n", policy_core::display::report::printable(line))).collect()
 }
 
-/// For each of these entries, which are in the order of time: whether it is news, and not what another node has just told.
+/// For each of these entries, which are in the order of time: whether it is news, and not what another node has just
+/// told.
 #[doc(hidden)]
 pub fn first_tellings<'e>(entries: impl Iterator<Item = &'e Entry>) -> Vec<bool> {
     let mut told: HashMap<(Kind, &str), &Entry> = HashMap::new();

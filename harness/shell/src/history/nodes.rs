@@ -24,7 +24,8 @@ pub(super) fn read(live: &Live, node: &str, name: &str, period: Period) -> Resul
     read_within(live, node, RecordQuestion::new(name).between(period.from, period.to), PATIENCE)
 }
 
-/// The entries of a node's journal that a question for `events` selects. `patience` is how long the node may take for each part.
+/// The entries of a node's journal that a question for `events` selects. `patience` is how long the node may take for
+/// each part.
 ///
 /// # Errors
 /// Why they cannot be read, as a sentence with the node's name.

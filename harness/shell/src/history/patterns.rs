@@ -2,7 +2,8 @@
 
 use regex::{Error, Regex};
 
-/// Compiles a pattern. Short forms such as `\d` and `\w` match only ASCII, because this program does not contain the Unicode tables.
+/// Compiles a pattern. Short forms such as `\d` and `\w` match only ASCII, because this program does not contain the
+/// Unicode tables.
 ///
 /// # Errors
 /// It is no regular expression.

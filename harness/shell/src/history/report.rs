@@ -1,4 +1,5 @@
-//! `crm_report`: collects everything that is needed to examine a problem, from all nodes, in one archive without secrets [HC-5].
+//! `crm_report`: collects everything that is needed to examine a problem, from all nodes, in one archive without
+//! secrets [HC-5].
 
 use super::secrets::Secrets;
 use super::{History, Part, Period, day_and_time, gather, nodes, parse_time, regex, transitions};
@@ -21,8 +22,8 @@ use std::process::ExitCode;
 
 /// Collect the history of all nodes in one archive, to find out what went wrong or to ask others for help.
 ///
-/// The nodes send their data over the cluster's own connections, so no SSH is needed. Passwords and other secrets are replaced by ****.
-/// `crm -H ARCHIVE history` reads the result, here and with other releases of the shell.
+/// The nodes send their data over the cluster's own connections, so no SSH is needed. Passwords and other secrets are
+/// replaced by ****. `crm -H ARCHIVE history` reads the result, here and with other releases of the shell.
 #[derive(Parser)]
 #[command(name = "crm_report", version, disable_version_flag = true)]
 #[doc(hidden)]
@@ -322,7 +323,9 @@ fn description(history: &History, wish: &Wish) -> String {
     let nodes: Vec<&str> = history.parts.iter().map(|part| part.node.as_str()).collect();
     let time = |time: Option<i64>| time.map_or_else(|| "now".to_owned(), day_and_time);
     format!(
-        "Describe here what went wrong, and what you expected instead.\n\n\n\nDate: {}\nBy: {}\nPeriod: {} - {}\nNodes: {}\nProgram: {}\n",
+        "Describe here what went wrong, and what you expected instead.\n\n\n\n\
+         Date: {}\nBy: {}\nPeriod: {} - {}\n\
+         Nodes: {}\nProgram: {}\n",
         Zoned::now().strftime("%a %b %e %H:%M:%S %Z %Y"),
         wish.by,
         time(wish.period.from),
@@ -358,7 +361,8 @@ fn analysis(history: &History, wish: &Wish, confs: &BTreeMap<String, String>) ->
     text
 }
 
-/// Writes the journal as a log that the released tools can read [HC-11.2]. Their older releases look for older names of programs.
+/// Writes the journal as a log that the released tools can read [HC-11.2]. Their older releases look for older names of
+/// programs.
 fn log(part: &Part, entries: &[Entry]) -> String {
     let mut log = String::new();
     for entry in entries {
@@ -387,7 +391,8 @@ fn log(part: &Part, entries: &[Entry]) -> String {
         {
             let number = transition.number;
             log += &format!(
-                "{begin} crmd/pacemaker-controld[{}]:  notice: Processing graph {number} (ref=pe_calc-dc-{}-{number}) derived from {file}\n",
+                "{begin} crmd/pacemaker-controld[{}]:  notice: Processing graph {number} (ref=pe_calc-dc-{}-{number}) \
+                 derived from {file}\n",
                 entry.life,
                 entry.time / 1000,
             );

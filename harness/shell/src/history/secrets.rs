@@ -1,4 +1,5 @@
-//! Hides passwords, keys and other secrets in reports. They are recognised by the names of their settings, and their values are hidden everywhere.
+//! Hides passwords, keys and other secrets in reports. They are recognised by the names of their settings, and their
+//! values are hidden everywhere.
 
 use super::regex;
 use agents::process::SECRET_NAMES;
@@ -71,7 +72,8 @@ impl Secrets {
         }
     }
 
-    /// Hides secrets in a configuration, and remembers their values. If the text is no XML, it is treated as plain text.
+    /// Hides secrets in a configuration, and remembers their values. If the text is no XML, it is treated as plain
+    /// text.
     pub(super) fn hide_in_xml(&mut self, text: &str) -> String {
         let Ok(mut doc) = Document::parse_with(text, &Limits::file()) else { return self.hide(text) };
         let nodes: Vec<_> = std::iter::once(doc.root()).chain(doc.descendants(doc.root())).collect();

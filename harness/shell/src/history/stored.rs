@@ -1,4 +1,5 @@
-//! Reads reports of this program and of the released `crm report` and `crm_report` [HC-5.2]. A report is a folder or an archive of one.
+//! Reads reports of this program and of the released `crm report` and `crm_report` [HC-5.2]. A report is a folder or an
+//! archive of one.
 
 use super::{History, Input, Part, Place, logs};
 use harness_node::journal::{Entry, Filter, Reader};
@@ -100,8 +101,8 @@ fn time_of(path: &Path) -> Option<i64> {
 
 /// Unpacks an archive next to it, or elsewhere if that folder is not writable. Returns the unpacked folder.
 ///
-/// A folder that has the archive's files already is used again. One with other content stays as it is, and the archive goes into `NAME.2`, `NAME.3`
-/// and so on.
+/// A folder that has the archive's files already is used again. One with other content stays as it is, and the archive
+/// goes into `NAME.2`, `NAME.3` and so on.
 fn unpack(path: &Path) -> io::Result<PathBuf> {
     let beside = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let bytes = reading::bytes(path)?;

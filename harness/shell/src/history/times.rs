@@ -47,8 +47,8 @@ const DAYS: [(&str, Weekday); 7] = [
     ("sun", Weekday::Sunday),
 ];
 
-/// Reads a time such as `10:15`, `15h22m`, `2pm`, `2025/6/15 2pm`, `Sun 5 20:46`, `yesterday 23:00`, `2 hours ago` or `now`. If it is incomplete, the
-/// last such time before `now` is meant.
+/// Reads a time such as `10:15`, `15h22m`, `2pm`, `2025/6/15 2pm`, `Sun 5 20:46`, `yesterday 23:00`, `2 hours ago` or
+/// `now`. If it is incomplete, the last such time before `now` is meant.
 ///
 /// # Errors
 /// `Invalid time string 'xxxx'`.

@@ -152,7 +152,8 @@ pub fn during<'h>(history: &'h History, period: Period, all: &[Transition], at: 
 /// How many milliseconds before a decision its cause is looked for.
 pub(super) const BEFORE: i64 = 30_000;
 
-/// The causes of a decision: faults and changes since the end of the one before. A coordinator that has just been elected does not know them itself.
+/// The causes of a decision: faults and changes since the end of the one before. A coordinator that has just been
+/// elected does not know them itself.
 #[doc(hidden)]
 pub fn triggers<'h>(history: &'h History, all: &[Transition], at: usize) -> Vec<&'h Entry> {
     let start = all[at].start;

@@ -1,4 +1,5 @@
-//! The network between the machines: each reaches each other one through a socket here, so that a cable can be cut without any rights.
+//! The network between the machines: each reaches each other one through a socket here, so that a cable can be cut
+//! without any rights.
 
 use super::place::{MACHINES, Plan, pairs};
 use std::io;

@@ -167,9 +167,11 @@ fn welcome(place: &Place, sight: &Sight, console: Option<&Page>, seconds: f64) -
     let socket = place.socket(MACHINES[0]);
     let console = console.map_or_else(String::new, |page| format!("  the web console:  {}\n", page.address));
     format!(
-        "Ready after {seconds:.1} s: a cluster of {} with a small shop.\n\n  who serves it:    {}\n{console}\nLook at them while you kill things.\n\n{WORDS}\n\n\
-         In another terminal: `metronome playground shell`, or one of these words behind `metronome playground`;\n\
-         or  export METRONOME_SOCKET={}\n\nEverything is in {}, and goes when this ends.\n",
+        "Ready after {seconds:.1} s: a cluster of {} with a small shop.\n\n  who serves it:    {}\n\
+         {console}\nLook at them while you kill things.\n\n\
+         {WORDS}\n\nIn another terminal: `metronome playground shell`, or one of these words behind `metronome \
+         playground`;\nor  export METRONOME_SOCKET={}\n\n\
+         Everything is in {}, and goes when this ends.\n",
         MACHINES.join(", "),
         sight.web,
         socket.display(),

@@ -17,7 +17,9 @@ pub(super) fn here() -> Option<Place> {
 pub fn keep_out() -> Result<(), String> {
     match here() {
         None => Ok(()),
-        Some(_) => Err("this would change the machine itself, and tools speak to a playground here: `unset METRONOME_SOCKET` first".to_owned()),
+        Some(_) => Err("this would change the machine itself, and tools speak to a playground here: `unset \
+            METRONOME_SOCKET` first"
+            .to_owned()),
     }
 }
 
@@ -27,7 +29,8 @@ pub fn agents() -> Option<Places> {
     here()?.agents(&harness_drive::control::socket_path())
 }
 
-/// Where tools speak to a node of a playground, its machines are started and stopped, and no real one. `None` elsewhere.
+/// Where tools speak to a node of a playground, its machines are started and stopped, and no real one. `None`
+/// elsewhere.
 #[doc(hidden)]
 pub fn serve(verb: &str, machine: Option<&str>) -> Option<Result<(), String>> {
     let place = here()?;

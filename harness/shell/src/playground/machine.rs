@@ -10,7 +10,8 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Boots it: the node starts. Returns when nothing runs there any more; everything ends when standard input does, which is the power.
+/// Boots it: the node starts. Returns when nothing runs there any more; everything ends when standard input does, which
+/// is the power.
 ///
 /// # Errors
 /// The node cannot be started.

@@ -9,8 +9,8 @@
 //!     └ machine n3
 //! ```
 //!
-//! Whichever of these processes is killed, the one above or below notices: the power of a machine is a pipe from the site, and the site has one from
-//! the front.
+//! Whichever of these processes is killed, the one above or below notices: the power of a machine is a pipe from the
+//! site, and the site has one from the front.
 
 mod cables;
 mod controls;
@@ -35,7 +35,8 @@ use place::Place;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// Run a cluster of three real nodes on this machine, to try things on: a small shop runs on it, and everything may be killed.
+/// Run a cluster of three real nodes on this machine, to try things on: a small shop runs on it, and everything may be
+/// killed.
 ///
 /// It needs no rights, touches nothing of this machine, and is gone when it ends: with `quit`, Ctrl-C, or its terminal.
 /// With words it speaks to the playground that runs: `metronome playground kill n2`.

@@ -92,10 +92,13 @@ impl Plan {
         let nodes: String = MACHINES.iter().enumerate().map(node).collect();
         let port = self.ring_port;
         format!(
-            "totem {{\n    version: 2\n    cluster_name: playground\n    transport: knet\n    \
-             address_translation: yes\n    interface {{\n        linknumber: 0\n        \
-             mcastport: {port}\n    }}\n}}\n\nnodelist {{\n{nodes}}}\n\nquorum {{\n    provider: corosync_votequorum\n}}\n\n\
-             logging {{\n    to_stderr: yes\n    to_syslog: no\n    to_logfile: no\n}}\n\nsystem {{\n    sched_rr: no\n}}\n"
+            "totem {{\n    version: 2\n    cluster_name: playground\n    transport: knet\n    address_translation: \
+             yes\n    interface {{\n        linknumber: 0\n        mcastport: {port}\n    }}\n\
+             }}\n\nnodelist {{\n{nodes}}}\n\n\
+             quorum {{\n    provider: corosync_votequorum\n\
+             }}\n\nlogging {{\n    to_stderr: yes\n    to_syslog: no\n    to_logfile: no\n\
+             }}\n\nsystem {{\n    sched_rr: no\n\
+             }}\n"
         )
     }
 }
@@ -157,7 +160,8 @@ impl Place {
         path.file_name()?.to_str()?.starts_with(PREFIX).then(|| Place(path.to_owned()))
     }
 
-    /// The playground in which a node listens at this socket, or did so: who still means that one does not mean this machine.
+    /// The playground in which a node listens at this socket, or did so: who still means that one does not mean this
+    /// machine.
     pub(super) fn of_socket(socket: &Path) -> Option<Place> {
         Place::called(socket.parent()?.parent()?)
     }

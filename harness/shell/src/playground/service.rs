@@ -105,7 +105,9 @@ fn show(mut client: TcpStream, plan: &Plan, machine: &str) -> io::Result<()> {
     let length = text.len();
     write!(
         client,
-        "HTTP/1.1 {status}\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: {length}\r\nRefresh: 1\r\nConnection: close\r\n\r\n{text}"
+        "HTTP/1.1 {status}\r\nContent-Type: text/plain; charset=utf-8\r\n\
+         Content-Length: {length}\r\nRefresh: 1\r\n\
+         Connection: close\r\n\r\n{text}"
     )
 }
 

@@ -1,4 +1,5 @@
-//! The process beneath a playground: it has the power, the cables and the folder. It ends with whoever has started it, and leaves nothing.
+//! The process beneath a playground: it has the power, the cables and the folder. It ends with whoever has started it,
+//! and leaves nothing.
 
 use super::cables::Cables;
 use super::place::{MACHINES, Place};
@@ -172,7 +173,8 @@ impl Site {
         self.place.next_configuration(name).is_symlink()
     }
 
-    /// A real disk cannot be filled without rights, but the file that the node writes next can lead to a device that is always full.
+    /// A real disk cannot be filled without rights, but the file that the node writes next can lead to a device that is
+    /// always full.
     fn fill(&self, machine: usize) -> Result<String, String> {
         let name = MACHINES[machine];
         let switch = lock(&self.switches[machine]);

@@ -177,15 +177,16 @@ fn all(places: &Places) -> String {
         let names = list(places, class, provider).ok().filter(|names| !names.trim().is_empty());
         text += &format!("{title}\n{}\n\n", names.as_deref().unwrap_or("none is installed").trim_end());
     }
-    text + "'metronome ra info NAME' describes an agent. 'metronome ra list systemd' and 'list lsb' show the services.\n"
+    text + "'metronome ra info NAME' describes an agent. 'metronome ra list systemd' and 'list lsb' show the \
+        services.\n"
 }
 
 fn screen_width() -> usize {
     std::env::var("COLUMNS").ok().and_then(|c| c.parse().ok()).filter(|w| *w > 0).unwrap_or(80)
 }
 
-/// Completes the name of an agent. A type alone means an OCF agent: of the provider heartbeat if it has one or no provider does, else of pacemaker, else of the
-/// first provider.
+/// Completes the name of an agent. A type alone means an OCF agent: of the provider heartbeat if it has one or no
+/// provider does, else of pacemaker, else of the first provider.
 #[doc(hidden)]
 pub fn resolve(places: &Places, name: &str) -> AgentName {
     match name.split(':').collect::<Vec<_>>().as_slice() {
@@ -223,8 +224,10 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     fn places(dir: &std::path::Path) -> Places {
-        let text = "#!/bin/sh\n[ \"$1\" = meta-data ] || exit 3\ncat <<X\n<resource-agent name='Thing'><shortdesc>A thing</shortdesc>\
-                    <parameters/><actions><action name='start' timeout='9'/></actions></resource-agent>\nX\n";
+        let text = "#!/bin/sh\n[ \"$1\" = meta-data ] || exit 3\n\
+            cat <<X\n<resource-agent name='Thing'><shortdesc>A thing</shortdesc><parameters/><actions><action \
+            name='start' timeout='9'/></actions></resource-agent>\n\
+            X\n";
         for provider in ["one", "two"] {
             fs::create_dir_all(dir.join(provider)).unwrap();
             let file = dir.join(provider).join("Thing");

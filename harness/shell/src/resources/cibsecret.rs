@@ -1,4 +1,5 @@
-//! `cibsecret`: keeps values of parameters, such as passwords, in a file on each node instead of the configuration [TR-16].
+//! `cibsecret`: keeps values of parameters, such as passwords, in a file on each node instead of the configuration
+//! [TR-16].
 
 use super::command_line::{Group, Opt, Takes, Tool, USAGE};
 use super::crm_resource;
@@ -30,7 +31,8 @@ const EXISTS: u8 = 108;
 #[doc(hidden)]
 pub const TOOL: Tool = Tool {
     name: "cibsecret",
-    about: "Keeps values of resources' parameters, such as passwords, out of the configuration: in files that only root can read",
+    about: "Keeps values of resources' parameters, such as passwords, out of the configuration: in files that only \
+        root can read",
     parameters: "SUBCOMMAND ARGUMENTS",
     groups: &[Group {
         key: "additional",

@@ -67,9 +67,9 @@ pub const TOOL: Tool = Tool {
     ],
     synonyms: &[],
     joined: "CDcersv",
-    examples: "\nExamples:\n\n\
-        Try a change, and make it:\n\n  crm_shadow --create test\n  crm_attribute --name no-quorum-policy --update stop\n  \
-        crm_simulate --live-check --simulate\n  crm_shadow --diff\n  crm_shadow --commit test --force\n",
+    examples: "\nExamples:\n\nTry a change, and make it:\n\n  crm_shadow --create test\n  crm_attribute --name \
+        no-quorum-policy --update stop\n  crm_simulate --live-check --simulate\n  crm_shadow --diff\n  crm_shadow \
+        --commit test --force\n",
 };
 
 const COMMANDS: &[&str] =
@@ -324,7 +324,8 @@ impl Shadows<'_> {
             self.instruct(if self.around.variable("PS1") == Some(&prompt(name)) {
                 LEAVE
             } else {
-                "Remember to unset the CIB_shadow variable by entering the following into your shell:\n\tunset CIB_shadow"
+                "Remember to unset the CIB_shadow variable by entering the following into your shell:\n\
+                 \tunset CIB_shadow"
             });
         }
         Ok(())

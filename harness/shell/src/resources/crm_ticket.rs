@@ -417,8 +417,10 @@ fn revoke_warning(id: &str) -> String {
     format!(
         "Revoking '{id}' can trigger the specified 'loss-policy'(s) relating to '{id}'.\n\n\
          You can check that with:\ncrm_ticket --ticket {id} --constraints\n\n\
-         Otherwise before revoking '{id}', you may want to make '{id}'standby with:\ncrm_ticket --ticket {id} --standby\n\n\
-         If you really want to revoke '{id}' from this site now, and you know what you are doing,\nplease specify --force."
+         Otherwise before revoking '{id}', you may want to make '{id}'standby with:\n\
+         crm_ticket --ticket {id} --standby\n\n\
+         If you really want to revoke '{id}' from this site now, and you know what you are doing,\n\
+         please specify --force."
     )
 }
 
@@ -447,8 +449,9 @@ mod tests {
     #[test]
     fn a_ticket_in_a_line() {
         let cib = Document::parse(
-            "<cib validate-with='pacemaker-4.0' admin_epoch='0' epoch='1' num_updates='0'><configuration><crm_config/><nodes/><resources/>\
-             <constraints/></configuration><status><tickets><ticket_state id='t' granted='true' standby='true' owner='b'/></tickets></status></cib>",
+            "<cib validate-with='pacemaker-4.0' admin_epoch='0' epoch='1' \
+             num_updates='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status><tickets><ticket_state \
+             id='t' granted='true' standby='true' owner='b'/></tickets></status></cib>",
         )
         .unwrap();
         let Reading { model, .. } = Reading::from(cib).unwrap();

@@ -32,7 +32,8 @@ pub const TOOL: Tool = Tool {
                     "nodes",
                     Takes::Optional,
                     "TYPES",
-                    "the nodes that are configured; only those of some types:\ncluster, guest, remote, with commas between them",
+                    "the nodes that are configured; only those of some types:\n\
+                     cluster, guest, remote, with commas between them",
                 ),
             ],
         },
@@ -206,9 +207,10 @@ mod tests {
     #[test]
     fn nodes_of_all_kinds_are_found() {
         let cib = Document::parse(
-            "<cib><configuration><nodes><node id='1' uname='a'/><node id='2'/><node id='r' uname='r' type='remote'/></nodes><resources>\
-             <group id='g'><primitive id='r' class='ocf' provider='pacemaker' type='remote'/></group><primitive id='vm'>\
-             <meta_attributes id='m'><nvpair id='n' name='remote-node' value='guest'/></meta_attributes></primitive></resources></configuration></cib>",
+            "<cib><configuration><nodes><node id='1' uname='a'/><node id='2'/><node id='r' uname='r' \
+             type='remote'/></nodes><resources><group id='g'><primitive id='r' class='ocf' provider='pacemaker' \
+             type='remote'/></group><primitive id='vm'><meta_attributes id='m'><nvpair id='n' name='remote-node' \
+             value='guest'/></meta_attributes></primitive></resources></configuration></cib>",
         )
         .unwrap();
         let found: Vec<String> =

@@ -1,4 +1,5 @@
-//! Tools for administrators and their scripts: `crm_resource`, `crm_ticket`, `crm_shadow`, `crmadmin`, `crm_error`, `cibsecret` (TR in `docs/behaviour`).
+//! Tools for administrators and their scripts: `crm_resource`, `crm_ticket`, `crm_shadow`, `crmadmin`, `crm_error`,
+//! `cibsecret` (TR in `docs/behaviour`).
 //!
 //! Decisions are made by functions on a document. The tools around them read and write it, ask the user, and print.
 

@@ -195,7 +195,8 @@ fn run(client: &mut Client, action: Action, brief: bool, force: bool) -> std::io
         Action::Shutdown => Request::Shutdown { force },
     };
     let mut answer = client.ask(request.clone())?;
-    // The node checks the file first, and looking up host names may take a while. Before it stops, it asks the programs that use it.
+    // The node checks the file first, and looking up host names may take a while. Before it stops, it asks the programs
+    // that use it.
     for _ in 0..TRIES {
         if !matches!(action, Action::Reload | Action::Shutdown) || answer != Answer::Error(CsError::TryAgain.code()) {
             break;

@@ -29,7 +29,8 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
             "",
             Takes::Value,
             "FILE",
-            "set and delete keys from a file: lines of name, type and value;\n^NAME deletes a key, ^^NAME all with this beginning",
+            "set and delete keys from a file: lines of name, type and value;\n\
+             ^NAME deletes a key, ^^NAME all with this beginning",
         ),
         Opt('C', "", Takes::Value, "WHAT", "set counters back: knet, ipc, totem, schedmiss or all"),
         Opt('m', "", Takes::Value, "MAP", "icmap (as without it), or stats: counters of links and programs"),
@@ -37,7 +38,8 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
         Opt('q', "", Takes::Nothing, "", "with -g: no messages about keys that are not there"),
         Opt('h', "", Takes::Nothing, "", "this help"),
     ],
-    notes: "\nTypes: i8, u8, i16, u16, i32, u32, i64, u64, flt, dbl, str, and bin, whose value is the name of a file (- is standard input)\n",
+    notes: "\nTypes: i8, u8, i16, u16, i32, u32, i64, u64, flt, dbl, str, and bin, whose value is the name of a file \
+        (- is standard input)\n",
 };
 
 #[derive(Clone, Copy, PartialEq)]

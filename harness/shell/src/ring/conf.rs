@@ -123,7 +123,8 @@ fn depends_on_network(error: &Error) -> bool {
     }
 }
 
-/// A warning about names that resolve to a loopback address, as installers write them to /etc/hosts: other nodes could not be reached.
+/// A warning about names that resolve to a loopback address, as installers write them to /etc/hosts: other nodes could
+/// not be reached.
 fn unreachable(config: &Config) -> Option<String> {
     let own = config.local_node();
     let elsewhere = config.nodes.iter().any(|node| node.addresses.values().any(|address| !address.is_loopback()));
@@ -189,8 +190,8 @@ fn accounts_beside(path: &Path) -> Result<Vec<PathBuf>, Refused> {
     Ok(files)
 }
 
-/// Makes a function that reads the file again for a node that was started with `started`. Settings that cannot change while it runs stay as they are, and
-/// a remark names them.
+/// Makes a function that reads the file again for a node that was started with `started`. Settings that cannot change
+/// while it runs stay as they are, and a remark names them.
 pub(crate) fn reader(path: PathBuf, name: Option<String>, started: Conf) -> Reader {
     let read = move || read_again(&path, bytes_of(&path)?, name.as_deref(), &started);
     Arc::new(move || read().map_err(|refused| refused.text))
@@ -236,7 +237,10 @@ fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -
     }
     remarks.retain(|remark| risks.contains(remark) || !started.remarks.contains(remark));
     remarks.extend(fixed.iter().map(|key| {
-        format!("Modified entry '{key}' in corosync.conf cannot be changed at run-time. It takes effect when this node is started again")
+        format!(
+            "Modified entry '{key}' in corosync.conf cannot be changed at run-time. It takes effect when this node \
+            is started again"
+        )
     }));
     Ok(Rereading { config, remarks, risks, text: bytes })
 }
@@ -245,7 +249,10 @@ fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -
 mod tests {
     use super::*;
 
-    const TEXT: &str = "totem {\nversion: 2\ntransport: udpu\ncluster_name: a\n}\nnodelist {\nnode {\nnodeid: 1\nname: me\nring0_addr: 127.0.0.1\n}\n}\n";
+    const TEXT: &str = "totem {\nversion: 2\ntransport: udpu\n\
+        cluster_name: a\n}\nnodelist {\n\
+        node {\nnodeid: 1\nname: me\nring0_addr: 127.0.0.1\n\
+        }\n}\n";
 
     fn folder(text: &str) -> (tempfile::TempDir, PathBuf) {
         let folder = tempfile::tempdir().unwrap();

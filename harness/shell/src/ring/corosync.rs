@@ -1,4 +1,5 @@
-//! `corosync`: runs a ring member in the place of the released program, with its name, options and local sockets [QG-14].
+//! `corosync`: runs a ring member in the place of the released program, with its name, options and local sockets
+//! [QG-14].
 
 use super::conf::{self, Conf, Refused};
 use super::getopt::{self, Word};
@@ -22,7 +23,8 @@ const TOOL: &str = "corosync";
 #[doc(hidden)]
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
-    about: "Runs a member of the ring for Pacemaker and other programs that use Corosync's libraries, or checks the cluster's configuration",
+    about: "Runs a member of the ring for Pacemaker and other programs that use Corosync's libraries, or checks the \
+        cluster's configuration",
     parameters: "",
     options: &[
         Opt('c', "", Takes::Value, "FILE", "the cluster's configuration (/etc/corosync/corosync.conf)"),
@@ -61,7 +63,8 @@ pub fn corosync(args: &[String]) -> ExitCode {
             Word::Option('B') => (here, detached) = (true, true),
             Word::Option('v') => {
                 println!(
-                    "Corosync Cluster Engine, version '{LIKE}'\nMetronome {} in its place\n\nAvailable crypto models: nss openssl metronome",
+                    "Corosync Cluster Engine, version '{LIKE}'\n\
+                     Metronome {} in its place\n\nAvailable crypto models: nss openssl metronome",
                     env!("CARGO_PKG_VERSION")
                 );
                 return ExitCode::SUCCESS;
@@ -119,13 +122,15 @@ fn end(refused: &Refused) -> ExitCode {
     ExitCode::from(*status)
 }
 
-/// Makes sure that this is the only instance on this machine. No other process can lock the PID file while this one has it open.
+/// Makes sure that this is the only instance on this machine. No other process can lock the PID file while this one has
+/// it open.
 fn only_one() -> Result<Option<File>, Refused> {
     // If the user may not write there, only the control socket prevents a second instance.
     let Ok(mut file) = OpenOptions::new().write(true).create(true).truncate(false).open(PID_FILE) else {
         return Ok(None);
     };
-    // Corosync takes the second kind of lock, and earlier releases of this program the first. Neither sees the other (flock(2)).
+    // Corosync takes the second kind of lock, and earlier releases of this program the first. Neither sees the other
+    // (flock(2)).
     let alone = FlockOperation::NonBlockingLockExclusive;
     if flock(&file, alone).and_then(|()| fcntl_lock(&file, alone)).is_err() {
         let text = "Another Corosync instance is already running.".to_owned();

@@ -1,5 +1,5 @@
-//! Compares the tools' output with that of the released ones. Each section is read into a report, which must print the same section again, byte for
-//! byte.
+//! Compares the tools' output with that of the released ones. Each section is read into a report, which must print the
+//! same section again, byte for byte.
 
 use std::path::PathBuf;
 
@@ -196,7 +196,19 @@ fn every_key_of_the_real_key_tool_prints_again() {
 #[test]
 fn the_view_of_a_node_has_the_keys_of_a_real_one() {
     let Some(text) = outputs() else { return };
-    let conf = "totem {\nversion: 2\ncluster_name: qg\ntransport: udpu\ntoken: 1000\n}\nquorum {\nprovider: corosync_votequorum\n}\nsystem {\nallow_knet_handle_fallback: yes\nsched_rr: no\nstate_dir: /var/lib/corosync\n}\nnodelist {\nnode {\nring0_addr: 10.97.0.1\nname: q1\nnodeid: 1\n}\nnode {\nring0_addr: 10.97.0.2\nname: q2\nnodeid: 2\n}\nnode {\nring0_addr: 10.97.0.3\nname: q3\nnodeid: 3\n}\n}\nlogging {\nto_stderr: yes\nto_logfile: yes\nto_syslog: no\nlogfile: /var/log/cluster/corosync.log\ndebug: on\ntimestamp: hires\n}\n";
+    let conf = "totem {\nversion: 2\ncluster_name: qg\n\
+        transport: udpu\ntoken: 1000\n}\n\
+        quorum {\nprovider: corosync_votequorum\n\
+        }\nsystem {\nallow_knet_handle_fallback: yes\n\
+        sched_rr: no\nstate_dir: /var/lib/corosync\n\
+        }\nnodelist {\nnode {\nring0_addr: 10.97.0.1\n\
+        name: q1\nnodeid: 1\n}\nnode {\n\
+        ring0_addr: 10.97.0.2\nname: q2\n\
+        nodeid: 2\n}\nnode {\nring0_addr: 10.97.0.3\n\
+        name: q3\nnodeid: 3\n}\n}\nlogging {\n\
+        to_stderr: yes\nto_logfile: yes\n\
+        to_syslog: no\nlogfile: /var/log/cluster/corosync.log\n\
+        debug: on\ntimestamp: hires\n}\n";
     let host = totem_core::config::Host::new("q1", []);
     let config = totem_core::config::Config::read(conf, totem_core::config::Mode::Strict, &host).unwrap();
     let view = config.view();

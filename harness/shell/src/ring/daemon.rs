@@ -1,4 +1,5 @@
-//! What a member has as the machine's daemon: Corosync's local sockets for other programs, and a service manager that wants to know how it is.
+//! What a member has as the machine's daemon: Corosync's local sockets for other programs, and a service manager that
+//! wants to know how it is.
 
 use harness_drive::desk::Desk;
 use harness_drive::ipc::Sockets;
@@ -67,7 +68,8 @@ impl Daemon {
         sockets.work(driver.now(), driver.member(), desk);
     }
 
-    /// Tells clients what there is for them, and then the manager: what that starts finds them open. Returns lines for the log.
+    /// Tells clients what there is for them, and then the manager: what that starts finds them open. Returns lines for
+    /// the log.
     pub(super) fn send(&mut self, driver: &mut RingDriver, config: &Config) -> Vec<LogLine> {
         let log = self.sockets.as_mut().map(Sockets::send).unwrap_or_default();
         let Some(manager) = &mut self.manager else { return log };

@@ -1,4 +1,5 @@
-//! Writes the log of a node to terminal, file and syslog, as the section `logging` says, in the formats that monitoring programs expect [HC-11.2].
+//! Writes the log of a node to terminal, file and syslog, as the section `logging` says, in the formats that monitoring
+//! programs expect [HC-11.2].
 
 use crate::cluster::Printer;
 use harness_drive::node::kind_of;
@@ -14,7 +15,8 @@ use std::str::FromStr;
 use totem_core::config::{Config, Destinations};
 use totem_core::quorum::{Level, LogLine};
 
-/// The program names in lines about the ring, and in lines about the cluster above it. Monitoring programs look for these.
+/// The program names in lines about the ring, and in lines about the cluster above it. Monitoring programs look for
+/// these.
 const RING: &CStr = c"corosync";
 const CLUSTER: &CStr = c"pacemaker-controld";
 /// The subsystem in `logger_subsys` for lines about the cluster.
@@ -43,7 +45,8 @@ pub(crate) struct Logbook {
 }
 
 impl Logbook {
-    /// Opens the log. With `verbose`, the terminal shows details whatever the configuration says. Returns messages about files that cannot be written.
+    /// Opens the log. With `verbose`, the terminal shows details whatever the configuration says. Returns messages
+    /// about files that cannot be written.
     pub(crate) fn open(config: &Config, look: Terminal, verbose: bool) -> (Logbook, Vec<String>) {
         let host = nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok()).unwrap_or_default();
         let mut book = Logbook {
@@ -138,7 +141,8 @@ impl Logbook {
         self.look = shown;
     }
 
-    /// Writes a warning of a node that starts. Standard error has it, too, whatever the configuration says, unless the systemd journal would have it twice.
+    /// Writes a warning of a node that starts. Standard error has it, too, whatever the configuration says, unless the
+    /// systemd journal would have it twice.
     pub(crate) fn warn(&mut self, text: &str) {
         if !(self.destinations_of("MAIN").syslog.is_some() && is_journal()) {
             eprintln!("node: {text}");
@@ -310,8 +314,11 @@ mod tests {
 
     fn config(logging: &str) -> Config {
         let text = format!(
-            "totem {{\nversion: 2\ntransport: udpu\n}}\nnodelist {{\nnode {{\nnodeid: 1\nname: a\nring0_addr: 127.0.0.1\n}}\n}}\n\
-             logging {{\nto_syslog: no\nto_stderr: no\n{logging}\n}}\n"
+            "totem {{\nversion: 2\ntransport: udpu\n\
+             }}\nnodelist {{\nnode {{\nnodeid: 1\n\
+             name: a\nring0_addr: 127.0.0.1\n\
+             }}\n}}\nlogging {{\nto_syslog: no\n\
+             to_stderr: no\n{logging}\n}}\n"
         );
         Config::read(&text, Mode::Legacy, &Host::new("a", [])).unwrap()
     }

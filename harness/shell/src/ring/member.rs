@@ -1,4 +1,5 @@
-//! `metronome ring`: runs a ring member on UDP, which can also join Corosync daemons, with requests from standard input. `corosync` runs the same loop.
+//! `metronome ring`: runs a ring member on UDP, which can also join Corosync daemons, with requests from standard
+//! input. `corosync` runs the same loop.
 
 use super::conf::{self, Conf};
 use super::daemon::Daemon;
@@ -35,9 +36,9 @@ const TOOLS: Duration = Duration::from_millis(5);
 /// How long the last messages of a daemon that stops may wait for the token.
 const LAST_WORDS: Duration = Duration::from_secs(1);
 
-/// Run a ring member on real sockets. Requests are lines on standard input:
-/// `join GROUP`, `leave GROUP`, `send GROUP TEXT`, `burst GROUP COUNT BYTES`, `status`, `quit`.
-/// Messages and events of the ring are printed, one on each line. SIGTERM and SIGINT make it leave, SIGHUP does the same as `corosync-cfgtool -R`.
+/// Run a ring member on real sockets. Requests are lines on standard input: `join GROUP`, `leave GROUP`,
+/// `send GROUP TEXT`, `burst GROUP COUNT BYTES`, `status`, `quit`. Messages and events of the ring are printed, one on
+/// each line. SIGTERM and SIGINT make it leave, SIGHUP does the same as `corosync-cfgtool -R`.
 #[derive(Parser)]
 #[command(name = "metronome ring")]
 #[doc(hidden)]
@@ -161,7 +162,8 @@ pub(super) fn listen() -> io::Result<UnixStream> {
     Ok(woken)
 }
 
-/// Runs a member until it is to leave. One that takes no requests from standard input is the machine's [daemon](Daemon).
+/// Runs a member until it is to leave. One that takes no requests from standard input is the machine's
+/// [daemon](Daemon).
 pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
     let Frame { path, conf, state, socket, end, talks, mut signals, log: logbook } = frame;
     let config = conf.config.clone();
@@ -567,7 +569,8 @@ impl Session {
         let (sent, received, dropped) = driver.counts();
         let s = driver.member().status();
         println!(
-            "status node {} state {:?} ring {} members {} quorate {} synchronising {} messages {} bytes {} datagrams {sent}/{received}/{dropped}",
+            "status node {} state {:?} ring {} members {} quorate {} synchronising {} messages {} bytes {} datagrams \
+             {sent}/{received}/{dropped}",
             s.ring.node,
             s.ring.state,
             s.ring.ring,

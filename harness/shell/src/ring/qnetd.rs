@@ -1,4 +1,5 @@
-//! `corosync-qnetd`: the arbiter for quorum devices, with the options of the released program. It stays in the foreground.
+//! `corosync-qnetd`: the arbiter for quorum devices, with the options of the released program. It stays in the
+//! foreground.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::process::ExitCode;

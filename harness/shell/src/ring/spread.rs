@@ -1,4 +1,5 @@
-//! Brings `corosync.conf`, the key and other files to the running members, over the ring. It leads them through the steps of [`errand`](harness_drive::control::errand).
+//! Brings `corosync.conf`, the key and other files to the running members, over the ring. It leads them through the
+//! steps of [`errand`](harness_drive::control::errand).
 
 use harness_drive::control::errand::{Content, Errand, File, Finding, LARGEST_FILE, Round, Step, TRIAL};
 use harness_drive::control::{Client, Question, Reply, Unanswered};
@@ -23,7 +24,8 @@ pub enum Unspread {
     NoNode(io::Error),
     /// These members cannot take part.
     #[error(
-        "an older release, or a ring alone, runs on {0}: copy the file by hand (then `corosync-cfgtool -R`, if the ring reads it)"
+        "an older release, or a ring alone, runs on {0}: copy the file by hand (then `corosync-cfgtool -R`, if the \
+         ring reads it)"
     )]
     Older(String),
     /// Why, and how the members were left.
@@ -174,7 +176,8 @@ impl Members {
     /// Lets all running members check a `corosync.conf`, then take it, and waits until its links and keys work.
     ///
     /// # Errors
-    /// A member refuses it, or it does not work: all keep the old one, or go back to it. Without `force` also if it would cost quorum, or is not safe.
+    /// A member refuses it, or it does not work: all keep the old one, or go back to it. Without `force` also if it
+    /// would cost quorum, or is not safe.
     pub fn push(&mut self, conf: impl AsRef<[u8]>, force: bool) -> Result<Spread, Unspread> {
         self.push_to(conf.as_ref(), &[], force)
     }
@@ -203,7 +206,8 @@ impl Members {
         let round = self.demand(&[], Errand::Look)?;
         if !round.encrypted {
             return Err(failed(
-                "the ring is not encrypted, so it cannot carry a key: copy one to all nodes by hand, then `crm corosync push`",
+                "the ring is not encrypted, so it cannot carry a key: copy one to all nodes by hand, then `crm \
+                 corosync push`",
             ));
         } else if !round.absent.is_empty() && !force {
             let absent = round.absent.join(", ");

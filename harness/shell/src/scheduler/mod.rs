@@ -46,7 +46,8 @@ pub fn crm_simulate(args: &[String]) -> ExitCode {
     let text = match &source {
         Some(source) if arguments.in_place && source.is_live() => {
             eprintln!(
-                "crm_simulate: --in-place would give a running cluster a state that it is not in: name a file with -x, CIB_file or CIB_shadow"
+                "crm_simulate: --in-place would give a running cluster a state that it is not in: name a file with -x, \
+                 CIB_file or CIB_shadow"
             );
             return ExitCode::from(exit::USAGE);
         }

@@ -106,14 +106,16 @@ struct Session<'a> {
     second: Option<(&'a Arguments, Outcome)>,
 }
 
-/// Runs with the CIB in `text`. `clock` is the real time in seconds since 1970. Local time is always `utc_offset` seconds ahead of UTC.
+/// Runs with the CIB in `text`. `clock` is the real time in seconds since 1970. Local time is always `utc_offset`
+/// seconds ahead of UTC.
 #[must_use]
 pub fn run(arguments: &Arguments, text: &str, clock: i64, utc_offset: i32) -> Outcome {
     run_in(arguments, text, clock, |_| utc_offset)
 }
 
-/// Runs with the CIB in `text` in a time zone. `zone` returns its offset from UTC at a time since 1970, in seconds, positive to the east. The document's
-/// own time is shown with the offset of that time, and dates without an offset have the present one [IN-4.2].
+/// Runs with the CIB in `text` in a time zone. `zone` returns its offset from UTC at a time since 1970, in seconds,
+/// positive to the east. The document's own time is shown with the offset of that time, and dates without an offset
+/// have the present one [IN-4.2].
 #[must_use]
 pub fn run_in(arguments: &Arguments, text: &str, clock: i64, zone: impl Fn(i64) -> i32) -> Outcome {
     run_parsed(arguments, Document::parse_with(text, &Limits::file()), clock, zone)
@@ -147,8 +149,8 @@ pub fn run_on(arguments: &Arguments, cib: Document, report: Report, clock: i64, 
     session(arguments, cib, report, clock, utc_offset).run().0
 }
 
-/// Like [`run_on`], for two sets of arguments that only differ in what they show. The second, quiet one gets its scores and graphs from the schedule
-/// of the first.
+/// Like [`run_on`], for two sets of arguments that only differ in what they show. The second, quiet one gets its scores
+/// and graphs from the schedule of the first.
 #[must_use]
 pub fn run_pair(
     (shown, quiet): (&Arguments, &Arguments),

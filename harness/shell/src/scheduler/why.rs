@@ -1,4 +1,5 @@
-//! `metronome why`: explains why a resource runs where it does, in the running cluster, a saved state, or at a time in the past.
+//! `metronome why`: explains why a resource runs where it does, in the running cluster, a saved state, or at a time in
+//! the past.
 
 use super::run::exit;
 use crate::cib_tools::local_now;
@@ -28,7 +29,8 @@ pub struct Arguments {
     /// Use a saved state instead of the running cluster: a CIB, or a saved input of the scheduler (pe-input-12.bz2).
     #[arg(short = 'x', long = "xml-file", value_name = "FILE", conflicts_with = "at")]
     file: Option<String>,
-    /// Explain the decision at this time, "02:13" or "2026-12-20 02:13". It works for times when this node was the coordinator.
+    /// Explain the decision at this time, "02:13" or "2026-12-20 02:13". It works for times when this node was the
+    /// coordinator.
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
     /// The folder of saved inputs.

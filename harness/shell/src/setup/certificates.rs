@@ -1,4 +1,5 @@
-//! `metronome certificates`: the certificates of an arbiter and its clusters, for those who do not use `metronome setup`.
+//! `metronome certificates`: the certificates of an arbiter and its clusters, for those who do not use
+//! `metronome setup`.
 
 use super::machines::is_name;
 use clap::Parser;
@@ -10,8 +11,9 @@ use std::process::ExitCode;
 
 /// Make or renew the certificates of an arbiter, and of the clusters that use it.
 ///
-/// Run it on the arbiter's machine. The first run makes the authority that signs them, unless corosync-qnetd-certutil has made one. A running arbiter
-/// takes its new certificate by itself. `metronome setup --add --arbiter` does all this for you.
+/// Run it on the arbiter's machine. The first run makes the authority that signs them, unless corosync-qnetd-certutil
+/// has made one. A running arbiter takes its new certificate by itself. `metronome setup --add --arbiter` does all this
+/// for you.
 #[derive(Parser)]
 #[command(name = "metronome certificates")]
 #[doc(hidden)]

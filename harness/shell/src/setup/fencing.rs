@@ -229,8 +229,8 @@ mod tests {
     #[test]
     fn a_new_device_replaces_the_old_one_and_is_untested() {
         let mut cib = Document::parse(
-            "<cib><configuration><nodes><node id='1' uname='a'><instance_attributes><nvpair name='fencing-tested' value='x'/>\
-             </instance_attributes></node></nodes><resources/><constraints/></configuration></cib>",
+            "<cib><configuration><nodes><node id='1' uname='a'><instance_attributes><nvpair name='fencing-tested' \
+             value='x'/></instance_attributes></node></nodes><resources/><constraints/></configuration></cib>",
         )
         .unwrap();
         for password in ["old", "a \"b\" <c>"] {

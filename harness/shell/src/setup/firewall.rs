@@ -99,13 +99,15 @@ pub(super) fn explain_absence(own: &str, name: &str) {
                 println!("{name} ({ip}) runs, but UDP port {port} is closed between it and {own}: open it on both")
             }
             Err(_) => println!(
-                "{own} does not see {name} ({ip}) yet: is the node started there, and do firewalls let UDP port {port} through?"
+                "{own} does not see {name} ({ip}) yet: is the node started there, and do firewalls let UDP port {port} \
+                 through?"
             ),
         }
     }
 }
 
-/// Says what is closed between nodes that have found each other. `others` look from their side, too, if `ssh` reaches them.
+/// Says what is closed between nodes that have found each other. `others` look from their side, too, if `ssh` reaches
+/// them.
 pub(super) fn survey(own: &Located, others: &[Located], way: Way) {
     let down =
         || stretches().unwrap_or_default().into_iter().filter(|it| it.has_lifeline && it.reachable && !it.connected);

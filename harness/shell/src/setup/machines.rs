@@ -15,7 +15,8 @@ pub(super) struct Machine {
     pub(super) given: Vec<String>,
 }
 
-/// Whether a word can be the name of a machine or a cluster. It has to be valid in `corosync.conf`, in the CIB and on a command line.
+/// Whether a word can be the name of a machine or a cluster. It has to be valid in `corosync.conf`, in the CIB and on a
+/// command line.
 pub(super) fn is_name(word: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     (1..=64).contains(&word.len()) && word.chars().all(plain) && word.starts_with(|c: char| c.is_ascii_alphanumeric())
@@ -65,8 +66,8 @@ pub(super) fn is_called(host: &Host, name: &str) -> bool {
     !host.name.is_empty() && short(&host.name) == short(name)
 }
 
-/// Finds the addresses of all machines. `look_up` returns all addresses of a name. On each link all machines get addresses of the same family, IPv4 if
-/// there is a choice.
+/// Finds the addresses of all machines. `look_up` returns all addresses of a name. On each link all machines get
+/// addresses of the same family, IPv4 if there is a choice.
 ///
 /// # Errors
 /// Which address is missing.
@@ -83,7 +84,8 @@ pub(super) fn locate(
         for machine in machines {
             choices.push(choice(machine, link, host, look_up)?);
         }
-        // This machine's own name may resolve to a loopback address, as installers write it. So the address it uses towards the others counts.
+        // This machine's own name may resolve to a loopback address, as installers write it. So the address it uses
+        // towards the others counts.
         let other = choices.iter().flatten().copied().find(|address| !address.is_loopback());
         for (choice, machine) in choices.iter_mut().zip(machines).filter(|(choice, _)| choice.is_empty()) {
             let own = other.map_or_else(|| first_of(host), own_address_towards);

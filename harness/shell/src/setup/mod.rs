@@ -46,8 +46,8 @@ const FORMED: Duration = Duration::from_secs(30);
 
 /// Make a cluster of machines: write corosync.conf and a key on each of them, and start their nodes.
 ///
-/// Run it as root on one of the machines. It reaches the others by `ssh` as root, or, with --code, by a code that you type there. If something fails, run
-/// it again to do the rest. Files of another cluster are not changed.
+/// Run it as root on one of the machines. It reaches the others by `ssh` as root, or, with --code, by a code that you
+/// type there. If something fails, run it again to do the rest. Files of another cluster are not changed.
 #[derive(Parser)]
 #[command(name = "metronome setup", after_help = EXAMPLES)]
 #[doc(hidden)]
@@ -57,7 +57,8 @@ pub struct Arguments {
     /// The name of the new cluster.
     #[arg(long, value_name = "CLUSTER")]
     name: Option<String>,
-    /// Add the machines to the cluster of this one. One that is in it gets its files again, or the addresses that are given.
+    /// Add the machines to the cluster of this one. One that is in it gets its files again, or the addresses that are
+    /// given.
     #[arg(long, conflicts_with = "name")]
     add: bool,
     /// Remove them from it. Their files are kept there under other names.
@@ -337,7 +338,8 @@ fn conclude(machines: &[Located], reached: &[Located], way: Way) {
     }
 }
 
-/// Describes this machine in the form of a [`Machine`], with the addresses of these interfaces. An interface may be given by its address.
+/// Describes this machine in the form of a [`Machine`], with the addresses of these interfaces. An interface may be
+/// given by its address.
 ///
 /// # Errors
 /// Which interface has no address.

@@ -49,7 +49,8 @@ fn runs(node: &Located) -> bool {
     Live::at(None).status().is_ok_and(|report| report.online.contains(&node.name))
 }
 
-/// Sees to it that all members list the machine, at the addresses that are given. Returns it, and whether that was a change.
+/// Sees to it that all members list the machine, at the addresses that are given. Returns it, and whether that was a
+/// change.
 fn list(cluster: &mut Cluster, machine: &Machine, force: bool) -> Result<(Located, bool), Problem> {
     let known = cluster.node(&machine.name).cloned();
     if let Some(node) = known.as_ref().filter(|_| machine.given.is_empty()) {

@@ -67,7 +67,8 @@ impl Cluster {
                         // One that moves gets its files next.
                         true if !nodes.contains(node) => {}
                         true => println!(
-                            "{name} does not run and keeps its old corosync.conf: `metronome setup --add --replace {name}` when it is back"
+                            "{name} does not run and keeps its old corosync.conf: `metronome setup --add --replace \
+                             {name}` when it is back"
                         ),
                         false => println!("{name}: corosync.conf is the new one"),
                     }

@@ -40,8 +40,9 @@ mod tests {
     fn fencing_that_is_relied_on_wants_a_test() {
         let untested = |class: &str, enabled: &str, attribute: &str| {
             let text = format!(
-                "<cib><configuration><crm_config><nvpair name='stonith-enabled' value='{enabled}'/></crm_config>\
-                 <nodes><nvpair name='{attribute}' value='x'/></nodes><primitive class='{class}'/></configuration></cib>"
+                "<cib><configuration><crm_config><nvpair name='stonith-enabled' \
+                 value='{enabled}'/></crm_config><nodes><nvpair name='{attribute}' value='x'/></nodes><primitive \
+                 class='{class}'/></configuration></cib>"
             );
             is_untested(&Document::parse(&text).unwrap())
         };

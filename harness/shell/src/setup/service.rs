@@ -1,4 +1,5 @@
-//! Node, remote host and arbiter as systemd services: installed, enabled and started. Without systemd, the administrator has to start them.
+//! Node, remote host and arbiter as systemd services: installed, enabled and started. Without systemd, the
+//! administrator has to start them.
 
 use crate::cluster::Live;
 use crate::playground::inside;
@@ -177,7 +178,8 @@ pub(super) fn start() -> Result<&'static str, String> {
     for released in ["pacemaker.service", "corosync.service"] {
         if !free && is_active(released) {
             return Err(format!(
-                "{released} is running here and uses the ring's port: run `systemctl disable --now {released}`, and try again"
+                "{released} is running here and uses the ring's port: run `systemctl disable --now {released}`, and \
+                 try again"
             ));
         }
     }

@@ -14,14 +14,16 @@ pub(super) fn fresh(cluster: &str, machines: &[Located]) -> String {
     let two = if machines.len() == 2 { TWO } else { "" };
     format!(
         "# What can stand here: corosync.conf(5).\n\
-         totem {{\n    version: 2\n    cluster_name: {cluster}\n    transport: knet\n    crypto_cipher: aes256\n    crypto_hash: sha256\n}}\n\n\
-         nodelist {{\n{nodes}}}\n\n\
-         quorum {{\n    provider: corosync_votequorum\n{two}}}\n\n\
-         logging {{\n    to_stderr: no\n    to_syslog: yes\n}}\n"
+         totem {{\n    version: 2\n    cluster_name: {cluster}\n    transport: knet\n    crypto_cipher: aes256\n    \
+         crypto_hash: sha256\n}}\n\nnodelist {{\n\
+         {nodes}}}\n\nquorum {{\n    provider: corosync_votequorum\n\
+         {two}}}\n\nlogging {{\n    to_stderr: no\n    to_syslog: yes\n\
+         }}\n"
     )
 }
 
-/// One of two nodes continues alone. This implies `wait_for_all`: after its start it waits until it has seen the other one.
+/// One of two nodes continues alone. This implies `wait_for_all`: after its start it waits until it has seen the other
+/// one.
 const TWO: &str = "    two_node: 1\n";
 
 fn node(machine: &Located, id: u32) -> String {
@@ -125,8 +127,8 @@ fn with_values(text: &str, values: impl IntoIterator<Item = (usize, IpAddr)>) ->
     joined(lines.iter().map(String::as_str))
 }
 
-/// Names an arbiter. If there is one, only its address changes. A new one breaks ties among an even number of nodes; an odd number has no ties, and
-/// there it lets the last node go on (corosync-qdevice(8)).
+/// Names an arbiter. If there is one, only its address changes. A new one breaks ties among an even number of nodes; an
+/// odd number has no ties, and there it lets the last node go on (corosync-qdevice(8)).
 pub(super) fn with_arbiter(text: &str, host: IpAddr, nodes: usize) -> String {
     let mut lines = placed(text);
     if let Some(at) =
@@ -136,7 +138,9 @@ pub(super) fn with_arbiter(text: &str, host: IpAddr, nodes: usize) -> String {
     }
     let (votes, algorithm) = if nodes.is_multiple_of(2) { ("        votes: 1\n", "ffsplit") } else { ("", "lms") };
     let device = format!(
-        "    device {{\n        model: net\n{votes}        net {{\n            host: {host}\n            algorithm: {algorithm}\n            tls: required\n        }}\n    }}"
+        "    device {{\n        model: net\n\
+         {votes}        net {{\n            host: {host}\n            algorithm: {algorithm}\n            tls: \
+         required\n        }}\n    }}"
     );
     lines.retain(|line| line.around != ["quorum"] || line.value("two_node").is_none());
     if let Some(end) = lines.iter().position(|line| line.closes(&["quorum"])) {

@@ -31,7 +31,8 @@ impl Way {
         if by_code { Way::Code(own.addresses[0]) } else { Way::Ssh }
     }
 
-    /// Installs a bundle on each machine, and returns whether all have it. A failure is reported and does not keep the others waiting.
+    /// Installs a bundle on each machine, and returns whether all have it. A failure is reported and does not keep the
+    /// others waiting.
     pub(super) fn deliver_all(self, machines: &[Located], bundle: &Bundle) -> bool {
         let bundle = serde_json::to_vec(bundle).expect("text can be written");
         let mut all = true;
@@ -95,7 +96,8 @@ fn unreached(target: &str) -> String {
     format!("`ssh {target}` does not work. With --code you do not need it")
 }
 
-/// The target for `ssh`: the machine's name if it resolves, because that is in the user's settings and known hosts, or else its address.
+/// The target for `ssh`: the machine's name if it resolves, because that is in the user's settings and known hosts, or
+/// else its address.
 pub(super) fn target(machine: &Located) -> String {
     let known = (machine.name.as_str(), 0).to_socket_addrs().is_ok_and(|mut found| found.next().is_some());
     match machine.addresses.first().filter(|_| !known) {
@@ -104,7 +106,8 @@ pub(super) fn target(machine: &Located) -> String {
     }
 }
 
-/// Runs `metronome setup WORDS` on another machine with this input. `hear` gets the lines of its output. `ssh` itself talks to the terminal.
+/// Runs `metronome setup WORDS` on another machine with this input. `hear` gets the lines of its output. `ssh` itself
+/// talks to the terminal.
 ///
 /// # Errors
 /// The machine cannot be reached, has no `metronome`, or the command has failed.

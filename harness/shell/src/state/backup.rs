@@ -7,11 +7,11 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// Save the state of this machine's node in one file: its copies of the configuration, ring and vote numbers. The node may run meanwhile.
-/// `metronome restore` puts it back.
+/// Save the state of this machine's node in one file: its copies of the configuration, ring and vote numbers. The node
+/// may run meanwhile. `metronome restore` puts it back.
 ///
-/// The file is a tar archive. It has the passwords of the configuration, so only its owner can read it. The exit status is 0 when it is on disk. After an
-/// error, FILE is unchanged.
+/// The file is a tar archive. It has the passwords of the configuration, so only its owner can read it. The exit status
+/// is 0 when it is on disk. After an error, FILE is unchanged.
 #[derive(Parser)]
 #[command(name = "metronome backup")]
 #[doc(hidden)]

@@ -13,8 +13,9 @@ const STATE: &str = "/var/lib/metronome";
 
 /// Replace the state of this machine's node by one that `metronome backup` has saved. The node must not run.
 ///
-/// When the node joins a running cluster, it gets the newer configuration of the members. To go back to an older one, stop all nodes and restore each
-/// of them. The exit status is 0 when everything is done. After an error, the directory is unchanged.
+/// When the node joins a running cluster, it gets the newer configuration of the members. To go back to an older one,
+/// stop all nodes and restore each of them. The exit status is 0 when everything is done. After an error, the directory
+/// is unchanged.
 #[derive(Parser)]
 #[command(name = "metronome restore")]
 #[doc(hidden)]

@@ -7,13 +7,14 @@ use harness_node::upgrade::Status;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-/// How long it may take until the node that was asked has received the confirmation, which is sent to all nodes in the same way.
+/// How long it may take until the node that was asked has received the confirmation, which is sent to all nodes in the
+/// same way.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Show which release each node runs, which message format the cluster uses, and which nodes still have to be upgraded.
 ///
-/// Nodes are upgraded one at a time while the services run. Until the upgrade is confirmed, the cluster uses only what the old
-/// release knows, and each node can go back to it.
+/// Nodes are upgraded one at a time while the services run. Until the upgrade is confirmed, the cluster uses only what
+/// the old release knows, and each node can go back to it.
 #[derive(Parser)]
 #[command(name = "metronome upgrade", args_conflicts_with_subcommands = false)]
 #[doc(hidden)]
@@ -27,7 +28,8 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Let the cluster use the new features of the release. After that, nodes with the old release cannot take part any more.
+    /// Let the cluster use the new features of the release. After that, nodes with the old release cannot take part any
+    /// more.
     Confirm {
         /// Nodes that are gone for good, or will be upgraded before they return.
         #[arg(long, value_name = "NODE", num_args = 1.., value_delimiter = ',')]
@@ -75,7 +77,8 @@ fn confirm(live: &Live, without: Vec<String>) -> Result<Status, Silent> {
             return Ok(status);
         }
         if begin.elapsed() > PATIENCE {
-            let text = "the cluster has not accepted the confirmation yet: check with 'metronome upgrade', and confirm again if necessary";
+            let text = "the cluster has not accepted the confirmation yet: check with 'metronome upgrade', and confirm \
+                again if necessary";
             return Err(Silent::Refused(text.to_owned()));
         }
         std::thread::sleep(Duration::from_millis(100));

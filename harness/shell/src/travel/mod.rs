@@ -1,7 +1,9 @@
-//! `metronome travel`: a run of the past, moment by moment, and what would have come of it if one thing had been different.
+//! `metronome travel`: a run of the past, moment by moment, and what would have come of it if one thing had been
+//! different.
 //!
-//! What real nodes decided on is read from what they keep (`saved`), a story of the simulator is played again (`played`). Either way a moment has
-//! the document that a coordinator had before it: its state and its plan are what `crm_simulate` makes of that.
+//! What real nodes decided on is read from what they keep (`saved`), a story of the simulator is played again
+//! (`played`). Either way a moment has the document that a coordinator had before it: its state and its plan are what
+//! `crm_simulate` makes of that.
 
 mod foreseen;
 mod played;
@@ -38,12 +40,14 @@ const EXAMPLES: &str = "Examples:
 
 /// Step through what happened in a cluster, and see what would have happened otherwise.
 ///
-/// It reads one word a line from standard input, so that other programs can use it, too; a word behind the source is answered alone.
+/// It reads one word a line from standard input, so that other programs can use it, too; a word behind the source is
+/// answered alone.
 #[derive(Parser)]
 #[command(name = "metronome travel", after_help = format!("{WORDS}\n\n{EXAMPLES}"))]
 #[doc(hidden)]
 pub struct Arguments {
-    /// A report, a folder with inputs that coordinators kept (pe-input-12.bz2) or one of them, or a scenario; the running cluster (live) if not given.
+    /// A report, a folder with inputs that coordinators kept (pe-input-12.bz2) or one of them, or a scenario; the
+    /// running cluster (live) if not given.
     source: Option<String>,
     /// What to do there.
     #[arg(value_name = "WORD", trailing_var_arg = true)]

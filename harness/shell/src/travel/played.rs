@@ -6,7 +6,8 @@ use harness_sim::scenario::{Event, Script, describe};
 use harness_sim::{BuildError, Kind, Simulation};
 use std::time::Duration;
 
-/// So long before something that is done to the cluster a change is made: a cluster that has just lost a node takes none.
+/// So long before something that is done to the cluster a change is made: a cluster that has just lost a node takes
+/// none.
 const BEFORE: Duration = Duration::from_secs(1);
 
 pub(super) struct Played {

@@ -149,7 +149,8 @@ fn apply(before: &str, change: &Event) -> Result<(String, Vec<String>), String> 
         Event::Crm(line) => shell(&mut cib, line)?,
         Event::Configure(text, _) => drop(configure(&mut cib, text).map_err(|error| error.to_string())?),
         _ => {
-            let text = "a saved state has no network, disks and clocks: try crash, stop, boot, standby, online, kill, or a command of crm";
+            let text = "a saved state has no network, disks and clocks: try crash, stop, boot, standby, online, kill, \
+                or a command of crm";
             return Err(text.to_owned());
         }
     }

@@ -18,8 +18,9 @@ const STATE: &str = r#"<cib crm_feature_set="3.19.0" validate-with="pacemaker-3.
   </status>
 </cib>"#;
 
-const STORY: &str = "nodes n1 n2 n3\nconfigure {\n primitive web ocf:heartbeat:Dummy op monitor interval=10s\n location near web 100: n1\n \
-    property stonith-enabled=false\n}\nat 60s crash n1\nby 90s web started\n";
+const STORY: &str = "nodes n1 n2 n3\nconfigure {\n primitive web ocf:heartbeat:Dummy op monitor interval=10s\n \
+    location near web 100: n1\n property stonith-enabled=false\n\
+    }\nat 60s crash n1\nby 90s web started\n";
 
 fn visit(file: &std::path::Path) -> Visit {
     let source = Some(file.to_str().unwrap().to_owned());

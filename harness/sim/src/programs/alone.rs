@@ -1,4 +1,5 @@
-//! Tests that have nothing but programs. Their machines run no cluster software, and only what a program can feel happens to them.
+//! Tests that have nothing but programs. Their machines run no cluster software, and only what a program can feel
+//! happens to them.
 
 use crate::host::Power;
 use crate::scenario::{At, Event};
@@ -18,13 +19,15 @@ pub(crate) fn concerns_programs(event: &Event) -> bool {
 }
 
 impl Faults {
-    /// The [standard](Self::standard) faults, which begin within half a minute instead of four. That is long for a fleet, whose timers are shorter than a cluster's, and a
-    /// seed takes a fraction of the time. A program that works only once in a while needs the longer story to be hit at work.
+    /// The [standard](Self::standard) faults, which begin within half a minute instead of four. That is long for a
+    /// fleet, whose timers are shorter than a cluster's, and a seed takes a fraction of the time. A program that works
+    /// only once in a while needs the longer story to be hit at work.
     pub fn dense() -> Self {
         Faults { from: Duration::from_secs(3), until: Duration::from_secs(30), ..Faults::standard() }
     }
 
-    /// As [`plan`](Self::plan), for programs alone. The events that repair everything come together, soon after the last fault.
+    /// As [`plan`](Self::plan), for programs alone. The events that repair everything come together, soon after the
+    /// last fault.
     pub(crate) fn plan_for_programs(&self, seed: u64, nodes: &[String]) -> Vec<At<Event>> {
         let mut events =
             Faults { agent: 0, kill: 0, operator: 0, switch: 0, ..self.clone() }.plan(seed, nodes, 0, &[], &[]);

@@ -1,4 +1,5 @@
-//! The state directory of a simulated member. As on a machine, what waits together is written together, and counts when it is synchronised.
+//! The state directory of a simulated member. As on a machine, what waits together is written together, and counts when
+//! it is synchronised.
 
 use crate::Disk;
 use bytes::Bytes;
@@ -76,7 +77,8 @@ impl Directory {
         }
     }
 
-    /// The process is gone, perhaps with the power. What was being synchronised is there up to some place, also within a write; the rest is lost.
+    /// The process is gone, perhaps with the power. What was being synchronised is there up to some place, also within
+    /// a write; the rest is lost.
     pub(super) fn interrupt(&mut self, disk: &Disk, rng: &mut impl Rng) {
         if let Some((_, count)) = self.syncing.take().filter(|_| !disk.full) {
             let whole = rng.random_range(0..=count);

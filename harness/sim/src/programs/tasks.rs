@@ -1,6 +1,7 @@
 //! The tokio runtime of a simulated process, whose clock shows the node's time.
 //!
-//! A runtime does not tell when its next timer is due, so it has to be tried again and again. That is done as seldom as its timers allow.
+//! A runtime does not tell when its next timer is due, so it has to be tried again and again. That is done as seldom as
+//! its timers allow.
 
 use super::Task;
 use std::sync::Arc;
@@ -112,7 +113,8 @@ impl Tasks {
         !self.others && !self.woken.load(Ordering::Relaxed)
     }
 
-    /// Tries the timers of [sleeping](Self::are_asleep) tasks from `now` on, as often as that is due before `end`, until one wakes a task. Returns the time of the last try.
+    /// Tries the timers of [sleeping](Self::are_asleep) tasks from `now` on, as often as that is due before `end`,
+    /// until one wakes a task. Returns the time of the last try.
     pub(super) fn doze(&mut self, now: Duration, end: Duration) -> Duration {
         self.due = now;
         self.runtime.block_on(async {

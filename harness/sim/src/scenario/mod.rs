@@ -243,8 +243,8 @@ pub enum Event {
     Pause(String, Duration),
     /// `partition A B | C`: only nodes on the same side reach each other.
     Partition(Vec<Vec<String>>),
-    /// `cut A -> B [on link L]`: A's datagrams no longer reach B. `cut A <-> B`: in both directions. `cut A`: between A and all others, in both
-    /// directions. `cut all`: between all nodes.
+    /// `cut A -> B [on link L]`: A's datagrams no longer reach B. `cut A <-> B`: in both directions. `cut A`: between A
+    /// and all others, in both directions. `cut all`: between all nodes.
     Cut(Stretch),
     /// `mend`, with the same words as `cut`: ends the cut.
     Mend(Stretch),
@@ -322,7 +322,8 @@ pub enum Condition {
     FailCount(String, String, String),
     /// `NODE reaches NODE [on link L]`: the first node gets answers to its heartbeats (only with redundant links).
     Reaches(String, String, Option<u8>),
-    /// `NODE sends to NODE on link L`: its messages to the other node use this link, perhaps among others (only with redundant links).
+    /// `NODE sends to NODE on link L`: its messages to the other node use this link, perhaps among others (only with
+    /// redundant links).
     SendsOn(String, String, u8),
     /// `new ring`: a ring has just formed, with the same members or others.
     NewRing,

@@ -13,7 +13,8 @@ const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 
 /// Reads a scenario.
 ///
 /// # Errors
-/// The first mistake, with line, column and what was expected there. A file with statements about releases can only be read with [`Script::read`].
+/// The first mistake, with line, column and what was expected there. A file with statements about releases can only be
+/// read with [`Script::read`].
 pub fn parse(text: &str) -> Result<Scenario, ScenarioError> {
     let script = Script::read(text)?;
     match script.first_later() {
@@ -317,7 +318,8 @@ fn node_condition(s: &Scenario, name: String, words: &mut Words<'_>) -> Result<C
     Err(words.expected(WORDS))
 }
 
-/// A remote node has the same name as the resource that connects to it. Conditions that do not exist for nodes refer to that resource.
+/// A remote node has the same name as the resource that connects to it. Conditions that do not exist for nodes refer to
+/// that resource.
 fn remote_condition(s: &Scenario, name: String, words: &mut Words<'_>) -> Result<Condition, ScenarioError> {
     for (word, make) in [
         ("online", Condition::NodeOnline as fn(String) -> Condition),

@@ -31,7 +31,8 @@ pub(super) const VERBS: &[&str] = &[
     "on",
 ];
 
-/// Everything that a scenario file can say: a [`Scenario`], which can get no new fields, and the statements that came later.
+/// Everything that a scenario file can say: a [`Scenario`], which can get no new fields, and the statements that came
+/// later.
 #[derive(Clone, Debug, PartialEq, Default)]
 #[non_exhaustive]
 pub struct Script {
@@ -67,22 +68,27 @@ pub enum Step {
     Upgrade(String),
     /// `downgrade NODE`: the same with the first release.
     Downgrade(String),
-    /// `confirm upgrade [without NODE...]`: an operator confirms the upgrade, on the coordinator if its release can do that.
+    /// `confirm upgrade [without NODE...]`: an operator confirms the upgrade, on the coordinator if its release can do
+    /// that.
     Confirm(Vec<String>),
-    /// `unreachable NODE`: the network tells all others that nothing listens at its ports and that its connections are closed, although it lives.
+    /// `unreachable NODE`: the network tells all others that nothing listens at its ports and that its connections are
+    /// closed, although it lives.
     Unreachable(String),
     /// `list NODE NODE...`: from its next start on, the first one's `corosync.conf` names only these nodes.
     List(String, Vec<String>),
     /// `suspend NODE... for D`: guests stand still, and so do their clocks.
     Suspend(Vec<String>, Duration),
-    /// `revert NODE by D`: a guest is set back to a snapshot of this age: its node's memory, its disk and its clock. Its services stay as they are. Nothing happens
-    /// unless the node ran then and runs now. If it does not notice [LK-25.2], its next message breaks the order of the ring.
+    /// `revert NODE by D`: a guest is set back to a snapshot of this age: its node's memory, its disk and its clock.
+    /// Its services stay as they are. Nothing happens unless the node ran then and runs now. If it does not notice
+    /// [LK-25.2], its next message breaks the order of the ring.
     Revert(String, Duration),
     /// `remove NODE`: all other nodes take it out of their `corosync.conf`, while they run.
     Remove(String),
-    /// `add NODE`: a new machine with this name, an empty disk and a new id is listed by all, and boots. The old one is switched off.
+    /// `add NODE`: a new machine with this name, an empty disk and a new id is listed by all, and boots. The old one is
+    /// switched off.
     Add(String),
-    /// `pacemaker NODE`: it leaves the cluster if it runs, and starts again as a Pacemaker, with the files that it last had as one. `upgrade` is the reverse.
+    /// `pacemaker NODE`: it leaves the cluster if it runs, and starts again as a Pacemaker, with the files that it last
+    /// had as one. `upgrade` is the reverse.
     Pacemaker(String),
     /// `arbiter down`, `arbiter up`, `arbiter cut NODE`, `arbiter mend NODE`.
     Arbiter(ArbiterFault),
@@ -333,7 +339,9 @@ mod tests {
 
     #[test]
     fn an_ordinary_day_is_read_and_written() {
-        let text = "nodes a b c\nat 5s unreachable a\nat 6s list a a b\nat 7s suspend a b for 20s\nat 9s revert a by 3s\nspared b c from 1min\n";
+        let text = "nodes a b c\nat 5s unreachable a\n\
+            at 6s list a a b\nat 7s suspend a b for 20s\n\
+            at 9s revert a by 3s\nspared b c from 1min\n";
         let script = Script::read(text).unwrap();
         assert_eq!(script.steps[1].what, Step::List("a".into(), vec!["a".into(), "b".into()]));
         assert_eq!(script.steps[2].what, Step::Suspend(vec!["a".into(), "b".into()], Duration::from_secs(20)));

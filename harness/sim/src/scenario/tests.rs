@@ -39,7 +39,8 @@ fn mistakes_are_told_with_their_place() {
     assert!(wrong("title x\n").contains("expected a statement 'nodes NAME...'"));
     assert_eq!(
         wrong("nodes a\nby 5s a\n"),
-        "2:8: expected 'is dc', 'online', 'offline', 'quorate', 'inquorate', 'fenced', 'reaches NODE' or 'sends to NODE', found the end of the line"
+        "2:8: expected 'is dc', 'online', 'offline', 'quorate', 'inquorate', 'fenced', 'reaches NODE' or 'sends to \
+         NODE', found the end of the line"
     );
 }
 

@@ -1,5 +1,5 @@
-//! `completions`: scripts that let shells complete commands. A script only has the names of the commands. For everything after them, such as names in the
-//! running cluster, it asks this program while the user types.
+//! `completions`: scripts that let shells complete commands. A script only has the names of the commands. For
+//! everything after them, such as names in the running cluster, it asks this program while the user types.
 
 use super::next::{Candidate, Present, next};
 use super::own_names;
@@ -11,11 +11,12 @@ use std::time::Duration;
 /// How long completion waits for a node that does not answer.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Print a script that lets a shell complete Metronome's commands, also under their own names: options with their descriptions, and names of the cluster's
-/// nodes and resources.
+/// Print a script that lets a shell complete Metronome's commands, also under their own names: options with their
+/// descriptions, and names of the cluster's nodes and resources.
 ///
-/// To use it in the present shell: bash, `source <(metronome completions bash)`; zsh, after `compinit`, `source <(metronome completions zsh)`; fish,
-/// `metronome completions fish | source`. The packages install the scripts for all users.
+/// To use it in the present shell: bash, `source <(metronome completions bash)`; zsh, after `compinit`,
+/// `source <(metronome completions zsh)`; fish, `metronome completions fish | source`. The packages install the scripts
+/// for all users.
 #[derive(Parser)]
 #[command(name = "metronome completions")]
 pub(crate) struct Arguments {
@@ -112,7 +113,8 @@ impl Line {
         Line { words, begun: begun.unwrap_or_default(), quote }
     }
 
-    /// The text for bash. Bash splits words at some characters and replaces only the last part, and it inserts the text without quoting it.
+    /// The text for bash. Bash splits words at some characters and replaces only the last part, and it inserts the text
+    /// without quoting it.
     fn completed(&self, word: &str, breaks: &str) -> String {
         let is_break = |c: char| breaks.contains(c) && !c.is_whitespace() && !matches!(c, '"' | '\'');
         let known = if self.quote.is_none() { self.begun.rfind(is_break).map_or(0, |at| at + 1) } else { 0 };

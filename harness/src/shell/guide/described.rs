@@ -38,12 +38,18 @@ pub(crate) fn conformance() -> clap::Command {
         Arg::new(name).long(name).value_name(value).help(about)
     };
     clap::Command::new("conformance")
-        .long_about("Runs a scheduler corpus, in the layout of Pacemaker's regression tests, and counts the cases whose outputs are equal")
+        .long_about(
+            "Runs a scheduler corpus, in the layout of Pacemaker's regression tests, and counts the cases \
+            whose outputs are equal",
+        )
         .arg(Arg::new("DIR").value_name("DIR").help("the corpus").required(true))
         .arg(flag("list", "name the cases that are not equal, with the outputs that differ"))
         .arg(flag("diff", "show how they differ"))
         .arg(value("only", "CASE,...", "only these cases"))
-        .arg(value("output", "OUTPUT", "only this output in --list and --diff").value_parser(["graph", "dot", "scores", "summary"]))
+        .arg(
+            value("output", "OUTPUT", "only this output in --list and --diff")
+                .value_parser(["graph", "dot", "scores", "summary"]),
+        )
         .arg(value("floor", "N", "fail if fewer than N cases are equal in all outputs"))
 }
 

@@ -13,7 +13,8 @@ use std::process::ExitCode;
 /// The section for administration commands and daemons.
 const SECTION: &str = "8";
 
-/// Write the manual pages of all commands into a folder: `metronome.8`, and a page for each command. `man -l FILE` shows one.
+/// Write the manual pages of all commands into a folder: `metronome.8`, and a page for each command. `man -l FILE`
+/// shows one.
 #[derive(Parser)]
 #[command(name = "metronome manual")]
 pub(crate) struct Arguments {
@@ -88,8 +89,8 @@ fn overview() -> io::Result<Vec<u8>> {
     let program = clap::Command::new("metronome")
         .about("a high-availability cluster engine")
         .long_about(
-            "Runs services on the machines of a cluster and moves them when one fails. One program is everything: the node, the tools and a \
-             simulator. A link to the program that is named like a command runs that command.",
+            "Runs services on the machines of a cluster and moves them when one fails. One program is everything: the \
+             node, the tools and a simulator. A link to the program that is named like a command runs that command.",
         )
         .override_usage("metronome COMMAND [ARGUMENT]...");
     let mut more = Roff::new();

@@ -52,7 +52,8 @@ impl Names for Present {
     }
 }
 
-/// The possible completions of the last word, of which `begun` is typed. There are none if it can be anything, such as a file.
+/// The possible completions of the last word, of which `begun` is typed. There are none if it can be anything, such as
+/// a file.
 pub(super) fn next(words: &[String], begun: &str, names: &dyn Names) -> Vec<Candidate> {
     let Some((program, rest)) = words.split_first() else { return Vec::new() };
     let of = |name: &str| COMMANDS.iter().find(|command| command.name == name);

@@ -1,5 +1,5 @@
-//! `leases [TICKS]`: explores every state of a ring of three and its leases with `stateright`, and shows that each rule is needed. A lease lasts so many
-//! ticks of the clock. [SV-14.7] says what the model covers.
+//! `leases [TICKS]`: explores every state of a ring of three and its leases with `stateright`, and shows that each rule
+//! is needed. A lease lasts so many ticks of the clock. [SV-14.7] says what the model covers.
 
 use stateright::{Checker, Model, Property};
 use std::process::ExitCode;
@@ -108,7 +108,8 @@ impl World {
         }
     }
 
-    /// Forgets rings that no ledger names, and numbers the rest from 0. So any number of rings leads to finitely many states.
+    /// Forgets rings that no ledger names, and numbers the rest from 0. So any number of rings leads to finitely many
+    /// states.
     fn renumber(&mut self) {
         let ledgers = self.members.iter().filter_map(|member| member.ledger);
         let named = ledgers

@@ -1,4 +1,5 @@
-//! `linearizable FILE`: gives what the example `histories` has written to the linearizability tester of `stateright`, object by object. [SV-14.6]
+//! `linearizable FILE`: gives what the example `histories` has written to the linearizability tester of `stateright`,
+//! object by object. [SV-14.6]
 
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use std::collections::BTreeMap;

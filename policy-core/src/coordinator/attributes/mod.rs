@@ -1,11 +1,13 @@
-//! The node attribute manager ([CT-8]): transient attributes, held in memory on every node and written to the CIB by one
-//! elected writer.
+//! The node attribute manager ([CT-8]): transient attributes, held in memory on every node and written to the CIB by
+//! one elected writer.
 //!
-//! A request is checked and expanded on the node where it is made, and broadcast in total order. Every node applies it when
-//! the broadcast arrives, so all copies stay equal. A dampened attribute is written once it has not changed for its delay.
+//! A request is checked and expanded on the node where it is made, and broadcast in total order. Every node applies it
+//! when the broadcast arrives, so all copies stay equal. A dampened attribute is written once it has not changed for
+//! its delay.
 //!
-//! Every manager announces its protocol version in the private attribute `#attrd-protocol` of its node ([CT-8.3]), which tools show. The released
-//! managers treat older versions differently. This one need not, because its messages have been complete from the start.
+//! Every manager announces its protocol version in the private attribute `#attrd-protocol` of its node ([CT-8.3]),
+//! which tools show. The released managers treat older versions differently. This one need not, because its messages
+//! have been complete from the start.
 
 mod request;
 mod values;
@@ -173,8 +175,8 @@ impl Attributes {
         self.feature_set = features.ranked(format);
     }
 
-    /// Makes this manager a peer of Pacemaker's, or, with `false`, of Metronome's alone. It votes with `feature_set` from here on, and with an age that
-    /// compares with those of its peers.
+    /// Makes this manager a peer of Pacemaker's, or, with `false`, of Metronome's alone. It votes with `feature_set`
+    /// from here on, and with an age that compares with those of its peers.
     pub fn set_beside_pacemaker(&mut self, beside: bool, feature_set: FeatureSet) {
         self.feature_set = feature_set;
         self.elector.count_like_pacemaker(beside);

@@ -300,7 +300,8 @@ fn the_same_value_again_does_not_prolong_the_delay() {
     assert_eq!(net.writes.len(), 1);
 }
 
-/// [CT-8.4], [CT-8.11]: `update` leaves the delay alone, `update-both` changes it at once, and does nothing without one.
+/// [CT-8.4], [CT-8.11]: `update` leaves the delay alone, `update-both` changes it at once, and does nothing without
+/// one.
 #[test]
 fn delays_change_only_when_they_are_given_to_be_changed() {
     let mut net = Net::new(2);
@@ -386,7 +387,8 @@ fn late_ballots_make_no_storm() {
     for manager in &mut managers {
         manager.handle_group(ms(u64::from(manager.me)), &nodes, &[]);
     }
-    // A token goes round a lossy ring: the node that has it sends its messages, and gets those sent since its last turn.
+    // A token goes round a lossy ring: the node that has it sends its messages, and gets those sent since its last
+    // turn.
     let (mut ballots, mut order, mut heard) = (0, Vec::new(), [0; 5]);
     for turn in 0..200 {
         let (now, node) = (ms(1000 + turn * 400), turn as usize % 5);

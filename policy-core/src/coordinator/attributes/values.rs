@@ -59,8 +59,9 @@ impl Attributes {
     /// Handles a request of a local client. It takes effect when its broadcast comes back ([CT-8.2]).
     ///
     /// # Errors
-    /// [`AttributeError::Unknown`]: the delay of an attribute that does not exist was to be changed; [`AttributeError::Pattern`]: the
-    /// expression cannot be read; [`AttributeError::Text`]: the CIB cannot hold a name or value. Nothing is sent then.
+    /// [`AttributeError::Unknown`]: the delay of an attribute that does not exist was to be
+    /// changed; [`AttributeError::Pattern`]: the expression cannot be read; [`AttributeError::Text`]: the CIB cannot
+    /// hold a name or value. Nothing is sent then.
     pub fn request(&mut self, request: Request) -> Result<(), AttributeError> {
         if let Some(request) = self.checked(request)? {
             self.outputs.push_back(Output::Broadcast(Message::Request(request)));
@@ -290,7 +291,8 @@ impl Attributes {
         meant.flat_map(of_nodes).collect()
     }
 
-    /// Takes another node's values. This node's values about itself are kept, and sent if the writer lacks them ([CT-8.7]).
+    /// Takes another node's values. This node's values about itself are kept, and sent if the writer lacks them
+    /// ([CT-8.7]).
     fn synchronize(&mut self, now: Duration, from: NodeId, from_writer: bool, theirs: BTreeMap<String, Attribute>) {
         if from_writer {
             if self.is_writer() {
@@ -327,7 +329,8 @@ impl Attributes {
                 }
             }
         }
-        // What is still on its way reaches this writer, too. When many nodes meet, each of which was its own writer, that saves an answer to each.
+        // What is still on its way reaches this writer, too. When many nodes meet, each of which was its own writer,
+        // that saves an answer to each.
         lacking.retain(|update| self.nodes.len() <= crate::coordinator::FEW_MEMBERS || !self.repeated.contains(update));
         if !lacking.is_empty() {
             self.repeated.extend_from_slice(&lacking);

@@ -13,8 +13,8 @@ const RETRY: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(super) struct Erasure {
     node: String,
-    /// The node has joined the group since. If it was this node that was cut off, the write lands in the CIB of those who were not, perhaps after their
-    /// writer has written everything.
+    /// The node has joined the group since. If it was this node that was cut off, the write lands in the CIB of those
+    /// who were not, perhaps after their writer has written everything.
     outdated: bool,
 }
 
@@ -108,7 +108,8 @@ impl Attributes {
         known.map(|(id, _)| id.to_string()).or_else(|| value.remote.then(|| value.node.clone()))
     }
 
-    /// The changes of the CIB that a request would lead to, as far as this node knows. The client must have permission for them.
+    /// The changes of the CIB that a request would lead to, as far as this node knows. The client must have permission
+    /// for them.
     pub fn writes_of(&self, request: &Request) -> Vec<CibWrite> {
         let write = |name: &str, attribute: &Attribute, value: &Value| {
             let id = self.id_in_cib(value).unwrap_or_else(|| value.node.clone());
@@ -155,8 +156,8 @@ impl Attributes {
         self.outputs.push_back(Output::Write { call, writes: vec![erasure(node)] });
     }
 
-    /// This node has taken the CIB of another one. If that is the first, it may have attributes of this node from before
-    /// its restart, which no request could change any more.
+    /// This node has taken the CIB of another one. If that is the first, it may have attributes of this node from
+    /// before its restart, which no request could change any more.
     pub fn handle_foreign_copy(&mut self, cib: &Document) {
         if std::mem::replace(&mut self.has_taken_copy, true) {
             return;

@@ -1,4 +1,5 @@
-//! The part of an agent's meta-data that a controller needs: how it reloads, and which parameters are secret ([CT-6.6a]).
+//! The part of an agent's meta-data that a controller needs: how it reloads, and which parameters are secret
+//! ([CT-6.6a]).
 
 use std::collections::BTreeMap;
 
@@ -46,7 +47,8 @@ pub struct AgentParameter {
 const SECRET: [&str; 3] = ["password", "passwd", "user"];
 
 impl AgentMeta {
-    /// For an agent with this OCF version, and these actions and parameters. `reload-agent` counts from version 1.1 on, `reload` before it.
+    /// For an agent with this OCF version, and these actions and parameters. `reload-agent` counts from version 1.1 on,
+    /// `reload` before it.
     pub fn new<'a>(
         ocf_version: Option<&str>,
         actions: impl IntoIterator<Item = &'a str>,

@@ -1,11 +1,11 @@
 //! Probes that are sent ahead, and wait for their turn on their node.
 //!
-//! A node takes only a few jobs at once ([CT-5.7]). If the coordinator sent each probe only when another has ended, a first start would need an order and a
-//! write for every few probes, and every member receives each of those. So in a large cluster it sends a node many probes together, and tells it how many may
-//! run at once.
+//! A node takes only a few jobs at once ([CT-5.7]). If the coordinator sent each probe only when another has ended, a
+//! first start would need an order and a write for every few probes, and every member receives each of those. So in a
+//! large cluster it sends a node many probes together, and tells it how many may run at once.
 //!
-//! An aborted transition has to wait for all that it has sent. Therefore a node gives a probe back that has not begun within [`TURN`]. The coordinator sends
-//! it again later, and sends that node one fewer ahead.
+//! An aborted transition has to wait for all that it has sent. Therefore a node gives a probe back that has not begun
+//! within [`TURN`]. The coordinator sends it again later, and sends that node one fewer ahead.
 
 use super::record::op_status;
 use super::{ActionEnd, Controller, Event, Message, Receiver, Report, Timer};
@@ -19,7 +19,8 @@ pub(super) const TURN: Duration = Duration::from_secs(1);
 /// The attribute of an action that says how many probes may run at once. Agents do not get it.
 const AT_ONCE: &str = "CRM_meta_probes_at_once";
 
-/// The reason in the answer that gives a probe back. Its status is that of any operation that was refused, so nobody can take it for a result.
+/// The reason in the answer that gives a probe back. Its status is that of any operation that was refused, so nobody
+/// can take it for a result.
 const GIVEN_BACK: &str = "The probe did not get its turn";
 
 /// A probe that waits on its node.
@@ -39,8 +40,8 @@ pub(super) fn gives_back(report: &Report) -> bool {
 }
 
 impl Controller {
-    /// Whether this node, as coordinator, may send probes ahead: many at once, which wait for their turn on their node. It saves most messages of a first
-    /// start, and all members must run a release that knows it. At first it may not.
+    /// Whether this node, as coordinator, may send probes ahead: many at once, which wait for their turn on their node.
+    /// It saves most messages of a first start, and all members must run a release that knows it. At first it may not.
     pub fn send_probes_ahead(&mut self, may: bool) {
         self.sends_ahead = may;
     }

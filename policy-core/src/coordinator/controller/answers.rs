@@ -1,7 +1,8 @@
 //! Keeps the answers in an election of a large group from growing with the square of its size.
 //!
-//! When all nodes vote at once, each would answer all others ([CT-3.5]). But a candidate that is worse than one that was answered just before will
-//! lose to that one, and all nodes see it give up. So its answer waits, and is dropped then. If it does not give up, the answer is only late.
+//! When all nodes vote at once, each would answer all others ([CT-3.5]). But a candidate that is worse than one that
+//! was answered just before will lose to that one, and all nodes see it give up. So its answer waits, and is dropped
+//! then. If it does not give up, the answer is only late.
 
 use super::{Ballot, Candidate, FeatureSet, NodeId};
 use crate::coordinator::FEW_MEMBERS;
@@ -32,8 +33,8 @@ impl Answers {
         self.due = self.due.filter(|_| !self.waiting.is_empty());
     }
 
-    /// Returns the `answer` to a `vote` of `peer`, if it is to be sent at once. `gives_up`: this node was a candidate itself until that vote, which the
-    /// others have to learn. `known`: number of known peers.
+    /// Returns the `answer` to a `vote` of `peer`, if it is to be sent at once. `gives_up`: this node was a candidate
+    /// itself until that vote, which the others have to learn. `known`: number of known peers.
     pub(crate) fn admit(
         &mut self,
         now: Duration,

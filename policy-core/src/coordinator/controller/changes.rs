@@ -38,8 +38,8 @@ fn is_of_node_state(change: &CibChange) -> bool {
     state || matches!(change.path.as_str(), "/cib" | "/cib/status") && change.kind != ChangeKind::Modify
 }
 
-/// Whether a change may let an action succeed that has failed, although the plan is still the same. Attributes of nodes count only if they change the
-/// plan: some agents write them each time.
+/// Whether a change may let an action succeed that has failed, although the plan is still the same. Attributes of nodes
+/// count only if they change the plan: some agents write them each time.
 fn may_help(change: &CibChange) -> bool {
     let configured = change.path.strip_prefix("/cib/configuration").is_some_and(|rest| !rest.starts_with("/nodes"));
     configured || change.path.starts_with("/cib/status/tickets")
@@ -77,8 +77,9 @@ fn hides_lost_node(doc: &Document, change: &CibChange) -> bool {
 }
 
 impl Controller {
-    /// The CIB has changed to `doc`. `changes` are the changes, and `patch` is the document with their created and modified
-    /// elements; without a patch, everything may be new. Called once with the first CIB, then after every change.
+    /// The CIB has changed to `doc`. `changes` are the changes, and `patch` is the document with their created and
+    /// modified elements; without a patch, everything may be new. Called once with the first CIB, then after every
+    /// change.
     pub fn handle_cib(&mut self, now: Duration, doc: &Document, changes: &[CibChange], patch: Option<&Document>) {
         let version = |name: &str| doc.attr(doc.root(), name).and_then(|v| v.parse().ok()).unwrap_or(-1);
         self.generation = Generation {
@@ -135,8 +136,9 @@ impl Controller {
         self.expectations = recorded.filter_map(|n| doc.id(n)?.parse().ok()).collect();
     }
 
-    /// A node that is a member according to the CIB, but that this node has never seen, is lost, and the coordinator records that.
-    /// The copy came from other nodes, which saw it leave while this node was away, and only a coordinator writes the status.
+    /// A node that is a member according to the CIB, but that this node has never seen, is lost, and the coordinator
+    /// records that. The copy came from other nodes, which saw it leave while this node was away, and only a
+    /// coordinator writes the status.
     fn learn_missing(&mut self, now: Duration, doc: &Document) {
         let Some(status) = doc.child(doc.root(), "status") else { return };
         let before = self.peers.len();
@@ -168,7 +170,8 @@ impl Controller {
         self.stale_nodes = all_entries(doc).filter_map(stale).collect();
     }
 
-    /// Forgets lost nodes that an administrator has deleted. Otherwise the next change of the membership would write them again.
+    /// Forgets lost nodes that an administrator has deleted. Otherwise the next change of the membership would write
+    /// them again.
     pub(super) fn forget_deleted_nodes(&mut self, doc: &Document, changes: &[CibChange]) {
         let recorded = |id: NodeId| entries(doc).any(|entry| doc.id(entry).is_some_and(|text| text.parse() == Ok(id)));
         let deleted = |id: NodeId| {
@@ -189,7 +192,8 @@ impl Controller {
         }
     }
 
-    /// Whether somebody has removed the state or the entry of an active node, which only the cluster itself should write ([CT-3.1]).
+    /// Whether somebody has removed the state or the entry of an active node, which only the cluster itself should
+    /// write ([CT-3.1]).
     fn is_foreign(&self, change: &CibChange) -> bool {
         const ENTRIES: [&str; 2] = ["/cib/status", "/cib/configuration/nodes"];
         if change.kind != ChangeKind::Delete {
@@ -201,9 +205,10 @@ impl Controller {
         ENTRIES.contains(&path) || entry.is_some_and(|e| !e.contains('/') && last_id(e).is_some_and(of_active))
     }
 
-    /// All members have taken the CIB of another one; called after [`Controller::handle_cib`]. That copy may lack the status that the members
-    /// of this part of the cluster wrote while they were separated. Members that have joined already are not asked for it again when others
-    /// join, so the coordinator makes all of them join again ([CT-3.1], [CT-4.7]).
+    /// All members have taken the CIB of another one; called after [`Controller::handle_cib`]. That copy may lack the
+    /// status that the members of this part of the cluster wrote while they were separated. Members that have joined
+    /// already are not asked for it again when others join, so the coordinator makes all of them join again ([CT-3.1],
+    /// [CT-4.7]).
     pub fn handle_foreign_copy(&mut self, now: Duration) {
         if self.is_dc {
             self.append(super::fsa::Input::Election);

@@ -1,9 +1,10 @@
 //! Keeps the results that a node records while its confirmation of a join is on its way.
 //!
-//! The coordinator replaces the node's history in the CIB by the confirmed one ([CT-4.7]). That lacks everything that the node has
-//! written after it sent its confirmation. If an operation ended in between, its result would be lost, and nobody would ever learn
-//! of it ("every operation in flight ends in exactly one of: confirmed by result, ..." [CT-12.1]). So the node keeps these writes,
-//! and repeats them when it sees that its history has been replaced. Repeating a write that came after the replacement does no harm.
+//! The coordinator replaces the node's history in the CIB by the confirmed one ([CT-4.7]). That lacks everything that
+//! the node has written after it sent its confirmation. If an operation ended in between, its result would be lost, and
+//! nobody would ever learn of it ("every operation in flight ends in exactly one of: confirmed by result, ..."
+//! [CT-12.1]). So the node keeps these writes, and repeats them when it sees that its history has been replaced.
+//! Repeating a write that came after the replacement does no harm.
 
 use super::changes::node_state_of;
 use super::record::Record;
@@ -14,18 +15,20 @@ use cib_core::xml::{Document, XmlNode};
 /// The origin of entries in a confirmed history.
 pub(super) const REFRESH: &str = "build_active_RAs";
 
-/// Writes to the node's own history since the last confirmation, each with the names of its entries: a later write of the same
-/// entries replaces an earlier one. `None`: no confirmation is on its way.
+/// Writes to the node's own history since the last confirmation, each with the names of its entries: a later write of
+/// the same entries replaces an earlier one. `None`: no confirmation is on its way.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SinceConfirmed(Option<Vec<(String, CibWrite)>>);
 
 impl SinceConfirmed {
-    /// A confirmation is being sent, to another node or to this one. Nothing need be kept for this one, whose history is always up to date.
+    /// A confirmation is being sent, to another node or to this one. Nothing need be kept for this one, whose history
+    /// is always up to date.
     pub(super) fn begin(&mut self, to_another: bool) {
         self.0 = to_another.then(Vec::new);
     }
 
-    /// Whether a confirmation is on its way. One of an empty history leaves no trace in the CIB, and counts as on its way until the next.
+    /// Whether a confirmation is on its way. One of an empty history leaves no trace in the CIB, and counts as on its
+    /// way until the next.
     fn keeps(&self) -> bool {
         self.0.is_some()
     }
@@ -70,8 +73,8 @@ impl Controller {
         self.write_history(node, || xpath.clone(), CibWrite::Delete { xpath: xpath.clone() });
     }
 
-    /// The CIB has changed. If the coordinator has replaced the history by the confirmed one, writes the later results again. A
-    /// completely new CIB (`patch` is `None`) may or may not have them, so they are written again, too.
+    /// The CIB has changed. If the coordinator has replaced the history by the confirmed one, writes the later results
+    /// again. A completely new CIB (`patch` is `None`) may or may not have them, so they are written again, too.
     pub(super) fn renew_history(&mut self, changes: &[CibChange], patch: Option<&Document>) {
         let replaced = |patch: &Document| changes.iter().any(|change| self.replaces_history(change, patch));
         if !self.since_confirmed.keeps() || !patch.is_none_or(replaced) {

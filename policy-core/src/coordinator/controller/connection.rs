@@ -1,5 +1,5 @@
-//! The connection to the executor of a Pacemaker Remote or guest node: a resource whose operations the controller itself
-//! carries out ([CT-7.8]).
+//! The connection to the executor of a Pacemaker Remote or guest node: a resource whose operations the controller
+//! itself carries out ([CT-7.8]).
 
 use super::record::op_status;
 use super::{Controller, Operation, Output, Report, WriteEnd, status};
@@ -43,7 +43,8 @@ pub enum RemoteInput {
         uptime: Duration,
         /// The number that its next operation gets.
         next_call: u32,
-        /// Whether it should start in standby or online, if its host configures that; written as its permanent attribute ([CT-7.8]).
+        /// Whether it should start in standby or online, if its host configures that; written as its permanent
+        /// attribute ([CT-7.8]).
         standby: Option<bool>,
     },
     /// The executor has refused, or cannot be reached.

@@ -1,4 +1,5 @@
-//! The connections of one node to remote nodes. There may be hundreds, so the next timer among them is not searched for.
+//! The connections of one node to remote nodes. There may be hundreds, so the next timer among them is not searched
+//! for.
 
 use super::connection::Connection;
 use std::time::Duration;

@@ -2,12 +2,13 @@
 //!
 //! The **lowest** feature set wins, then the **oldest** process, then the name that sorts first.
 //!
-//! An elector takes its age when the group changes, and uses it in all votes and comparisons until the next change. If the age
-//! went on growing, two processes of nearly the same age would each find themselves older than a ballot that took long to
-//! arrive. Both would win and vote again, and flood a lossy ring with votes.
+//! An elector takes its age when the group changes, and uses it in all votes and comparisons until the next change. If
+//! the age went on growing, two processes of nearly the same age would each find themselves older than a ballot that
+//! took long to arrive. Both would win and vote again, and flood a lossy ring with votes.
 //!
-//! A vote that is still on its way answers all votes that arrive before it: their senders receive it later in the same order, and lose.
-//! The rule asks for a new vote for each of them. If all nodes of a group elect at once, that costs the fourth power of its size in messages.
+//! A vote that is still on its way answers all votes that arrive before it: their senders receive it later in the same
+//! order, and lose. The rule asks for a new vote for each of them. If all nodes of a group elect at once, that costs
+//! the fourth power of its size in messages.
 
 use super::NodeId;
 use crate::coordinator::controller::feature::FeatureSet;
@@ -138,8 +139,9 @@ impl Elector {
         self.age = if self.like_pacemaker { Duration::from_micros(age.as_millis() as u64) } else { age };
     }
 
-    /// Pacemaker's age is the processor time of its process, in whole microseconds ([CT-3.2]). Among such voters a thousandth of the age counts, about
-    /// what one of them uses. So a newcomer does not take the office from a node that has had it for long.
+    /// Pacemaker's age is the processor time of its process, in whole microseconds ([CT-3.2]). Among such voters a
+    /// thousandth of the age counts, about what one of them uses. So a newcomer does not take the office from a node
+    /// that has had it for long.
     pub(crate) fn count_like_pacemaker(&mut self, like: bool) {
         self.like_pacemaker = like;
     }
@@ -183,7 +185,8 @@ impl Elector {
         ballot: &Ballot,
         known: usize,
     ) -> (ElectionState, Option<Ballot>) {
-        // A candidate that does not know the confirmed message format must not win, even if this node cannot coordinate itself.
+        // A candidate that does not know the confirmed message format must not win, even if this node cannot coordinate
+        // itself.
         let unfit = ballot.age.is_some() && ballot.feature_set.rank() < my_features.rank();
         if !may_win || !me.active {
             return if unfit { (self.state, None) } else { self.lose(now, ballot, my_features) };
@@ -339,7 +342,8 @@ mod tests {
         assert_eq!(outcome(&new, 5, &new, 5), ElectionState::Start, "name a < b");
     }
 
-    /// The ballots of the first release lose in a confirmed cluster. Nobody agrees to them, not even nodes that have just lost.
+    /// The ballots of the first release lose in a confirmed cluster. Nobody agrees to them, not even nodes that have
+    /// just lost.
     #[test]
     fn who_does_not_know_the_confirmed_format_never_wins() {
         let old: FeatureSet = "3.1.0".parse().unwrap();

@@ -139,7 +139,8 @@ impl fmt::Display for Event {
                 };
                 write!(
                     f,
-                    "Transition {number} (Complete={}, Pending={}, Fired={}, Skipped={}, Incomplete={}, Source={source}): {end}",
+                    "Transition {number} (Complete={}, Pending={}, Fired={}, Skipped={}, Incomplete={}, \
+                     Source={source}): {end}",
                     t.completed, t.pending, t.fired, t.skipped, t.incomplete
                 )
             }

@@ -36,7 +36,8 @@ impl FeatureSet {
         FeatureSet(vec![self.number(0), self.number(1), self.number(2), newest])
     }
 
-    /// The feature set for ballots in a cluster that was confirmed for this format. It is lower than all feature sets of other clusters.
+    /// The feature set for ballots in a cluster that was confirmed for this format. It is lower than all feature sets
+    /// of other clusters.
     pub(crate) fn ranked(&self, confirmed: u32) -> FeatureSet {
         let zeros = confirmed.clamp(1, MOST_FORMATS) - 1;
         FeatureSet((0..zeros).map(|_| 0).chain(self.0.iter().copied()).collect())

@@ -94,7 +94,8 @@ impl Controller {
         self.run(now);
     }
 
-    /// A fencing operation has ended, but its target has booted since the operation began, and is back. So the operation says nothing about its present state.
+    /// A fencing operation has ended, but its target has booted since the operation began, and is back. So the
+    /// operation says nothing about its present state.
     pub fn handle_fenced_before(&mut self, now: Duration, outcome: &FencingOutcome) {
         self.tell_fenced(outcome);
         if outcome.action != "on" {
@@ -107,8 +108,8 @@ impl Controller {
         self.run(now);
     }
 
-    /// A node was lost after a fencing operation that was reported by [`handle_fenced_before`](Controller::handle_fenced_before). So the operation
-    /// has reset it after all.
+    /// A node was lost after a fencing operation that was reported by
+    /// [`handle_fenced_before`](Controller::handle_fenced_before). So the operation has reset it after all.
     pub fn handle_reset(&mut self, now: Duration, outcome: &FencingOutcome) {
         self.note_fenced(now, outcome);
         self.run(now);
@@ -125,8 +126,8 @@ impl Controller {
         });
     }
 
-    /// The answer to a request of this controller, whose transition then continues ([CT-9.12]). Results for another transition or a completed
-    /// graph are ignored here; [`Controller::handle_fenced`] handles the outcome in any case.
+    /// The answer to a request of this controller, whose transition then continues ([CT-9.12]). Results for another
+    /// transition or a completed graph are ignored here; [`Controller::handle_fenced`] handles the outcome in any case.
     pub fn handle_fencing_answer(&mut self, now: Duration, token: &str, ok: bool, no_device: bool) {
         let Ok(key) = token.parse::<crate::coordinator::transition::TransitionKey>() else { return };
         let mine = self.is_dc
@@ -236,7 +237,8 @@ impl Controller {
         if peer.state.is_none() {
             peer.state = Some(Membership::Lost);
         }
-        // Also for a node that was never seen: unless the CIB says that it is not a member, it would be fenced again and again.
+        // Also for a node that was never seen: unless the CIB says that it is not a member, it would be fenced again
+        // and again.
         let absent = peer.state == Some(Membership::Lost);
         peer.set_phase(JoinPhase::None);
         peer.expected = Some(Expected::Down);

@@ -1,8 +1,8 @@
 //! Nodes of different releases: which of them may coordinate, and which may join.
 //!
-//! The messages between controllers have a numbered format. The first format has no field for this number, and cannot get one, because the
-//! first release must still understand it. So a node announces its newest format in its feature set, which every release reads, and in a way
-//! that the first release accepts.
+//! The messages between controllers have a numbered format. The first format has no field for this number, and cannot
+//! get one, because the first release must still understand it. So a node announces its newest format in its feature
+//! set, which every release reads, and in a way that the first release accepts.
 //!
 //! | where | feature set | effect |
 //! | --- | --- | --- |
@@ -81,12 +81,13 @@ impl fmt::Display for Misfit {
         match self {
             Misfit::TooOld { theirs, confirmed } => write!(
                 f,
-                "its release speaks message format {theirs} at most, and the cluster was upgraded to format {confirmed}: \
-                 install the release of the other nodes there, then start it again"
+                "its release speaks message format {theirs} at most, and the cluster was upgraded to format \
+                 {confirmed}: install the release of the other nodes there, then start it again"
             ),
             Misfit::TooNew { oldest, theirs } => write!(
                 f,
-                "its release speaks message format {theirs} at most, and this one {oldest} at least: upgrade it to a release in between first"
+                "its release speaks message format {theirs} at most, and this one {oldest} at least: upgrade it to a \
+                 release in between first"
             ),
         }
     }

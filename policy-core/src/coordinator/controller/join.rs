@@ -118,8 +118,8 @@ impl Controller {
                 peer.expected = Some(Expected::Member);
             }
             Some(why) => {
-                // A node with an incompatible release ends by itself. If it has just started, no resources run on it; fencing it would only
-                // make it start, be refused and be fenced again.
+                // A node with an incompatible release ends by itself. If it has just started, no resources run on it;
+                // fencing it would only make it start, be refused and be fenced again.
                 let was_away = matches!(peer.expected, None | Some(Expected::Down)) && !self.join.led.contains(from);
                 let harmless = was_away && self.formats.misfit(feature_set).is_some();
                 peer.set_phase(JoinPhase::Nack);
@@ -147,7 +147,8 @@ impl Controller {
     }
 
     pub(super) fn finalize(&mut self) {
-        // Actions that waited for the end of a transition mean nothing after the role is given up, and must not delay that.
+        // Actions that waited for the end of a transition mean nothing after the role is given up, and must not delay
+        // that.
         if !self.is_dc {
             return;
         }

@@ -16,7 +16,8 @@ use std::time::Duration;
 /// How long after the arrival of a controller the fencers exchange their histories ([CT-9.10]).
 const FENCING_HISTORY_AFTER: Duration = Duration::from_secs(5);
 
-/// If the group has had a node for this long, it counts as a member, even if the last view did not contain it ([CT-1.6]).
+/// If the group has had a node for this long, it counts as a member, even if the last view did not contain it
+/// ([CT-1.6]).
 const DOUBT: Duration = Duration::from_secs(60);
 
 /// A membership view of the messaging layer, and whether it has quorum.

@@ -233,9 +233,10 @@ impl Controller {
         self.delete_in_history(&place.uuid, xpath);
     }
 
-    /// The running or waiting operation of a resource on this node, as a history entry. The released controller leaves it out when
-    /// it joins a coordinator, which may then start the resource on another node while the first start is still running here. So
-    /// this controller includes it ([CT-6.4]: "the pending entry tells the scheduler that something may be running").
+    /// The running or waiting operation of a resource on this node, as a history entry. The released controller leaves
+    /// it out when it joins a coordinator, which may then start the resource on another node while the first start is
+    /// still running here. So this controller includes it ([CT-6.4]: "the pending entry tells the scheduler that
+    /// something may be running").
     pub(super) fn in_flight(&self, resource: &str) -> Option<Record> {
         let of = |r: &&Record| {
             let operation = &r.operation;
@@ -304,7 +305,8 @@ impl Controller {
         doc.append(lrm, "lrm_resources")
     }
 
-    /// Handles a report of this node's executor: the end of an operation, or a new result of a recurring one ([CT-6.1]).
+    /// Handles a report of this node's executor: the end of an operation, or a new result of a recurring one
+    /// ([CT-6.1]).
     pub fn handle_report(&mut self, now: Duration, call: u32, report: Report) {
         self.take_report(None, call, report);
         self.run(now);
@@ -317,7 +319,8 @@ impl Controller {
         if report.op_status == op_status::ERROR && matches!(report.rc, 7 | 8 | 190 | 191) {
             report.op_status = op_status::DONE;
         }
-        // Agents pass on the output of programs, which may contain colour codes, and this text goes to other nodes and the status.
+        // Agents pass on the output of programs, which may contain colour codes, and this text goes to other nodes and
+        // the status.
         report.exit_reason = cib_core::xml::storable(&report.exit_reason).into_owned();
         let cancelled = report.op_status == op_status::CANCELLED;
         let agent = self.known_agent(&operation);
@@ -358,7 +361,8 @@ impl Controller {
         }
     }
 
-    /// A recurring operation has ended because a transition cancelled it. Deletes its entry, which tells the coordinator.
+    /// A recurring operation has ended because a transition cancelled it. Deletes its entry, which tells the
+    /// coordinator.
     pub(super) fn cancelled(&mut self, record: &Record) {
         let operation = &record.operation;
         let remote = operation.remote.as_deref();

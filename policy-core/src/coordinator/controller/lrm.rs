@@ -51,8 +51,8 @@ impl Controller {
         }
     }
 
-    /// Cancels operations of an executor and forgets them, so that later reports are ignored. If a transition is waiting for the
-    /// end of one of them ([CT-6.5]), it gets it.
+    /// Cancels operations of an executor and forgets them, so that later reports are ignored. If a transition is
+    /// waiting for the end of one of them ([CT-6.5]), it gets it.
     fn cancel_where(&mut self, remote: Option<&str>, which: impl Fn(&Operation) -> bool) {
         let Some(lrm) = self.lrm(remote) else { return };
         let hit: Vec<u32> = lrm.operations.iter().filter(|(_, r)| which(&r.operation)).map(|(call, _)| *call).collect();
@@ -77,9 +77,10 @@ impl Controller {
         self.cancel_where(remote, |o| o.resource == resource && o.interval_ms > 0);
     }
 
-    /// Ends the pending entries of a resource's recurring operations. If such an operation failed at once, or never reported a
-    /// result, its entry stays pending, and the stop of its resource does not overwrite it ([CT-6.3], [CT-6.4]). The scheduler would
-    /// take the stopped instance for a monitored one, and with a clone it would start and stop another instance again and again.
+    /// Ends the pending entries of a resource's recurring operations. If such an operation failed at once, or never
+    /// reported a result, its entry stays pending, and the stop of its resource does not overwrite it ([CT-6.3],
+    /// [CT-6.4]). The scheduler would take the stopped instance for a monitored one, and with a clone it would start
+    /// and stop another instance again and again.
     pub(super) fn end_pending_of(&mut self, remote: Option<&str>, resource: &str) {
         let place = self.place_of(remote);
         let Some(lrm) = self.lrm(remote) else { return };

@@ -1,7 +1,8 @@
 //! Election, join, and the designated coordinator's loop: the controller of one node ([CT-1] to [CT-7]).
 //!
 //! Every node runs one [`Controller`]. It is driven by membership views, ordered group messages, changes of the CIB,
-//! results of the local executor and of the fencer, and time. It answers with [`Output`]s, to be carried out **in order**:
+//! results of the local executor and of the fencer, and time. It answers with [`Output`]s, to be carried out **in
+//! order**:
 //!
 //! ```
 //! use policy_core::coordinator::controller::{Controller, Identity, Output, View};
@@ -321,8 +322,8 @@ impl Controller {
         self.state
     }
 
-    /// A plan that the coordinator makes over and over, and carries out only after pauses from now on. Reported once for each such series: worth a line of
-    /// the log. Ask after [`Controller::handle_compact_graph`].
+    /// A plan that the coordinator makes over and over, and carries out only after pauses from now on. Reported once
+    /// for each such series: worth a line of the log. Ask after [`Controller::handle_compact_graph`].
     pub fn poll_repetition(&mut self) -> Option<Repetition> {
         self.repetitions.poll()
     }
@@ -351,8 +352,9 @@ impl Controller {
         self.run(now);
     }
 
-    /// Sets the calendar time of `now`, counted from 1970, and the offset of local time from UTC in seconds, positive to the east. To be called
-    /// at the start, when the clock was set, and when summer time begins or ends. An idle coordinator then evaluates rules with dates again.
+    /// Sets the calendar time of `now`, counted from 1970, and the offset of local time from UTC in seconds, positive
+    /// to the east. To be called at the start, when the clock was set, and when summer time begins or ends. An idle
+    /// coordinator then evaluates rules with dates again.
     pub fn set_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
         self.me.epoch = calendar.saturating_sub(now);
         self.utc_offset = utc_offset;

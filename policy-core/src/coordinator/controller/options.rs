@@ -43,13 +43,14 @@ impl Default for ControllerOptions {
 }
 
 impl ControllerOptions {
-    /// Reads the options of a document at an epoch second, in UTC, and whether the cluster has a name. An invalid value counts as the
-    /// default; the scheduler reports it ([`Model::messages`](crate::scheduler::model::Model::messages)).
+    /// Reads the options of a document at an epoch second, in UTC, and whether the cluster has a name. An invalid value
+    /// counts as the default; the scheduler reports it ([`Model::messages`](crate::scheduler::model::Model::messages)).
     pub fn read(doc: &Document, epoch: u64) -> (Self, bool) {
         Self::read_at(doc, moment(epoch, 0))
     }
 
-    /// The value of one cluster option at an epoch second, also if it has no field here. The default, if no valid value is set.
+    /// The value of one cluster option at an epoch second, also if it has no field here. The default, if no valid value
+    /// is set.
     pub fn value(doc: &Document, epoch: u64, name: &str) -> String {
         let values = properties(doc, moment(epoch, 0));
         cluster_option(name, |name| values.get(name).copied()).to_owned()
@@ -107,7 +108,8 @@ impl Controller {
     pub(super) fn read_options(&mut self, now: Duration, doc: &Document) {
         let sources = sources::text(doc, |section| matches!(section, "crm_config" | "alerts"));
         if sources.is_none() || sources != self.options_from {
-            // Older schemas have other names for some options. A document that cannot be upgraded cannot be scheduled either.
+            // Older schemas have other names for some options. A document that cannot be upgraded cannot be scheduled
+            // either.
             let prepared = prepare(doc.clone()).ok();
             let at = moment(self.epoch_seconds(now), self.utc_offset);
             let doc = prepared.as_ref().unwrap_or(doc);

@@ -37,8 +37,8 @@ pub enum Output {
     },
     /// Compute a schedule from the present CIB; answer with [`Controller::handle_graph`].
     Schedule(ScheduleRequest),
-    /// Run an operation on this node, or over its connection on a remote node ([`Operation::remote`]). Answer with [`Controller::handle_report`], for
-    /// recurring operations each time the result changes.
+    /// Run an operation on this node, or over its connection on a remote node ([`Operation::remote`]). Answer with
+    /// [`Controller::handle_report`], for recurring operations each time the result changes.
     Execute(Operation),
     /// Cancel recurring operations of this node with this resource, task and interval; each cancelled operation ends
     /// with a report of status cancelled, and so does one that the executor does not know.

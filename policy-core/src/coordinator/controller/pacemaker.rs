@@ -10,17 +10,20 @@ use std::time::Duration;
 const TIMES_SINCE: &str = "3.18.0";
 
 impl Controller {
-    /// Makes this controller a peer of Pacemaker's, or, with `false`, of Metronome's alone. It announces `feature_set` from here on.
+    /// Makes this controller a peer of Pacemaker's, or, with `false`, of Metronome's alone. It announces `feature_set`
+    /// from here on.
     ///
-    /// Beside Pacemaker it writes the states of nodes in the form of that feature set, and votes with an age that compares with theirs. It writes the
-    /// coordinator's options only into the cluster's own document, and holds no connections to remote nodes.
+    /// Beside Pacemaker it writes the states of nodes in the form of that feature set, and votes with an age that
+    /// compares with theirs. It writes the coordinator's options only into the cluster's own document, and holds no
+    /// connections to remote nodes.
     pub fn set_beside_pacemaker(&mut self, beside: bool, feature_set: FeatureSet) {
         self.beside_pacemaker = beside;
         self.me.feature_set = feature_set;
         self.elector.count_like_pacemaker(beside);
     }
 
-    /// The value of `in_ccm` or `crmd` for a node that is there since this second, or 0 if it is not. `words` are those of older releases for no and yes.
+    /// The value of `in_ccm` or `crmd` for a node that is there since this second, or 0 if it is not. `words` are those
+    /// of older releases for no and yes.
     pub(super) fn presence(&self, since: u64, words: [&str; 2]) -> String {
         if self.beside_pacemaker && is_below(&self.me.feature_set.to_string(), TIMES_SINCE) {
             words[usize::from(since > 0)].to_owned()
@@ -29,7 +32,8 @@ impl Controller {
         }
     }
 
-    /// Ends an operation on a connection. Pacemaker Remote has a protocol of its own, so the agent counts as not installed, and another node takes it.
+    /// Ends an operation on a connection. Pacemaker Remote has a protocol of its own, so the agent counts as not
+    /// installed, and another node takes it.
     pub(super) fn refuse_connection(&mut self, now: Duration, operation: &Operation) {
         let report = match operation.task.as_str() {
             "stop" => self.failed_now(now, 0, op_status::DONE, ""),
@@ -38,7 +42,8 @@ impl Controller {
         self.take_report(None, operation.call, Report { changed: report.started, ..report });
     }
 
-    /// Learns of remote nodes from the CIB, until this node coordinates: Pacemaker 2.1.5 tells only the coordinator when they come and go.
+    /// Learns of remote nodes from the CIB, until this node coordinates: Pacemaker 2.1.5 tells only the coordinator
+    /// when they come and go.
     pub(super) fn learn_remotes(&mut self, doc: &Document) {
         if self.is_dc && !matches!(self.state, State::Integration | State::FinalizeJoin) {
             return;

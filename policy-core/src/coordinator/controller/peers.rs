@@ -99,7 +99,8 @@ impl Peer {
 pub struct Peers(BTreeMap<NodeId, Peer>);
 
 impl Peers {
-    /// The record of a node, which is created if it is new. A new id with a known name replaces the inactive node of that name ([CT-1.6]).
+    /// The record of a node, which is created if it is new. A new id with a known name replaces the inactive node of
+    /// that name ([CT-1.6]).
     pub fn learn(&mut self, id: NodeId, name: &str) -> &mut Peer {
         if !name.is_empty() && self.0.get(&id).is_none_or(|p| p.name != name) {
             self.0.retain(|&other, p| other == id || p.is_active() || !p.name.eq_ignore_ascii_case(name));

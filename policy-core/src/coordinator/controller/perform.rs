@@ -156,8 +156,8 @@ impl Controller {
         }
     }
 
-    /// Writes which release coordinates. That raises the epoch if it was another one before. Beside Pacemaker it therefore waits for quorum and the end
-    /// of the join: otherwise an outdated copy could become the newest one.
+    /// Writes which release coordinates. That raises the epoch if it was another one before. Beside Pacemaker it
+    /// therefore waits for quorum and the end of the join: otherwise an outdated copy could become the newest one.
     pub(super) fn write_office(&mut self) {
         let mut writes = vec![CibWrite::root(&[("crm_feature_set", self.me.feature_set.to_string())])];
         let watchdog = self.me.watchdog.to_string();

@@ -1,8 +1,9 @@
 //! Records a long series of probes in batches.
 //!
-//! At a first start every resource is probed on every node, and every member applies every write to the CIB. Each probe would make two: its pending
-//! entry ([CT-6.4]) and its result. So after the first few probes of a series, only those that take long get a pending entry, and results that are as
-//! expected wait a moment for each other. Any other write of this node takes them along first, so writes keep their order.
+//! At a first start every resource is probed on every node, and every member applies every write to the CIB. Each probe
+//! would make two: its pending entry ([CT-6.4]) and its result. So after the first few probes of a series, only those
+//! that take long get a pending entry, and results that are as expected wait a moment for each other. Any other write
+//! of this node takes them along first, so writes keep their order.
 
 use super::record::Record;
 use super::{Controller, Operation, Timer};
@@ -18,7 +19,8 @@ const SINGLY: usize = 8;
 const LONG: Duration = Duration::from_secs(1);
 /// How long a result waits for those of probes that still run.
 const WAIT: Duration = Duration::from_millis(20);
-/// Among more than [`FEW_MEMBERS`] it waits this long for each, since a write costs each of them, and at most as long as a probe may take without a pending entry.
+/// Among more than [`FEW_MEMBERS`] it waits this long for each, since a write costs each of them, and at most as long
+/// as a probe may take without a pending entry.
 const WAIT_FOR_EACH: Duration = Duration::from_millis(5);
 /// The most results of one write.
 const BATCH: usize = 256;

@@ -57,8 +57,8 @@ impl Controller {
         self.stalled = true;
     }
 
-    /// Runs the machine. If a pass over the graph is requested meanwhile, it comes after all queued inputs, so that one change of
-    /// the CIB is handled as a whole.
+    /// Runs the machine. If a pass over the graph is requested meanwhile, it comes after all queued inputs, so that one
+    /// change of the CIB is handled as a whole.
     pub(super) fn run(&mut self, now: Duration) {
         self.delete_waiting(now);
         self.take_turns(now);

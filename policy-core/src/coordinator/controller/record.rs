@@ -87,8 +87,8 @@ impl Operation {
         self.parameters.iter().find(|(n, _)| n.strip_prefix("CRM_meta_") == Some(name)).map(|(_, v)| v.as_str())
     }
 
-    /// Status and exit code with which a result of it is told to the coordinator and recorded. Whatever an agent answers to `notify`, it counts as
-    /// heard ([CT-6.3]): many agents do not have this action.
+    /// Status and exit code with which a result of it is told to the coordinator and recorded. Whatever an agent
+    /// answers to `notify`, it counts as heard ([CT-6.3]): many agents do not have this action.
     pub(super) fn recorded_codes(&self, report: &Report) -> (i32, i32) {
         match self.task.as_str() {
             "notify" if report.op_status != op_status::PENDING => (op_status::DONE, 0),
@@ -97,7 +97,8 @@ impl Operation {
     }
 }
 
-/// Whether an operation key of this resource is one of `notify`. The key alone does not tell: it looks like a start or stop of another resource.
+/// Whether an operation key of this resource is one of `notify`. The key alone does not tell: it looks like a start or
+/// stop of another resource.
 pub(super) fn is_notification(resource: &str, key: &str) -> bool {
     let rest = key.strip_prefix(resource).unwrap_or("");
     rest.starts_with("_pre_notify_") || rest.starts_with("_post_notify_")
@@ -133,8 +134,8 @@ pub struct Report {
 }
 
 impl Report {
-    /// Status and exit code for a coordinator of this feature set. Older ones have no status for a broken connection, nor for an operation
-    /// that cannot be executed ([CT-7.10]).
+    /// Status and exit code for a coordinator of this feature set. Older ones have no status for a broken connection,
+    /// nor for an operation that cannot be executed ([CT-7.10]).
     fn codes_for(&self, feature_set: &str) -> (i32, i32) {
         let old = match self.op_status {
             op_status::NOT_CONNECTED => (op_status::ERROR, 189),
@@ -211,8 +212,8 @@ impl Record {
         }
     }
 
-    /// Adds its entries to an `lrm_resource` element, and replaces older ones with the same id ([CT-6.3]). If a failure has two entries,
-    /// only the second one has the attributes that depend on the agent's meta-data.
+    /// Adds its entries to an `lrm_resource` element, and replaces older ones with the same id ([CT-6.3]). If a failure
+    /// has two entries, only the second one has the attributes that depend on the agent's meta-data.
     pub(crate) fn write(&self, doc: &mut Document, parent: XmlNode, node: &str, origin: &str) {
         let task = self.operation.recorded_task(self.report.op_status).to_owned();
         let key =
@@ -230,7 +231,8 @@ impl Record {
         }
     }
 
-    /// Digests that need the agent's meta-data: one of the parameters that cannot be reloaded, and one without secrets ([CT-6.3]).
+    /// Digests that need the agent's meta-data: one of the parameters that cannot be reloaded, and one without secrets
+    /// ([CT-6.3]).
     fn attributes_by_agent(&self, task: &str) -> Vec<(&'static str, String)> {
         let Some(agent) = &self.agent else { return Vec::new() };
         if super::agent::agent_of(&self.operation.agent, task).is_none() {
@@ -403,7 +405,8 @@ impl Remembered {
         element
     }
 
-    /// Appends the `lrm_resource` element with all entries: last failure, last result or running operation, recurring results.
+    /// Appends the `lrm_resource` element with all entries: last failure, last result or running operation, recurring
+    /// results.
     pub(crate) fn write(
         &self,
         resource: &str,
@@ -467,7 +470,8 @@ mod tests {
         assert_eq!(entry("start"), ["5", "7"]);
     }
 
-    /// Otherwise the resource would be restarted for ever, because the scheduler compares its digest with that of the node.
+    /// Otherwise the resource would be restarted for ever, because the scheduler compares its digest with that of the
+    /// node.
     #[test]
     fn nodes_and_scheduler_agree_on_parameters_that_no_attribute_is_named_after() {
         let parameters = [("2nd_ip", "80"), ("a b=c", "8\t\n\u{7f}<>&\"'0"), ("zone", "\u{85}ä")];

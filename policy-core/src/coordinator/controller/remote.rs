@@ -129,7 +129,8 @@ impl Controller {
         self.tell_remote(RemoteNode { name: name.to_owned(), member: true, host: Some(self.me.id), since });
     }
 
-    /// Whether only the host of its connection was lost, and the remote node has been running since before that. Its status is then still valid.
+    /// Whether only the host of its connection was lost, and the remote node has been running since before that. Its
+    /// status is then still valid.
     fn only_connection_lost(&self, now: Duration, before: Option<&RemoteNode>, uptime: Duration) -> bool {
         let host = before.and_then(|r| r.host).and_then(|id| self.peers.get(id));
         let lost = host.filter(|p| !p.is_active()).map_or(0, |p| p.lost_at);

@@ -1,8 +1,9 @@
 //! Slows down a coordinator that makes the same plan over and over.
 //!
-//! Usually a failure changes the next plan, because it is recorded. But an action can also fail without a trace: then the next plan is the same, fails the
-//! same way, and so on, as fast as the cluster can. So after some attempts equal plans wait, longer each time. A different plan never waits, nor does
-//! the same one after a change that might help: of the configuration, of the membership, or of a ticket.
+//! Usually a failure changes the next plan, because it is recorded. But an action can also fail without a trace: then
+//! the next plan is the same, fails the same way, and so on, as fast as the cluster can. So after some attempts equal
+//! plans wait, longer each time. A different plan never waits, nor does the same one after a change that might help: of
+//! the configuration, of the membership, or of a ticket.
 
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use rustc_hash::FxHasher;
@@ -13,7 +14,8 @@ use std::time::Duration;
 
 /// So many equal plans are carried out without a pause: as many as the attempts to fence a node by default.
 const AT_ONCE: u32 = 10;
-/// The same if failures were counted. Each count brings a resource nearer to its `migration-threshold`, so there the plans do lead somewhere.
+/// The same if failures were counted. Each count brings a resource nearer to its `migration-threshold`, so there the
+/// plans do lead somewhere.
 const COUNTED_AT_ONCE: u32 = 30;
 /// After so many, the next one is no longer interrupted by attributes that agents write.
 const INTERRUPTED: u32 = 5;
@@ -28,7 +30,8 @@ const REMEMBERED: usize = 1024;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Repetition {
-    /// The action that fails each time, as in `db_start_0 on n1` or `fencing (reboot) of n3`; if none fails, the first of the plan.
+    /// The action that fails each time, as in `db_start_0 on n1` or `fencing (reboot) of n3`; if none fails, the first
+    /// of the plan.
     pub action: String,
     /// Whether it fails.
     pub fails: bool,
@@ -43,7 +46,10 @@ impl fmt::Display for Repetition {
             true => write!(f, "{action} has failed {times} times in a row; the log says why. ")?,
             false => write!(f, "{action} was done {times} times in a row, and each time it had to be done again. ")?,
         }
-        f.write_str("The cluster waits longer and longer before it tries that once more, up to a minute, or until the configuration or the membership changes")
+        f.write_str(
+            "The cluster waits longer and longer before it tries that once more, up to a minute, or until the \
+            configuration or the membership changes",
+        )
     }
 }
 

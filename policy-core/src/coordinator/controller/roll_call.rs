@@ -1,7 +1,8 @@
 //! Decides when there is no node left to wait for before the first election.
 //!
-//! During `dc-deadtime` a node waits for a coordinator, which may still come, and which has the history of the cluster. Once all configured
-//! nodes are present and none of them is coordinator, no other node can come, and the election begins.
+//! During `dc-deadtime` a node waits for a coordinator, which may still come, and which has the history of the cluster.
+//! Once all configured nodes are present and none of them is coordinator, no other node can come, and the election
+//! begins.
 
 use super::{Controller, Message, NodeId, Peer, State, Timer};
 use std::time::Duration;
@@ -16,7 +17,8 @@ pub(super) struct RollCall {
 }
 
 impl Controller {
-    /// Names all nodes of the cluster, including this one. Without this the first election always waits for `dc-deadtime`.
+    /// Names all nodes of the cluster, including this one. Without this the first election always waits for
+    /// `dc-deadtime`.
     pub fn set_nodes(&mut self, nodes: impl IntoIterator<Item = NodeId>) {
         self.roll_call.listed = nodes.into_iter().collect();
     }
@@ -36,7 +38,8 @@ impl Controller {
         }
     }
 
-    /// Ends the search for a coordinator if all nodes are present and none is coordinator, or if this node only wants to leave.
+    /// Ends the search for a coordinator if all nodes are present and none is coordinator, or if this node only wants
+    /// to leave.
     pub(super) fn call_roll(&mut self, now: Duration) {
         if self.state != State::Pending || self.dc.is_some() || !self.timers.contains_key(&Timer::Dc) {
             return;

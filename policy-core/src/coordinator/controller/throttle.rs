@@ -16,7 +16,8 @@ pub struct Load {
 }
 
 impl Load {
-    /// The load mode for a threshold, which is a share of one processor. With 0 or less only the load of the CIB counts.
+    /// The load mode for a threshold, which is a share of one processor. With 0 or less only the load of the CIB
+    /// counts.
     fn mode(self, threshold: f64) -> LoadMode {
         let single = self.cores <= 1;
         let usual = if single { 0.4 } else { 0.95 };

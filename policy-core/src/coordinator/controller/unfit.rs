@@ -6,7 +6,8 @@ use std::time::Duration;
 
 /// How often it calls an election.
 const ATTEMPTS: u8 = 3;
-/// The time between them. Nodes do not win within two seconds after they have lost an election ([CT-3.5]), and each one that they lose counts.
+/// The time between them. Nodes do not win within two seconds after they have lost an election ([CT-3.5]), and each one
+/// that they lose counts.
 const APART: Duration = Duration::from_secs(3);
 
 /// Whether this node should not coordinate.
@@ -19,8 +20,9 @@ pub(super) struct Unfit {
 }
 
 impl Controller {
-    /// Tells whether this node can store at present; call it again after each attempt that fails. While it cannot, it votes as the youngest node, which
-    /// loses to all others by the rules of every release. A coordinator then calls an election, if `others` says that another member can store.
+    /// Tells whether this node can store at present; call it again after each attempt that fails. While it cannot, it
+    /// votes as the youngest node, which loses to all others by the rules of every release. A coordinator then calls an
+    /// election, if `others` says that another member can store.
     pub fn handle_disk(&mut self, now: Duration, fails: bool, others: bool) {
         self.unfit.now = fails;
         if !fails || !others {

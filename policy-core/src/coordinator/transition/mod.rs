@@ -75,7 +75,8 @@ pub enum Progress {
 /// The outcome of one pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pass {
-    /// Numbers of the actions to carry out, in order. They include pseudo-actions, which are already confirmed, so another pass may start more.
+    /// Numbers of the actions to carry out, in order. They include pseudo-actions, which are already confirmed, so
+    /// another pass may start more.
     pub fired: Vec<u32>,
     /// The state of the graph after the pass.
     pub progress: Progress,
@@ -342,7 +343,8 @@ impl Transition {
         all.filter(|&&i| !self.states[i].has_ended()).map(|&i| &self.synapses[i].action)
     }
 
-    /// One pass over the graph ([CT-5.4]). It costs as much as has changed since the last one, not as much as the graph is long.
+    /// One pass over the graph ([CT-5.4]). It costs as much as has changed since the last one, not as much as the graph
+    /// is long.
     pub fn pass(&mut self, limits: &Limits) -> Pass {
         let batch = limits.batch(self.batch_limit);
         // Probes that wait on one node would use up the limit of all.
@@ -381,7 +383,8 @@ impl Transition {
         Pass { fired, progress }
     }
 
-    /// Whether passes may start more probes on a member than it takes at once, because it lets them wait for their turn.
+    /// Whether passes may start more probes on a member than it takes at once, because it lets them wait for their
+    /// turn.
     pub(super) fn send_ahead(&mut self, may: bool) {
         self.sends_ahead = may;
     }
@@ -450,7 +453,8 @@ impl Transition {
         }
     }
 
-    /// Takes an action out of the queue or out of flight, gives it another stage, and returns its index, unless it is unknown or has ended before.
+    /// Takes an action out of the queue or out of flight, gives it another stage, and returns its index, unless it is
+    /// unknown or has ended before.
     fn end(&mut self, id: u32, last: Stage) -> Option<usize> {
         let i = self.by_action.get(&id).copied().filter(|&i| !self.states[i].has_ended())?;
         match std::mem::replace(&mut self.states[i].stage, last) {

@@ -1,7 +1,7 @@
 //! What may start next, and what holds the rest back ([CT-5.4], [CT-5.7]).
 //!
-//! Nothing here searches the graph. A step whose inputs are done, but whose node has no room, waits at that node, and is looked at again when something
-//! ends there.
+//! Nothing here searches the graph. A step whose inputs are done, but whose node has no room, waits at that node, and
+//! is looked at again when something ends there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,8 +21,9 @@ enum Need {
         awaited: bool,
         migration: bool,
     },
-    /// The end of all jobs on the node, which it takes down. Graphs order stops, but not probes, before the end of a node. If a probe finds a running
-    /// resource there, as after the cleanup of a resource on a leaving node, that must be stopped first.
+    /// The end of all jobs on the node, which it takes down. Graphs order stops, but not probes, before the end of a
+    /// node. If a probe finds a running resource there, as after the cleanup of a resource on a leaving node, that must
+    /// be stopped first.
     Rest,
 }
 
@@ -60,7 +61,8 @@ struct Node {
 }
 
 impl Node {
-    /// Whether a probe can be sent ahead. The node counts only its probes, so it must have no other jobs, and those that wait must not be overtaken.
+    /// Whether a probe can be sent ahead. The node counts only its probes, so it must have no other jobs, and those
+    /// that wait must not be overtaken.
     fn takes_probe(&self) -> bool {
         let only_probes = self.jobs == self.probes && self.for_job.is_empty();
         self.jobs < self.limit || only_probes && self.jobs + self.given_back < WINDOW
@@ -85,7 +87,8 @@ pub(super) struct Queue {
 impl Queue {
     /// An empty queue for the steps of a graph.
     pub(super) fn new(steps: &[Step], migration_limit: usize) -> Self {
-        // A node has as much room again for connections to remote nodes, which run no agent. So hundreds of them keep none of its services waiting.
+        // A node has as much room again for connections to remote nodes, which run no agent. So hundreds of them keep
+        // none of its services waiting.
         let mut rooms = BTreeMap::new();
         let mut number = |name, for_connections: bool| {
             let next = rooms.len();
@@ -249,7 +252,8 @@ impl Queue {
         }
     }
 
-    /// If a node has room, the first that waits for it is looked at. That one calls the next, so all start for which there is room, in graph order.
+    /// If a node has room, the first that waits for it is looked at. That one calls the next, so all start for which
+    /// there is room, in graph order.
     fn call(&mut self, node: usize) {
         let node = &mut self.nodes[node];
         if node.jobs < node.limit {
@@ -283,7 +287,8 @@ mod tests {
 
     const NODES: [&str; 2] = ["a", "b"];
 
-    /// For each step: its node, whether it is a start and not a probe, and how many steps before it the one is for which it waits.
+    /// For each step: its node, whether it is a start and not a probe, and how many steps before it the one is for
+    /// which it waits.
     fn transition(steps: &[(usize, bool, Option<usize>)]) -> Transition {
         let mut graph = Graph::default();
         for (id, &(node, starts, waits)) in steps.iter().enumerate() {

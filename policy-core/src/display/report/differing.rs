@@ -6,7 +6,8 @@ use super::scope::View;
 use super::text::Report;
 use crate::scheduler::model::Model;
 
-/// The node attribute in which a node says what differs between its configuration of the ring and that of others, in words for an administrator, with "; " between them.
+/// The node attribute in which a node says what differs between its configuration of the ring and that of others, in
+/// words for an administrator, with "; " between them.
 pub const CONFIGURATION_DIFFERS: &str = "configuration-differs";
 
 /// Writes a line for each difference, whoever says it.

@@ -10,8 +10,8 @@ const NODES: usize = 8;
 /// How many recorded decisions are listed.
 const DECISIONS: usize = 16;
 
-/// Lists the scores, constraints and failures that decided the node of a resource, and the actions that follow. A collective is
-/// explained by its primitives. The recorded decisions are included only if the schedule was made with
+/// Lists the scores, constraints and failures that decided the node of a resource, and the actions that follow. A
+/// collective is explained by its primitives. The recorded decisions are included only if the schedule was made with
 /// [`crate::scheduler::model::Wants::trace`].
 #[must_use]
 pub fn explain(m: &Model, resource: ResourceIx) -> String {
@@ -23,8 +23,9 @@ pub fn explain(m: &Model, resource: ResourceIx) -> String {
 }
 
 impl Schedule {
-    /// Explains in a few lines what decided the node and the actions of the resource with this name; `None` if there is none. The
-    /// reasons for its scores are included only if [`Wants::trace`](crate::scheduler::model::Wants::trace) was set.
+    /// Explains in a few lines what decided the node and the actions of the resource with this name; `None` if there is
+    /// none. The reasons for its scores are included only if [`Wants::trace`](crate::scheduler::model::Wants::trace)
+    /// was set.
     #[must_use]
     pub fn explain(&self, resource: &str) -> Option<String> {
         let found = self.model.resource(resource).or_else(|| self.model.resource(format!("{resource}:0").as_str()))?;

@@ -70,7 +70,8 @@ pub(super) fn nodes_with_status(m: &Model, cib: &Document, view: View<'_>) -> Ve
     names.filter_map(|name| m.node(name)).filter(|&n| m[n].online() && view.has_node(m, n)).collect()
 }
 
-/// Whether the history of a resource is shown. In a group the selected members decide; other collectives are shown as a whole [TD-5.5].
+/// Whether the history of a resource is shown. In a group the selected members decide; other collectives are shown as a
+/// whole [TD-5.5].
 pub(super) fn has_history(m: &Model, r: ResourceIx, view: View<'_>) -> bool {
     let top = m.top_with_bundle(r);
     match m[top].kind() {

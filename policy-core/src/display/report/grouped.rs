@@ -37,7 +37,8 @@ fn is_counted(m: &Model, r: ResourceIx, view: View<'_>) -> bool {
     view.names(m, r) || m[r].parent.is_some_and(|parent| view.names(m, parent))
 }
 
-/// Writes the number of active primitives of each agent, on each node or on `only`; with `totals` also the number of all.
+/// Writes the number of active primitives of each agent, on each node or on `only`; with `totals` also the number of
+/// all.
 pub(super) fn brief(
     m: &Model,
     primitives: &[ResourceIx],

@@ -1,7 +1,7 @@
 //! Text: status, transition summary, scores.
 //!
-//! Everything is written to a [`Report`], which handles nested lists, and keeps the texts for both output streams in order.
-//! Nothing here prints.
+//! Everything is written to a [`Report`], which handles nested lists, and keeps the texts for both output streams in
+//! order. Nothing here prints.
 
 mod attributes;
 pub mod changes;
@@ -78,8 +78,8 @@ impl Display {
     }
 }
 
-/// Writes a status display under a title: a list of sections with blank lines between them [SM-8.1]. If `display` has no pending
-/// operations, it is the status after a simulation.
+/// Writes a status display under a title: a list of sections with blank lines between them [SM-8.1]. If `display` has
+/// no pending operations, it is the status after a simulation.
 pub fn status(m: &mut Model, cib: &Document, display: Display, title: &str, report: &mut Report) {
     report.open_as(if display.pending { "cluster_status" } else { "revised_cluster_status" }, title);
     let scope = Scope::default();

@@ -17,7 +17,8 @@ struct Placed {
     width: usize,
 }
 
-/// Draws the graph as SVG. Each action is below everything that it waits for; pseudo-actions are dashed, and fencing is red.
+/// Draws the graph as SVG. Each action is below everything that it waits for; pseudo-actions are dashed, and fencing is
+/// red.
 #[must_use]
 pub fn svg(graph: &Graph) -> String {
     let layers = layers(graph);
@@ -26,9 +27,10 @@ pub fn svg(graph: &Graph) -> String {
     let width = places.iter().map(|p| p.x + p.width).max().unwrap_or(0) + MARGIN;
     let height = places.iter().map(|p| p.y + BOX_HEIGHT).max().unwrap_or(0) + MARGIN;
     let mut out = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" \
-         font-family=\"monospace\" font-size=\"12\">\n<defs><marker id=\"arrow\" viewBox=\"0 0 8 8\" refX=\"8\" refY=\"4\" \
-         markerWidth=\"7\" markerHeight=\"7\" orient=\"auto\"><path d=\"M0 0L8 4L0 8z\" fill=\"#888\"/></marker></defs>\n"
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} \
+         {height}\" font-family=\"monospace\" font-size=\"12\">\n\
+         <defs><marker id=\"arrow\" viewBox=\"0 0 8 8\" refX=\"8\" refY=\"4\" markerWidth=\"7\" markerHeight=\"7\" \
+         orient=\"auto\"><path d=\"M0 0L8 4L0 8z\" fill=\"#888\"/></marker></defs>\n"
     );
     let index = by_action(graph);
     for (at, synapse) in graph.synapses.iter().enumerate() {
@@ -56,8 +58,8 @@ pub fn svg(graph: &Graph) -> String {
         };
         let _ = writeln!(
             out,
-            "<rect x=\"{}\" y=\"{}\" width=\"{}\" height=\"{BOX_HEIGHT}\" rx=\"5\" fill=\"#fff\" stroke=\"{stroke}\"{dash}/>\
-             <text x=\"{}\" y=\"{}\" text-anchor=\"middle\">{}</text>",
+            "<rect x=\"{}\" y=\"{}\" width=\"{}\" height=\"{BOX_HEIGHT}\" rx=\"5\" fill=\"#fff\" \
+             stroke=\"{stroke}\"{dash}/><text x=\"{}\" y=\"{}\" text-anchor=\"middle\">{}</text>",
             p.x,
             p.y,
             p.width,

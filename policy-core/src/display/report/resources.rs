@@ -239,7 +239,8 @@ pub(super) fn in_parentheses(attributes: &[&str]) -> String {
     if attributes.is_empty() { String::new() } else { format!(" ({})", attributes.join(", ")) }
 }
 
-/// The members of a group that are shown. A member that was selected by its own name is shown even if it is not active [TD-5.4].
+/// The members of a group that are shown. A member that was selected by its own name is shown even if it is not active
+/// [TD-5.4].
 pub(super) fn shown_members(m: &Model, r: ResourceIx, view: View<'_>) -> Vec<ResourceIx> {
     let named = view.names_exactly(m, r);
     let is_shown = |&c: &ResourceIx| {

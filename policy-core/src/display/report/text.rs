@@ -5,8 +5,8 @@ use crate::scheduler::model::Document;
 use std::borrow::Cow;
 use std::fmt::Write;
 
-/// Makes any text safe to print in one line on a terminal: each control character except for the tab is escaped as in C, `\n` or `\033`, so that a
-/// value can neither look like further lines nor change colours or move the cursor.
+/// Makes any text safe to print in one line on a terminal: each control character except for the tab is escaped as in
+/// C, `\n` or `\033`, so that a value can neither look like further lines nor change colours or move the cursor.
 #[must_use]
 pub fn printable(text: &str) -> Cow<'_, str> {
     let acts = |c: char| c.is_control() && c != '\t';

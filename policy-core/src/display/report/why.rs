@@ -6,8 +6,9 @@ use crate::scheduler::model::{
 };
 use std::fmt::Write;
 
-/// Explains why a resource runs where it does, why not on the other nodes, or why it is stopped. For a collective it explains the primitives.
-/// If a node is given, it covers only that one. The schedule must have been made with [`crate::scheduler::model::Wants::trace`].
+/// Explains why a resource runs where it does, why not on the other nodes, or why it is stopped. For a collective it
+/// explains the primitives. If a node is given, it covers only that one. The schedule must have been made with
+/// [`crate::scheduler::model::Wants::trace`].
 #[must_use]
 pub fn why(m: &Model, resource: ResourceIx, node: Option<NodeIx>) -> String {
     let mut text = String::new();
@@ -21,8 +22,9 @@ pub fn why(m: &Model, resource: ResourceIx, node: Option<NodeIx>) -> String {
 }
 
 impl Schedule {
-    /// Explains in sentences why the resource with this name runs where it does and not elsewhere, or why it is stopped. With a node, it covers
-    /// only that node. `None` if there is no such resource or node. Needs [`Wants::trace`](crate::scheduler::model::Wants::trace).
+    /// Explains in sentences why the resource with this name runs where it does and not elsewhere, or why it is
+    /// stopped. With a node, it covers only that node. `None` if there is no such resource or node. Needs
+    /// [`Wants::trace`](crate::scheduler::model::Wants::trace).
     #[must_use]
     pub fn why(&self, resource: &str, node: Option<&str>) -> Option<String> {
         let m = &self.model;

@@ -107,7 +107,8 @@ impl Copy<'_> {
         self.record(history, &outcome);
     }
 
-    /// Does what a real cluster does for these actions, and `crm_simulate` leaves out. Otherwise the next plan would have them again.
+    /// Does what a real cluster does for these actions, and `crm_simulate` leaves out. Otherwise the next plan would
+    /// have them again.
     pub(crate) fn tidy_up<'g>(&mut self, m: &Model, actions: impl Iterator<Item = &'g Action>) {
         for action in actions {
             let Some(node) = action.element.node.as_ref().and_then(|node| m.node(&node.name)) else { continue };

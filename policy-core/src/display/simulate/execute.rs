@@ -26,8 +26,8 @@ pub(super) enum Done {
     Impossible,
 }
 
-/// Carries out `graph` on the copy, and prints each action. `model` is the run that made the graph. Returns whether the graph
-/// could be completed.
+/// Carries out `graph` on the copy, and prints each action. `model` is the run that made the graph. Returns whether the
+/// graph could be completed.
 pub fn execute(copy: &mut Copy<'_>, model: &Model, graph: &Graph, failures: &[Failure], report: &mut Report) -> bool {
     run(copy, model, graph, failures, report)
 }
@@ -95,7 +95,8 @@ impl Run {
         Self { done: vec![false; waiting.len()], waiting, waiters, ready, abort_priority: 0 }
     }
 
-    /// Confirms the action of a synapse, which was carried out in this round, for all waiting synapses of at least this priority.
+    /// Confirms the action of a synapse, which was carried out in this round, for all waiting synapses of at least this
+    /// priority.
     fn confirm(&mut self, graph: &impl Steps, (round, confirmed): (usize, usize), priority: i32) {
         let action = graph.step(confirmed).0.element.id;
         for &at in self.waiters.get(&action).map_or(&[][..], |all| all) {

@@ -1,8 +1,8 @@
 //! Simulates a graph on a copy of the CIB, with injected changes.
 //!
-//! [`try_inject`] makes the changes that a tester wants: nodes come and go, tickets are granted, operations fail. [`execute`] then
-//! carries out the actions of a graph one after the other, each with its expected result unless a failure was requested, and
-//! writes the results into the status section. It changes nothing outside the document.
+//! [`try_inject`] makes the changes that a tester wants: nodes come and go, tickets are granted, operations fail.
+//! [`execute`] then carries out the actions of a graph one after the other, each with its expected result unless a
+//! failure was requested, and writes the results into the status section. It changes nothing outside the document.
 
 mod action;
 mod declare;
@@ -31,7 +31,8 @@ pub struct Copy<'a> {
     pub cib: &'a mut Document,
     /// The real time, in seconds since the epoch, for what is recorded.
     pub clock: i64,
-    /// Whether nodes that are not configured are added to the configuration, which is so if some node was brought online.
+    /// Whether nodes that are not configured are added to the configuration, which is so if some node was brought
+    /// online.
     pub add_nodes: bool,
     /// An index of the histories of each node state that was used so far.
     histories: FxHashMap<Element, Histories>,

@@ -62,7 +62,8 @@ fn check_resource(m: &mut Model, r: ResourceIx, node: NodeIx, history: HistoryIx
     }
 }
 
-/// Whether the agent's type, class or provider differs from the recorded one. An active resource is then stopped `[AC-6.3]`.
+/// Whether the agent's type, class or provider differs from the recorded one. An active resource is then stopped
+/// `[AC-6.3]`.
 fn agent_changed(m: &mut Model, r: ResourceIx, node: NodeIx, history: HistoryIx, active: bool) -> bool {
     let (h, c) = (&m[history], &m[r]);
     let differences = [h.agent != c.agent, h.class != c.class, h.provider != c.provider]
@@ -130,7 +131,8 @@ pub fn deferred_changes(m: &mut Model) {
     }
 }
 
-/// Whether the parameters of an entry differ from the present configuration. If so, plans the necessary actions `[AC-6.4]`.
+/// Whether the parameters of an entry differ from the present configuration. If so, plans the necessary actions
+/// `[AC-6.4]`.
 fn check_entry(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> bool {
     let e = &m[entry];
     let (Some(task), interval_ms, call_id) = (e.task, e.interval_ms, e.call_id) else { return false };

@@ -18,8 +18,8 @@ pub fn find_exact(
     m.candidates(r, key, node).iter().copied().filter(move |&a| m[a].key == key && node.is_some() && m[a].node == node)
 }
 
-/// Every action of the resource with the key, oldest first. If a node is given, only those on it and those without a node, which it is then
-/// assigned to `[AC-1.6]` "loose".
+/// Every action of the resource with the key, oldest first. If a node is given, only those on it and those without a
+/// node, which it is then assigned to `[AC-1.6]` "loose".
 pub fn find_loose(m: &mut Model, r: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> Vec<ActionIx> {
     loose(m, r, key, node).into_vec()
 }
@@ -56,7 +56,8 @@ pub fn first_by_key(m: &Model, r: ResourceIx, key: ActionKey, node: Option<NodeI
 
 /// Creates the action, or reuses the oldest that matches `[AC-1.7]`.
 ///
-/// Requesting an existing required action as optional does not change it. Each request checks again whether the action can run.
+/// Requesting an existing required action as optional does not change it. Each request checks again whether the action
+/// can run.
 pub fn create(
     m: &mut Model,
     r: ResourceIx,

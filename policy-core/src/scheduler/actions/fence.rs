@@ -147,7 +147,8 @@ pub fn fence(m: &mut Model, node: NodeIx, fencing: Fencing<'_>) -> ActionIx {
     a
 }
 
-/// How many seconds to wait, in an even split, before fencing the node with the highest priority, so that it can win `[AC-13.5]`.
+/// How many seconds to wait, in an even split, before fencing the node with the highest priority, so that it can win
+/// `[AC-13.5]`.
 fn priority_delay(m: &Model, node: NodeIx) -> i64 {
     if m[node].is_remote_type() || m[node].online() {
         return 0;

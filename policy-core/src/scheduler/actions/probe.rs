@@ -77,8 +77,8 @@ fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     } else if m[r].role == Role::Promoted {
         set_meta(m, probe, "op_target_rc", "8");
     }
-    // Found with the released scheduler: if unfencing is in use, the probe of a cloned fence device comes before the start of its instance,
-    // because an order before the clone's start would close a loop.
+    // Found with the released scheduler: if unfencing is in use, the probe of a cloned fence device comes before the
+    // start of its instance, because an order before the clone's start would close a loop.
     let top = m.top(r);
     let unfences = m.unfencing && m[r].is(ResourceFlags::FENCE_DEVICE);
     let target = if m[top].kind() == Kind::Clone && !unfences { top } else { r };
@@ -100,7 +100,8 @@ fn discovers(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     entry.unwrap_or(m[node].base.probe) != ProbeMode::Never
 }
 
-/// Whether the node is a guest that is not up or will not stay up. The start then waits for the action that decides this `[AC-9.3]` 9 and 10.
+/// Whether the node is a guest that is not up or will not stay up. The start then waits for the action that decides
+/// this `[AC-9.3]` 9 and 10.
 fn waits_for_guest(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     if !m[node].is_guest() {
         return false;

@@ -55,7 +55,8 @@ fn qualifies(m: &mut Model, r: ResourceIx, op: OpIx) -> Option<Role> {
             return None;
         }
         let text = format!(
-            "Operation {} is duplicate of {} (do not use same name and interval combination more than once per resource)",
+            "Operation {} is duplicate of {} (do not use same name and interval combination more than once per \
+             resource)",
             m.text(m[second].id),
             m.text(id)
         );
@@ -189,8 +190,8 @@ pub(super) fn cancel(m: &mut Model, r: ResourceIx, name: Task, interval_ms: u32,
     cancel
 }
 
-/// Cancels a recurring operation by its call id in the history `[AC-11.5]`. If it has several entries, the id of the oldest counts, as in
-/// `crm_simulate` 2.1.5.
+/// Cancels a recurring operation by its call id in the history `[AC-11.5]`. If it has several entries, the id of the
+/// oldest counts, as in `crm_simulate` 2.1.5.
 pub(super) fn cancel_call(m: &mut Model, r: ResourceIx, name: Task, interval_ms: u32, node: NodeIx, call_id: &str) {
     let cancel = cancel(m, r, name, interval_ms, node);
     let (name, value) = (m.symbols.intern("call-id"), m.symbols.intern(call_id));

@@ -58,7 +58,8 @@ pub fn fencing_and_shutdown(m: &mut Model) {
     }
     if unfenced && !m.options.fencing_enabled {
         m.config_warning(
-            "Resource functionality and data integrity cannot be guaranteed (configure, enable, and test fencing to correct this)",
+            "Resource functionality and data integrity cannot be guaranteed (configure, enable, and test fencing to \
+             correct this)",
         );
     }
     if let Some((last, is_shutdown)) = of_dc {

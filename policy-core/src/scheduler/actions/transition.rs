@@ -152,8 +152,8 @@ fn stops_multiple(m: &mut Model, r: ResourceIx, count: usize) -> bool {
     stops
 }
 
-/// Creates the actions down to Stopped and up again, all optional unless a stop is needed `[AC-10.3]` step 9. These can later become a
-/// restart.
+/// Creates the actions down to Stopped and up again, all optional unless a stop is needed `[AC-10.3]` step 9. These can
+/// later become a restart.
 fn restart(m: &mut Model, r: ResourceIx, plan: &Plan) {
     m[r].flags.insert(ResourceFlags::RESTARTING);
     let original = m[r].role;

@@ -5,7 +5,8 @@ use super::fence::{Fencing, fence};
 use crate::scheduler::model::{ActionIx, Kinds, Level, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, sym};
 use crate::scheduler::status::digest;
 
-/// Adds the digests of all unfencing devices to the meta values of a fencing action. Returns whether a device's definition has changed.
+/// Adds the digests of all unfencing devices to the meta values of a fencing action. Returns whether a device's
+/// definition has changed.
 pub(super) fn add_digests(m: &mut Model, a: ActionIx, node: NodeIx) -> bool {
     let (mut all, mut secure) = (String::new(), String::new());
     let mut changed = false;

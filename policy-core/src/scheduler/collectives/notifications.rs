@@ -118,8 +118,8 @@ fn pseudo(m: &mut Model, r: ResourceIx, when: NotifyWhen, names: (Task, Task), l
     a
 }
 
-/// Creates the notifications of a clone's instances. This happens while the graph is built, after the flags of the clone's own
-/// actions were computed again [CL-14.3].
+/// Creates the notifications of a clone's instances. This happens while the graph is built, after the flags of the
+/// clone's own actions were computed again [CL-14.3].
 pub fn create_notifications(m: &mut Model, c: ResourceIx) {
     let Some(state) = m[c].clone_state() else { return };
     let made = state.notifications;

@@ -170,7 +170,8 @@ fn order_member(m: &mut Model, g: ResourceIx, member: ResourceIx, before: &Befor
     order(m, (g, Start), (member, Start), SHOWS_FIRST);
     order(m, (member, Start), (g, Running), post_up);
     let Some(previous) = before.previous.filter(|_| ordered) else {
-        // The first member of an ordered group gets constraints without effect; only the actions that they look up matter.
+        // The first member of an ordered group gets constraints without effect; only the actions that they look up
+        // matter.
         let kinds = if ordered { NONE } else { FIRST_THEN | BLOCKS | SHOWS_FIRST };
         order(m, (g, Start), (member, Start), kinds);
         if promotable {

@@ -83,7 +83,8 @@ fn options(m: &mut Model, r: ResourceIx, child: Element) {
     let clone_min = m.meta(r, sym::CLONE_MIN).map(|text| integer_with_minimum(Some(text), 0));
     if !m[r].is(ResourceFlags::UNIQUE) && clone_node_max > 1 {
         let text = format!(
-            "Ignoring clone-node-max of {clone_node_max} for {} because anonymous clones support only one instance per node",
+            "Ignoring clone-node-max of {clone_node_max} for {} because anonymous clones support only one instance per \
+             node",
             m.id(r)
         );
         m.config_error(text);
@@ -109,8 +110,8 @@ fn with_alias(m: &mut Model, r: ResourceIx, name: Symbol, alias: Symbol) -> i32 
         if value.is_some() {
             let (old, new) = (m.text(alias).to_owned(), m.text(name).to_owned());
             let text = format!(
-                "Support for the {old} meta-attribute (such as in {}) is deprecated and will be removed in a future release. \
-                 Use the {new} meta-attribute instead.",
+                "Support for the {old} meta-attribute (such as in {}) is deprecated and will be removed in a future \
+                 release. Use the {new} meta-attribute instead.",
                 m.id(r)
             );
             m.config_warning(text);

@@ -64,8 +64,8 @@ fn copy(m: &mut Model, constraint: Element) -> Element {
     copy
 }
 
-/// Expands templates and tags in the sets of a constraint; the constraint itself if there are none, or if a name is unknown
-/// [IN-15.6].
+/// Expands templates and tags in the sets of a constraint; the constraint itself if there are none, or if a name is
+/// unknown [IN-15.6].
 fn expand_sets(m: &mut Model, constraint: Element) -> Element {
     let all = sets(m, constraint);
     let mut expanded: Vec<Vec<String>> = Vec::new();
@@ -205,7 +205,8 @@ fn expand_order(m: &mut Model, constraint: Element) -> Option<Element> {
 /// A name, and its members if it is a template or tag.
 type Expanded = (String, Option<Vec<String>>);
 
-/// The names in two attributes of a constraint, up to the first missing one, which is reported later. `None` if a name is unknown.
+/// The names in two attributes of a constraint, up to the first missing one, which is reported later. `None` if a name
+/// is unknown.
 fn both_ends(m: &mut Model, constraint: Element, attributes: [&str; 2]) -> Option<Vec<Expanded>> {
     let mut ends = Vec::new();
     for attribute in attributes {

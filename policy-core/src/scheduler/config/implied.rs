@@ -49,7 +49,8 @@ fn make_node(m: &mut Model, name: &str) {
     }
 }
 
-/// The connection of the guest node that `element` launches, if its meta-attributes name one. References and rules are ignored.
+/// The connection of the guest node that `element` launches, if its meta-attributes name one. References and rules are
+/// ignored.
 fn guest_of(m: &mut Model, section: Element, element: Element) -> Option<Element> {
     let mut found: [Option<String>; 6] = Default::default();
     const NAMES: [&str; 6] =

@@ -1,8 +1,9 @@
 //! CIB configuration to model: options, nodes, resources, constraints.
 //!
-//! [`unpack`] copies the configuration (not the status) into [`Model::config`] and works on the copy: it replaces references
-//! between elements by their targets, merges templates, and adds implied connections and the parts of bundles. So every later
-//! pass reads plain elements. Constraints are read after the status, by [`constraints::unpack`].
+//! [`unpack`] copies the configuration (not the status) into [`Model::config`] and works on the copy: it replaces
+//! references between elements by their targets, merges templates, and adds implied connections and the parts of
+//! bundles. So every later pass reads plain elements. Constraints are read after the status, by
+//! [`constraints::unpack`].
 
 mod bundle;
 mod bundle_settings;

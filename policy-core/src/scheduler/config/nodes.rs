@@ -54,8 +54,8 @@ pub(super) fn startup_state(m: &mut Model, node: NodeIx) {
     }
 }
 
-/// Adds the attributes of `permanent`, an element of the configuration, which overwrite nothing, or of `transient`, an element
-/// of the status section, which overwrite others; and the built-in ones [ST-4.3].
+/// Adds the attributes of `permanent`, an element of the configuration, which overwrite nothing, or of `transient`, an
+/// element of the status section, which overwrite others; and the built-in ones [ST-4.3].
 pub(crate) fn add_attributes(
     m: &mut Model,
     node: NodeIx,

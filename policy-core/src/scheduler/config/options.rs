@@ -29,8 +29,8 @@ impl<'a> Found<'a> {
     }
 }
 
-/// The effective value of a cluster option; `get` returns the configured value of a name. For an invalid value it is the default [IN-8.1].
-/// Empty for unset options without default, and for unknown names.
+/// The effective value of a cluster option; `get` returns the configured value of a name. For an invalid value it is
+/// the default [IN-8.1]. Empty for unset options without default, and for unknown names.
 pub(crate) fn cluster_option<'a>(name: &str, get: impl Fn(&str) -> Option<&'a str>) -> &'a str {
     options::cluster_option(name).and_then(|option| Found::of(option, get).value).unwrap_or_default()
 }
@@ -95,7 +95,8 @@ fn look_up(m: &mut Model, configured: &TextMap) -> Values {
         let (value, refused) = (value.map(str::to_owned), refused.map(str::to_owned));
         if let Some(alias) = alias {
             m.config_warning(format!(
-                "Support for legacy name '{alias}' for cluster option '{}' is deprecated and will be removed in a future release",
+                "Support for legacy name '{alias}' for cluster option '{}' is deprecated and will be removed in a \
+                 future release",
                 option.name
             ));
         }

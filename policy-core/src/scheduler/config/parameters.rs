@@ -58,8 +58,8 @@ pub fn op_parameters(m: &mut Model, op: OpIx, node: Option<NodeIx>) -> TextMap {
     table
 }
 
-/// Unpacks `meta_attributes` sets for an action [IN-14.2]: those of its definition `op`, or with `None` those of `op_defaults`.
-/// Between these calls, the caller adds the attributes of the definition and the probe timeout.
+/// Unpacks `meta_attributes` sets for an action [IN-14.2]: those of its definition `op`, or with `None` those of
+/// `op_defaults`. Between these calls, the caller adds the attributes of the definition and the probe timeout.
 pub fn op_meta_sets(
     m: &mut Model,
     resource: ResourceIx,

@@ -47,8 +47,8 @@ fn is_template(m: &Model, name: &str) -> bool {
         .is_some_and(|r| m.config.children_named(r, "template").any(|t| m.config.id(t) == Some(name)))
 }
 
-/// The resource sets of a constraint in order. A reference to a set is replaced by its original, and the following sets are then
-/// the siblings of the original [IN-15.6].
+/// The resource sets of a constraint in order. A reference to a set is replaced by its original, and the following sets
+/// are then the siblings of the original [IN-15.6].
 #[must_use]
 pub fn sets(m: &Model, constraint: Element) -> Vec<Element> {
     let doc = &m.config;

@@ -29,7 +29,8 @@ pub(super) fn unpack(m: &mut Model) {
     if m.options.fencing_enabled && !m.has_fence_device {
         m.config_error(
             "Resource start-up disabled since no fencing resources have been defined. Either configure some or disable \
-             fencing with the fencing-enabled option. NOTE: Clusters with shared data need fencing to ensure data integrity.",
+             fencing with the fencing-enabled option. NOTE: Clusters with shared data need fencing to ensure data \
+             integrity.",
         );
     }
 }
@@ -273,7 +274,8 @@ fn link(m: &mut Model) {
     }
 }
 
-/// Makes `connection` the connection to `node`. If the connection has a launcher, the node is of kind `guest`, otherwise a remote one.
+/// Makes `connection` the connection to `node`. If the connection has a launcher, the node is of kind `guest`,
+/// otherwise a remote one.
 pub(super) fn attach(m: &mut Model, connection: ResourceIx, node: NodeIx, guest: NodeKind) {
     m[node].connection = Some(connection);
     m[connection].remote_node = Some(node);
@@ -285,7 +287,8 @@ pub(super) fn attach(m: &mut Model, connection: ResourceIx, node: NodeIx, guest:
     }
 }
 
-/// Creates a primitive that exists only in the history [ST-8.4]; `attributes` are those of its `lrm_resource`, with the id set.
+/// Creates a primitive that exists only in the history [ST-8.4]; `attributes` are those of its `lrm_resource`, with the
+/// id set.
 pub(crate) fn unpack_removed(m: &mut Model, attributes: &[(String, String)]) -> Option<ResourceIx> {
     let holder = holder(m);
     let element = m.config.append(holder, "primitive");

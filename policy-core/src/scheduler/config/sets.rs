@@ -151,7 +151,8 @@ pub(crate) fn evaluate_foreign(m: &mut Model, doc: &Document, owner: Element, se
 const REFERRING: [&str; 7] =
     ["cluster_property_set", "instance_attributes", "meta_attributes", "utilization", "nvpair", "rule", "operations"];
 
-/// How many elements references may add to the configuration. Beyond that, references are not followed, because they can multiply.
+/// How many elements references may add to the configuration. Beyond that, references are not followed, because they
+/// can multiply.
 const MAX_COPIES: usize = 100_000;
 
 /// Replaces every referring element by a copy of its target [IN-1.3], so that later passes need not follow references.

@@ -96,8 +96,8 @@ fn managed(m: &mut Model, r: ResourceIx) {
 
 fn deprecated_default(m: &mut Model, name: &str) {
     m.config_warning(format!(
-        "Support for setting {name} to the explicit value 'default' is deprecated and will be removed in a future release \
-         (just leave it unset)"
+        "Support for setting {name} to the explicit value 'default' is deprecated and will be removed in a future \
+         release (just leave it unset)"
     ));
 }
 
@@ -117,7 +117,8 @@ fn numbers(m: &mut Model, r: ResourceIx) {
         match m.parse_score(&text) {
             Some(score) => m[r].priority = score.value(),
             None => m.config_warning(format!(
-                "Using default (0) for resource {id} priority because '{text}' is not a valid value: Bad input value provided"
+                "Using default (0) for resource {id} priority because '{text}' is not a valid value: Bad input value \
+                 provided"
             )),
         }
     }
@@ -138,8 +139,8 @@ fn numbers(m: &mut Model, r: ResourceIx) {
         Some(text) => match m.parse_score(&text).filter(|s| !s.is_negative()) {
             Some(score) => m[r].migration_threshold = score,
             None => m.config_warning(format!(
-                "Using default (INFINITY) for resource {id} meta-attribute migration-threshold because '{text}' is not a \
-                 valid value: Bad input value provided"
+                "Using default (INFINITY) for resource {id} meta-attribute migration-threshold because '{text}' is not \
+                 a valid value: Bad input value provided"
             )),
         },
     }

@@ -47,7 +47,8 @@ fn find(m: &mut Model, id: &str) -> Option<Element> {
     m.template_elements.as_ref()?.get(id).copied()
 }
 
-/// Merges two `operations` elements into that of the primitive, with those operations of the template that it does not have itself.
+/// Merges two `operations` elements into that of the primitive, with those operations of the template that it does not
+/// have itself.
 fn merge_operations(m: &mut Model, merged: Element) {
     let all: Vec<Element> = m.config.children_named(merged, "operations").collect();
     let [of_template, own, ..] = all[..] else { return };

@@ -124,7 +124,8 @@ impl Builder {
     }
 }
 
-/// Sorts inputs by ascending action id, and merges those of the same action `[OR-8.5]`. Afterwards the list is read forwards.
+/// Sorts inputs by ascending action id, and merges those of the same action `[OR-8.5]`. Afterwards the list is read
+/// forwards.
 fn merge_inputs(m: &mut Model, a: ActionIx) {
     if m[a].flags.has(ActionFlags::DEDUPLICATED) {
         return;

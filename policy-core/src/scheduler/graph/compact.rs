@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 
 /// The transition graph `[OR-8]` with each action written once. The inputs of a step are action numbers.
 ///
-/// A [`Graph`] repeats the name and place of an action for each step that waits for it. In some clusters, steps wait for all earlier
-/// ones, such as the members of a group that moves. With thousands of them, these texts take gigabytes, but the numbers only some
-/// megabytes. Both have the same content, can be converted [into](From) each other, and [`CompactGraph::write`] gives the same text.
+/// A [`Graph`] repeats the name and place of an action for each step that waits for it. In some clusters, steps wait
+/// for all earlier ones, such as the members of a group that moves. With thousands of them, these texts take gigabytes,
+/// but the numbers only some megabytes. Both have the same content, can be converted [into](From) each other, and
+/// [`CompactGraph::write`] gives the same text.
 ///
 /// ```
 /// use cib_core::xml::Document;
@@ -29,7 +30,8 @@ pub struct CompactGraph {
     pub header: Header,
     /// The actions in graph order; the index is the synapse's id.
     pub steps: Vec<Step>,
-    /// Actions that steps wait for, but that are not steps themselves, by ascending action id. They never end `[OR-9.3]`.
+    /// Actions that steps wait for, but that are not steps themselves, by ascending action id. They never end
+    /// `[OR-9.3]`.
     pub others: Vec<Element>,
 }
 

@@ -140,8 +140,8 @@ pub(crate) fn closes_loop(m: &mut Model, start: ActionIx, at: usize) -> bool {
     found
 }
 
-/// Checks one input, and continues from its action unless that was visited. An action that was visited without success cannot lead
-/// to `start` on another way either, so marks stay until the end, which keeps the search linear.
+/// Checks one input, and continues from its action unless that was visited. An action that was visited without success
+/// cannot lead to `start` on another way either, so marks stay until the end, which keeps the search linear.
 fn step(
     m: &mut Model,
     start: ActionIx,

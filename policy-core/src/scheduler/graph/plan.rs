@@ -36,7 +36,8 @@ pub struct Plan {
     pub graph: Graph,
     /// The change of each resource that does not stay as it is.
     pub changes: Vec<PlannedChange>,
-    /// Scores in the order in which they were found; none unless [`Wants::scores`](crate::scheduler::model::Wants::scores) was set.
+    /// Scores in the order in which they were found; none unless
+    /// [`Wants::scores`](crate::scheduler::model::Wants::scores) was set.
     pub scores: Vec<NodeScore>,
 }
 

@@ -1,4 +1,5 @@
-//! Intermediate results that the passes keep in the model. The passes compute them; the types are here so that the model depends on no pass.
+//! Intermediate results that the passes keep in the model. The passes compute them; the types are here so that the
+//! model depends on no pass.
 
 use super::{ColocationIx, ResourceIx, Score};
 use rustc_hash::FxHashMap;

@@ -404,7 +404,8 @@ impl Model {
         }
     }
 
-    /// The node whose attributes count for a resource on `node` [IN-9.4]: with attribute target `host` on a guest, the host.
+    /// The node whose attributes count for a resource on `node` [IN-9.4]: with attribute target `host` on a guest, the
+    /// host.
     #[must_use]
     pub fn attribute_node(&self, resource: ResourceIx, node: NodeIx, assigned: bool) -> Option<NodeIx> {
         let host = self[node].is_guest()

@@ -1,7 +1,8 @@
 //! The data model: nodes, resources and actions in arenas, named by index newtypes.
 //!
-//! A [`Model`] has the data of one run. `config` and `status` fill it, and each later pass adds its own decisions without changing
-//! those of earlier ones. All text is interned ([`Symbol`]); all cross references are indices; tables of nodes are dense.
+//! A [`Model`] has the data of one run. `config` and `status` fill it, and each later pass adds its own decisions
+//! without changing those of earlier ones. All text is interned ([`Symbol`]); all cross references are indices; tables
+//! of nodes are dense.
 //!
 //! ```
 //! use policy_core::scheduler::model::{Model, Node, NodeFlags, NodeKind, Score};
@@ -141,12 +142,13 @@ pub struct Wants {
     pub location_only: bool,
 }
 
-/// The inputs of an operation's meta values: its `<op>` and its siblings, the agent's class, provider and type, the name and the interval.
+/// The inputs of an operation's meta values: its `<op>` and its siblings, the agent's class, provider and type, the
+/// name and the interval.
 pub(crate) type OpMetaKey =
     (Option<OpIx>, std::ops::Range<u32>, Option<Symbol>, Option<Symbol>, Option<Symbol>, Task, u32);
 
-/// The present depth of recursion in placement. Colocations may form chains and lattices of any size. Beyond these limits, which no
-/// sensible configuration reaches, placement ignores further ones, and reports that once.
+/// The present depth of recursion in placement. Colocations may form chains and lattices of any size. Beyond these
+/// limits, which no sensible configuration reaches, placement ignores further ones, and reports that once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Effort {
     /// Assignments that are waiting for a colocation's primary.
@@ -173,7 +175,8 @@ impl Effort {
 pub struct Model {
     /// All text.
     pub symbols: Symbols,
-    /// The configuration (the document without its status), with implied connections, merged templates and bundle parts.
+    /// The configuration (the document without its status), with implied connections, merged templates and bundle
+    /// parts.
     pub config: Document,
     /// Cluster options.
     pub options: ClusterOptions,
@@ -401,7 +404,8 @@ impl Model {
         }
     }
 
-    /// Actions of a resource, oldest first, among which are all that have this key and are on this node, or on none. `None`: on any node.
+    /// Actions of a resource, oldest first, among which are all that have this key and are on this node, or on none.
+    /// `None`: on any node.
     pub(crate) fn candidates(&self, resource: ResourceIx, key: ActionKey, node: Option<NodeIx>) -> &[ActionIx] {
         let is_probed = |node| self.probed.contains(&(resource, node));
         if key != ActionKey::of(Task::Monitor) {

@@ -27,8 +27,8 @@ pub struct NodeEntry {
 
 /// A map node → [`NodeEntry`]. Nodes that are not in it are not allowed at all.
 ///
-/// Rows are dense by [`NodeIx`], so a look-up is a single indexing. The table also keeps the order of insertion, and how
-/// often it was replaced by a copy of itself, because the order of choices with `balanced` placement can depend on
+/// Rows are dense by [`NodeIx`], so a look-up is a single indexing. The table also keeps the order of insertion, and
+/// how often it was replaced by a copy of itself, because the order of choices with `balanced` placement can depend on
 /// them [PL-A].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NodeTable {

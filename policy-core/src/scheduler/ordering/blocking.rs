@@ -1,11 +1,13 @@
-//! If a start or promotion is not possible, resources that must be on the same node are blocked, too `[CL-5.7]` `[OR-6.4]`.
+//! If a start or promotion is not possible, resources that must be on the same node are blocked, too `[CL-5.7]`
+//! `[OR-6.4]`.
 
 use super::collective::newest;
 use super::propagate::Propagation;
 use crate::scheduler::model::{ActionFlags, ActionIx, Model, ResourceIx, Role, Task};
 use crate::scheduler::placement::colocations::{Side, relevant};
 
-/// If the action is an unrunnable start or promotion, blocks the starts or promotions of all resources that must be with its resource.
+/// If the action is an unrunnable start or promotion, blocks the starts or promotions of all resources that must be
+/// with its resource.
 pub(super) fn block(pass: &mut Propagation<'_>, a: ActionIx) {
     let (task, Some(r)) = (pass.m[a].task, pass.m[a].resource) else { return };
     if pass.m[a].runnable() || !matches!(task, Task::Start | Task::Promote) {

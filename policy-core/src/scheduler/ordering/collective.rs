@@ -96,8 +96,8 @@ pub(crate) fn instances(m: &Model, r: ResourceIx) -> SmallVec<[ResourceIx; 8]> {
     }
 }
 
-/// Computes the flags of an action of a group, clone or bundle again from its children `[CL-11]`, and changes the action itself by the
-/// rules. Adds actions whose own flags changed to `touched`. Linear in the number of children.
+/// Computes the flags of an action of a group, clone or bundle again from its children `[CL-11]`, and changes the
+/// action itself by the rules. Adds actions whose own flags changed to `touched`. Linear in the number of children.
 pub(crate) fn recompute(
     m: &mut Model,
     a: ActionIx,
@@ -241,7 +241,8 @@ pub(super) fn group_rules(
     changed
 }
 
-/// The rules for an action of a clone or bundle whose instances are not paired with those of the other side `[CL-12.3]`.
+/// The rules for an action of a clone or bundle whose instances are not paired with those of the other side
+/// `[CL-12.3]`.
 pub(super) fn instance_rules(
     pass: &mut Propagation<'_>,
     f: ActionIx,

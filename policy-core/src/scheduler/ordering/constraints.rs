@@ -54,8 +54,8 @@ fn kinds(strictness: Strictness, symmetry: Symmetry, first: Task) -> Kinds {
 }
 
 /// A message that appears only once `[IN-15.4]`.
-const OLD_SCORE: &str = "Support for 'score' in rsc_order is deprecated and will be removed in a future release (use 'kind' \
-                         instead)";
+const OLD_SCORE: &str = "Support for 'score' in rsc_order is deprecated and will be removed in a future release (use \
+    'kind' instead)";
 
 /// Strictness of an element that has `kind` or `score`; `inherited` if it has neither `[OR-3.3]`.
 fn strictness(m: &mut Model, element: Element, inherited: Strictness) -> Strictness {

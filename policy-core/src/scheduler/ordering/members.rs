@@ -1,5 +1,5 @@
-//! Cached facts about the actions of a collective's children: which children have an action with a task, and the states of those of a
-//! group's members. No action is created while flags are propagated, so the first never changes.
+//! Cached facts about the actions of a collective's children: which children have an action with a task, and the states
+//! of those of a group's members. No action is created while flags are propagated, so the first never changes.
 
 use core::ops::Range;
 

@@ -28,8 +28,8 @@ fn probes_of(m: &Model, r: ResourceIx) -> SmallVec<[ActionIx; 4]> {
     m[r].actions.iter().copied().filter(|&a| m[a].key == key).collect()
 }
 
-/// The actions that a walk needs to visit: those from which it can reach a start or promotion of a resource with a real stop or
-/// demote. Without this, every probe would walk to the end of every chain of orderings.
+/// The actions that a walk needs to visit: those from which it can reach a start or promotion of a resource with a real
+/// stop or demote. Without this, every probe would walk to the end of every chain of orderings.
 fn leading_down(m: &Model) -> Vec<bool> {
     let mut leads = vec![false; m.actions.len()];
     let mut waiting: Vec<ActionIx> = Vec::new();
@@ -109,8 +109,8 @@ struct Visit {
     left: usize,
 }
 
-/// Follows mandatory orderings from an action after the probe, and orders stops and demotes of other resources after the probe. It is
-/// iterative, because chains of orderings may be long.
+/// Follows mandatory orderings from an action after the probe, and orders stops and demotes of other resources after
+/// the probe. It is iterative, because chains of orderings may be long.
 fn walk(m: &mut Model, probe: ActionIx, probed: ResourceIx, start: ActionIx, worthwhile: &[bool], notes: &mut Notes) {
     if !worthwhile[start.index()] {
         return;
@@ -150,7 +150,8 @@ fn enter(m: &mut Model, probe: ActionIx, probed: ResourceIx, a: ActionIx, notes:
     Some(Visit { action: a, compatible, left: m[a].after.len() })
 }
 
-/// Orders the probe before the real stops of a resource that starts later, or the demotes of one that is promoted later.
+/// Orders the probe before the real stops of a resource that starts later, or the demotes of one that is promoted
+/// later.
 fn order_before_down(m: &mut Model, probe: ActionIx, r: ResourceIx, task: Task) {
     let down: SmallVec<[ActionIx; 4]> = down_actions(m, r, task).collect();
     for a in down {

@@ -1,9 +1,9 @@
 //! Propagates flags along relations until nothing changes `[OR-7]`.
 //!
-//! The reference is a depth-first recursion, and its order is visible, because the first soft reason wins. So this recursion has exactly
-//! the same order, but skips steps without effect: an input is checked again only if something that it depends on has changed since it
-//! last had no effect. [`Clock`] keeps the times for that. The remaining work is proportional to the number of changes, times the
-//! relations of the changed actions.
+//! The reference is a depth-first recursion, and its order is visible, because the first soft reason wins. So this
+//! recursion has exactly the same order, but skips steps without effect: an input is checked again only if something
+//! that it depends on has changed since it last had no effect. [`Clock`] keeps the times for that. The remaining work
+//! is proportional to the number of changes, times the relations of the changed actions.
 
 use core::ops::Range;
 use std::rc::Rc;
@@ -80,7 +80,8 @@ pub(super) struct Propagation<'m> {
     budget: u64,
 }
 
-/// Blocks resources that must be with one that cannot start, orders probes, and updates every action, newest first `[OR-6]` steps 2 to 4.
+/// Blocks resources that must be with one that cannot start, orders probes, and updates every action, newest first
+/// `[OR-6]` steps 2 to 4.
 pub(super) fn propagate(m: &mut Model) {
     let count = m.actions.len();
     let mut pass = Propagation::new(m);
@@ -104,8 +105,8 @@ impl<'m> Propagation<'m> {
             settled: vec![Vec::new(); m.actions.len()],
             ..Clock::default()
         };
-        // Flags are only cleared, so every action changes only a few times. Many more changes mean an endless loop, which the rules
-        // exclude for valid input: stop rather than hang.
+        // Flags are only cleared, so every action changes only a few times. Many more changes mean an endless loop,
+        // which the rules exclude for valid input: stop rather than hang.
         let budget = 1_000_000 + 256 * (m.actions.len() + relations) as u64;
         let holders = holders(m);
         let mut pass = Propagation { m, holders, clock, budget };
@@ -131,8 +132,8 @@ impl<'m> Propagation<'m> {
         self.clock.counted = counted;
     }
 
-    /// The children of a group or instances of a collective that have an action with this task, in order, as indices for
-    /// [`Propagation::holder`].
+    /// The children of a group or instances of a collective that have an action with this task, in order, as indices
+    /// for [`Propagation::holder`].
     pub(super) fn holders(&self, r: ResourceIx, task: Task) -> Range<usize> {
         self.holders.places.get(&(r, task)).cloned().unwrap_or_default()
     }
@@ -170,7 +171,8 @@ impl<'m> Propagation<'m> {
         known.1.clone()
     }
 
-    /// Records that an instance has lost its node, on which everything may depend, and that flags of its actions have changed.
+    /// Records that an instance has lost its node, on which everything may depend, and that flags of its actions have
+    /// changed.
     pub(super) fn unassigned(&mut self, instance: ResourceIx) {
         self.clock.now += 1;
         self.clock.epoch = self.clock.now;
@@ -346,7 +348,8 @@ impl<'m> Propagation<'m> {
         changed
     }
 
-    /// The completion action that replaces the first action in an ordering with another resource `[OR-7.2]` 2e `[OR-7.3]`.
+    /// The completion action that replaces the first action in an ordering with another resource `[OR-7.2]` 2e
+    /// `[OR-7.3]`.
     fn completion(&self, f: ActionIx, t: ActionIx) -> ActionIx {
         match (self.m[f].resource, self.m[t].resource) {
             (Some(first), Some(then))

@@ -29,7 +29,8 @@ fn role_resource(m: &Model, r: ResourceIx) -> ResourceIx {
     replica.and_then(|replica| replica.child).unwrap_or(r)
 }
 
-/// Decides what the colocation affects. In a preview, which is only for utilization, assignments do not matter [PL-12.1].
+/// Decides what the colocation affects. In a preview, which is only for utilization, assignments do not matter
+/// [PL-12.1].
 #[must_use]
 pub(super) fn affects(m: &Model, d: ResourceIx, p: ResourceIx, c: ColocationIx, preview: bool) -> Affects {
     let unassigned = |r: ResourceIx| m[r].is(ResourceFlags::UNASSIGNED);

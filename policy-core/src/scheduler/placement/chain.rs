@@ -1,12 +1,14 @@
-//! Chains of mandatory dependents, such as the members of a group: their combined effect on a table is summed up only once.
+//! Chains of mandatory dependents, such as the members of a group: their combined effect on a table is summed up only
+//! once.
 //!
-//! Merging [PL-13.3] asks each member of a chain for the preferences of all later ones. Level by level, this work grows with the square
-//! of the length. But as long as each level follows one colocation of score INFINITY, and only adds scores or bans nodes, the result of
-//! all levels is, for each node, a sum and the position of the first ban. Both are kept for each member, for the part of the chain that
-//! begins there. A chain ends where anything else happens, and merging continues from there level by level.
+//! Merging [PL-13.3] asks each member of a chain for the preferences of all later ones. Level by level, this work grows
+//! with the square of the length. But as long as each level follows one colocation of score INFINITY, and only adds
+//! scores or bans nodes, the result of all levels is, for each node, a sum and the position of the first ban. Both are
+//! kept for each member, for the part of the chain that begins there. A chain ends where anything else happens, and
+//! merging continues from there level by level.
 //!
-//! Every mutable access to a resource of the model calls [`Chains::touched`], so changed members are known. The sums after such a member
-//! stay valid.
+//! Every mutable access to a resource of the model calls [`Chains::touched`], so changed members are known. The sums
+//! after such a member stay valid.
 
 use rustc_hash::FxHashMap;
 
@@ -26,7 +28,8 @@ impl Chains {
     }
 }
 
-/// Merges a source and the chain that depends on it into the table, if there is such a chain. Otherwise it does nothing.
+/// Merges a source and the chain that depends on it into the table, if there is such a chain. Otherwise it does
+/// nothing.
 pub(super) fn merge_chain(
     m: &mut Model,
     source: ResourceIx,
@@ -164,7 +167,8 @@ fn is_plain(m: &Model, r: ResourceIx, c: ColocationIx) -> bool {
         && !m[r].parent.is_some_and(|group| compensates(m, r, group, c))
 }
 
-/// Adds the scores of the members from a position on, up to the one that would leave no node. Returns whether all were added.
+/// Adds the scores of the members from a position on, up to the one that would leave no node. Returns whether all were
+/// added.
 fn add(m: &Model, chain: usize, from: usize, table: &mut NodeTable) -> bool {
     let chain = &m.chains.all[chain];
     let ends = &chain.ends[from];

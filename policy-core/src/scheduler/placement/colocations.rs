@@ -131,7 +131,8 @@ fn collect_group(m: &Model, r: ResourceIx, o: ResourceIx, side: Side, list: &mut
             }
         }
     } else if side == Side::ThisWith && own(m, r, side).iter().any(|&c| m[c].score.is_infinite()) {
-        // An unmanaged earlier member may not respect the group's mandatory colocations, so later members cannot rely on it.
+        // An unmanaged earlier member may not respect the group's mandatory colocations, so later members cannot rely
+        // on it.
         let earlier = members.iter().take_while(|&&member| member != o);
         if earlier.into_iter().any(|&member| !m[member].is(ResourceFlags::MANAGED)) {
             for &c in own(m, r, side) {

@@ -53,8 +53,8 @@ pub fn compatible(
     sorted_nodes(m, &m[r].table, None).into_iter().find_map(|(node, _)| on(node))
 }
 
-/// The instances of a collective by node. It answers the question of [`compatible`] for many resources without a search through all
-/// instances for each. Valid until an assignment changes.
+/// The instances of a collective by node. It answers the question of [`compatible`] for many resources without a search
+/// through all instances for each. Valid until an assignment changes.
 #[derive(Debug)]
 pub(crate) struct Partners {
     /// The first instance on each node.

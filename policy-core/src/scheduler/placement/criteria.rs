@@ -110,7 +110,8 @@ fn stick(m: &mut Model, r: ResourceIx) {
     }
 }
 
-/// Bans a leaf that has failed too often on a node; an anonymous instance together with its whole clone [PL-9.4], [CL-6.2].
+/// Bans a leaf that has failed too often on a node; an anonymous instance together with its whole clone [PL-9.4],
+/// [CL-6.2].
 fn ban_failed(m: &mut Model, r: ResourceIx, node: NodeIx) {
     if !m[r].is_primitive() {
         for at in 0..m[r].children.len() {

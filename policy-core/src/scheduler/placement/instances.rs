@@ -116,7 +116,8 @@ pub(super) struct Limits {
     pub(super) per_node: i32,
 }
 
-/// Distributes instances, given in the order of [CL-4.3]: first those that can stay, then the rest [CL-4.4] to [CL-4.7].
+/// Distributes instances, given in the order of [CL-4.3]: first those that can stay, then the rest [CL-4.4] to
+/// [CL-4.7].
 pub(super) fn distribute(m: &mut Model, collective: ResourceIx, instances: &[ResourceIx], limits: Limits) {
     let optimal = optimal_per_node(m, collective, limits.total);
     let mut assigned = 0;

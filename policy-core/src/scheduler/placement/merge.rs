@@ -208,7 +208,8 @@ pub(super) fn compensates(m: &Model, source: ResourceIx, group: ResourceIx, c: C
     m[c].dependent == source && m[c].explicit && later_member && !m[group].locations.is_empty()
 }
 
-/// Later members of a group do not have the group's locations in their tables. For an explicit dependent they are added here.
+/// Later members of a group do not have the group's locations in their tables. For an explicit dependent they are added
+/// here.
 fn compensated_table(m: &Model, source: ResourceIx, c: ColocationIx) -> Option<NodeTable> {
     let group = m[source].parent.filter(|&group| compensates(m, source, group, c))?;
     let mut table = m[source].table.clone();

@@ -1,4 +1,5 @@
-//! Records how the steps of placement change a resource's scores, for [`crate::Schedule::explain`]. Has no cost unless a trace is wanted.
+//! Records how the steps of placement change a resource's scores, for [`crate::Schedule::explain`]. Has no cost unless
+//! a trace is wanted.
 
 use crate::scheduler::model::{Model, NodeIx, NodeTable, ResourceIx, Score};
 
@@ -19,7 +20,8 @@ pub(crate) fn explained<T>(
     explained_by(m, r, both, step)
 }
 
-/// The same with two texts: the label of its line, and the cause in words for [`Reason`](crate::scheduler::model::Reason).
+/// The same with two texts: the label of its line, and the cause in words for
+/// [`Reason`](crate::scheduler::model::Reason).
 pub(super) fn explained_by<T>(
     m: &mut Model,
     r: ResourceIx,

@@ -23,7 +23,8 @@ pub(super) fn failure(m: &Model, r: ResourceIx, entry: EntryIx) -> String {
     }
 }
 
-/// Why this fail count bans a resource from a node. A failed start or stop sets the count to infinity, whatever the threshold is.
+/// Why this fail count bans a resource from a node. A failed start or stop sets the count to infinity, whatever the
+/// threshold is.
 pub(crate) fn exhausted(m: &Model, r: ResourceIx, node: NodeIx, count: Score) -> String {
     let is_its = |id: Symbol| m.text(id) == m.id(r) || m.text(id) == name(m, r);
     let entries = m.failed.iter().filter(|failed| failed.node == node).map(|failed| failed.entry);

@@ -170,7 +170,8 @@ impl Digested {
     }
 }
 
-/// The digests of an operation on a node with the present configuration, for people who want to know why a resource was restarted [TR-5.11].
+/// The digests of an operation on a node with the present configuration, for people who want to know why a resource was
+/// restarted [TR-5.11].
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Digests {
@@ -182,7 +183,8 @@ pub struct Digests {
     pub nonreloadable: Option<Digested>,
 }
 
-/// Computes the digests of an operation, with an entry of the history if there is one. Parameters in `given` replace configured ones.
+/// Computes the digests of an operation, with an entry of the history if there is one. Parameters in `given` replace
+/// configured ones.
 pub fn digests(
     m: &mut Model,
     r: ResourceIx,
@@ -202,7 +204,8 @@ pub fn digests(
     }
 }
 
-/// The order for output: given parameters, then configured ones in the order of the reference's tables [PL-A], and the timeout last.
+/// The order for output: given parameters, then configured ones in the order of the reference's tables [PL-A], and the
+/// timeout last.
 fn shown_order(m: &Model, parameters: Parameters, given: &TextMap) -> Parameters {
     let (mut first, rest): (Parameters, Parameters) =
         parameters.into_iter().partition(|&(name, _)| given.contains(name) && !is_excluded(m.text(name)));
@@ -236,7 +239,8 @@ fn record(m: &mut Model, r: ResourceIx, task: Task, interval_ms: u32, node: Node
     }
 }
 
-/// Compares an entry with the configuration [ST-16.5]. The first entry of an operation decides which parameters are compared.
+/// Compares an entry with the configuration [ST-16.5]. The first entry of an operation decides which parameters are
+/// compared.
 pub fn compare(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> Match {
     let e = m[entry].clone();
     let Some(task) = e.task else { return Match::Unknown };

@@ -38,7 +38,8 @@ impl FailCounts {
         Self { attributes: attributes.len(), by_name, by_base }
     }
 
-    /// Sum and latest time of all attributes that belong to `name`; with `any_instance` also those of numbered instances.
+    /// Sum and latest time of all attributes that belong to `name`; with `any_instance` also those of numbered
+    /// instances.
     fn of_name(&self, name: &str, any_instance: bool) -> (Score, i64) {
         let counts = if any_instance { &self.by_base } else { &self.by_name };
         if !name.contains('.') {
@@ -72,8 +73,8 @@ fn matches(pattern: &str, text: &str) -> bool {
 
 /// The fail count of a resource on a node, and the time of its last failure if known, else 0 [ST-15.2].
 ///
-/// `effective` ignores expired failures; `with_launched` includes resources that run inside this one. `context` is the history
-/// entry that is being evaluated.
+/// `effective` ignores expired failures; `with_launched` includes resources that run inside this one. `context` is the
+/// history entry that is being evaluated.
 pub fn fail_count(
     m: &mut Model,
     r: ResourceIx,
@@ -170,8 +171,8 @@ fn is_failure_of(m: &Model, op: OpIx, entry: EntryIx, base: &str) -> bool {
 }
 
 impl Model {
-    /// The resource to keep away from a node because its migration threshold was reached there [ST-15.4]: itself, or its
-    /// outermost ancestor if it is not unique.
+    /// The resource to keep away from a node because its migration threshold was reached there [ST-15.4]: itself, or
+    /// its outermost ancestor if it is not unique.
     pub fn threshold_reached(&mut self, r: ResourceIx, node: NodeIx) -> Option<ResourceIx> {
         let threshold = self[r].migration_threshold;
         if threshold.value() == 0 || self[r].is(ResourceFlags::IGNORE_FAILURE) || self[r].kind() != Kind::Primitive {

@@ -73,7 +73,8 @@ pub fn start_and_stop(m: &Model, sorted: &[EntryIx]) -> (Option<usize>, Option<u
     (start.or(implied_clone).or(implied_monitor), stop)
 }
 
-/// The part of the sorted entries that belongs to the current run of the resource: from its start on; empty if it was stopped.
+/// The part of the sorted entries that belongs to the current run of the resource: from its start on; empty if it was
+/// stopped.
 #[must_use]
 pub fn active_range<'e>(m: &Model, sorted: &'e [EntryIx]) -> &'e [EntryIx] {
     match start_and_stop(m, sorted) {

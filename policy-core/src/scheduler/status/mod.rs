@@ -1,8 +1,9 @@
 //! Reads the status section of the CIB: node states, operation history, failures.
 //!
-//! [`unpack`] reads first the tickets and the states of cluster nodes, and then the histories. That takes several passes, until no
-//! further node can be read, because the history of a host decides about its guests [ST-7]. Histories are parsed once into
-//! [`crate::scheduler::model::History`] and [`crate::scheduler::model::Entry`]; later passes do not need the document.
+//! [`unpack`] reads first the tickets and the states of cluster nodes, and then the histories. That takes several
+//! passes, until no further node can be read, because the history of a host decides about its guests [ST-7]. Histories
+//! are parsed once into [`crate::scheduler::model::History`] and [`crate::scheduler::model::Entry`]; later passes do
+//! not need the document.
 
 mod active;
 pub(crate) mod causes;

@@ -64,8 +64,8 @@ pub(super) fn unpack(m: &mut Model, status: &Status<'_>, state: &NodeState) {
     }
     if m.attribute(node, sym::RESOURCE_DISCOVERY_ENABLED).is_some_and(|v| parse_boolean(v) != Some(true)) {
         let text = format!(
-            "Ignoring resource-discovery-enabled attribute for {} because disabling resource discovery is not allowed for \
-             cluster nodes",
+            "Ignoring resource-discovery-enabled attribute for {} because disabling resource discovery is not allowed \
+             for cluster nodes",
             m.node_name(node)
         );
         m.config_warning(text);

@@ -83,7 +83,8 @@ pub fn sorted(m: &Model, history: HistoryIx) -> Vec<EntryIx> {
     merge_sort(entries, &|&a, &b| compare(m, &m[a], &m[b]))
 }
 
-/// A stable merge sort that splits after the first half, rounded down. Its steps matter if the comparison is not transitive.
+/// A stable merge sort that splits after the first half, rounded down. Its steps matter if the comparison is not
+/// transitive.
 fn merge_sort<T: Copy>(items: Vec<T>, compare: &impl Fn(&T, &T) -> Ordering) -> Vec<T> {
     if items.len() < 2 {
         return items;

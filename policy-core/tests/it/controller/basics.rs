@@ -77,7 +77,8 @@ fn feature_sets_decide_who_may_join() {
     assert_eq!(cluster.state(5), State::NotDc);
 }
 
-/// A node of the first release must leave and can never coordinate, however old its process and however low its feature set.
+/// A node of the first release must leave and can never coordinate, however old its process and however low its feature
+/// set.
 #[test]
 fn who_does_not_know_the_confirmed_format_neither_leads_nor_joins() {
     let newer = Formats::new(1, 2).confirmed(2);
@@ -189,8 +190,8 @@ fn the_last_node_stops_by_itself() {
     assert!(cluster.runs_on("d").is_empty());
 }
 
-/// [CT-7.7]: a new coordinator knows the nodes that were lost together with the old one from the CIB. Only a node without any recorded
-/// expected state counts as down ([CT-4.3]).
+/// [CT-7.7]: a new coordinator knows the nodes that were lost together with the old one from the CIB. Only a node
+/// without any recorded expected state counts as down ([CT-4.3]).
 #[test]
 fn a_node_that_is_lost_with_its_coordinator_is_missed() {
     let mut cluster = Cluster::new("");
@@ -212,8 +213,8 @@ fn a_node_that_is_lost_with_its_coordinator_is_missed() {
     assert_eq!(cluster.value("//node_state[@id='4']", "expected").as_deref(), Some("down"));
 }
 
-/// In a copy of the CIB, a node may be a member that no present node has ever seen. It is recorded as lost: at once by an active
-/// coordinator, or at the end of the join by a new one.
+/// In a copy of the CIB, a node may be a member that no present node has ever seen. It is recorded as lost: at once by
+/// an active coordinator, or at the end of the join by a new one.
 #[test]
 fn a_member_that_nobody_has_met_is_missing() {
     for nodes in [2, 0] {

@@ -1,6 +1,7 @@
-//! Compares the status that a running cluster writes with that of a cluster of the released programs (Corosync 3.1.7, Pacemaker 2.1.5, three
-//! nodes, `ocf:pacemaker:Dummy`) after the same events: ids, attributes and their order, digests, fail counts. Times, origins and the numbers of
-//! transitions cannot be equal; and that release writes `in_ccm` and `crmd` in the form of feature sets below 3.18.
+//! Compares the status that a running cluster writes with that of a cluster of the released programs (Corosync 3.1.7,
+//! Pacemaker 2.1.5, three nodes, `ocf:pacemaker:Dummy`) after the same events: ids, attributes and their order,
+//! digests, fail counts. Times, origins and the numbers of transitions cannot be equal; and that release writes
+//! `in_ccm` and `crmd` in the form of feature sets below 3.18.
 
 use super::fixture::Cluster;
 use cib_core::xml::{Document, XmlNode};
@@ -225,8 +226,9 @@ fn a_migration_has_entries_of_its_own() {
 
 #[test]
 fn what_ends_while_a_confirmation_is_under_way_is_not_lost() {
-    // The coordinator is lost while n3 stops a resource, which an operator wants back already. The stop ends between n3's
-    // confirmation of the join and the moment the new coordinator has put the confirmed history in the place of the recorded one.
+    // The coordinator is lost while n3 stops a resource, which an operator wants back already. The stop ends between
+    // n3's confirmation of the join and the moment the new coordinator has put the confirmed history in the place of
+    // the recorded one.
     let role = |role: &str| {
         let pair = format!(r#"<nvpair id="d1-m-t" name="target-role" value="{role}"/>"#);
         let meta = format!(r#"<meta_attributes id="d1-m">{pair}</meta_attributes>"#);

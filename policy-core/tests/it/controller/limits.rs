@@ -39,7 +39,8 @@ fn stop_stops_everything_when_quorum_is_lost() {
     assert_eq!(cluster.logged("aborted: Quorum lost") + cluster.logged("aborted: Quorum gained"), 2);
 }
 
-/// A failed fencing leaves no trace in the CIB. Without a limit for its attempts, the coordinator would do nothing else.
+/// A failed fencing leaves no trace in the CIB. Without a limit for its attempts, the coordinator would do nothing
+/// else.
 #[test]
 fn a_plan_that_fails_again_and_again_is_tried_less_and_less_often() {
     let mut cluster = Cluster::configured(&[("fencing-max-attempts", "1000000")], DEVICE, "").up(3);
@@ -315,7 +316,8 @@ fn a_node_that_hears_of_its_own_fencing_leaves_for_good() {
     assert_eq!(cluster.exits, [(3, 100)]);
 }
 
-/// The coordinator is lost in each phase of its work. In the end there must be one coordinator, and each resource must run once.
+/// The coordinator is lost in each phase of its work. In the end there must be one coordinator, and each resource must
+/// run once.
 #[test]
 fn the_coordinator_may_be_lost_in_every_phase() {
     let resources: String = ["d", "e"].iter().map(|id| DUMMY.replace("\"d", &format!("\"{id}"))).collect();
@@ -410,8 +412,8 @@ fn an_unequal_attribute_write_is_made_once_by_the_writer() {
     assert_eq!(writers, [1]);
 }
 
-/// [CT-6.5]: a stop overtakes the end of a monitor that the same graph cancels, and takes the monitor with it. The coordinator
-/// does not wait for an answer that nobody gives any more.
+/// [CT-6.5]: a stop overtakes the end of a monitor that the same graph cancels, and takes the monitor with it. The
+/// coordinator does not wait for an answer that nobody gives any more.
 #[test]
 fn a_stop_right_behind_a_cancel() {
     for slow_cancels in [false, true] {
@@ -450,8 +452,8 @@ fn a_stop_right_behind_a_cancel() {
     }
 }
 
-/// [CT-12.1] I3: as soon as the coordinator learns that a node wants to leave, the scheduler knows it, too, even if the attribute is
-/// not in the CIB yet.
+/// [CT-12.1] I3: as soon as the coordinator learns that a node wants to leave, the scheduler knows it, too, even if the
+/// attribute is not in the CIB yet.
 #[test]
 fn who_wants_to_leave_is_known_before_the_attribute_is_written() {
     let mut cluster = Cluster::configured(&[NO_FENCING], DUMMY, "").up(3);

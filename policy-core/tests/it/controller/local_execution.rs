@@ -291,7 +291,8 @@ fn a_simulated_failure_without_history_has_a_call_of_its_own() {
     assert!(key.starts_with("999999999:-1:0:xxxx"), "{key}");
 }
 
-/// [CT-6.8]: the node has never looked for the resource; the failure is recorded, and the coordinator has it stopped there.
+/// [CT-6.8]: the node has never looked for the resource; the failure is recorded, and the coordinator has it stopped
+/// there.
 #[test]
 fn a_resource_that_a_node_never_knew_fails_there_all_the_same() {
     let away = r#"<rsc_location id="l" rsc="d" node="n2" score="-INFINITY" resource-discovery="never"/>"#;
@@ -311,7 +312,8 @@ fn a_resource_that_a_node_never_knew_fails_there_all_the_same() {
     assert!(cluster.executed.contains(&("n2".into(), "d".into(), "stop".into())), "{:?}", cluster.executed);
 }
 
-/// [CT-6.7]: a tool's deletion makes the scheduler run; with quorum or without, that is for the copies of the CIB to weigh.
+/// [CT-6.7]: a tool's deletion makes the scheduler run; with quorum or without, that is for the copies of the CIB to
+/// weigh.
 #[test]
 fn a_tools_deletion_leaves_its_time() {
     let mut cluster = Cluster::new(DUMMY).up(2);
@@ -321,8 +323,8 @@ fn a_tools_deletion_leaves_its_time() {
     assert!(refreshed.unwrap().parse::<u64>().unwrap() >= EPOCH);
 }
 
-/// [CT-6.7]: what runs for a resource ends first, and a recurring monitor has told its first result: the coordinator, which waits for it,
-/// hears of it.
+/// [CT-6.7]: what runs for a resource ends first, and a recurring monitor has told its first result: the coordinator,
+/// which waits for it, hears of it.
 #[test]
 fn a_history_is_not_deleted_under_a_running_operation() {
     for awaited in ["start", "monitor"] {

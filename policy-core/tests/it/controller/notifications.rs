@@ -1,4 +1,5 @@
-//! Whatever an agent answers to `notify`, or if it does not answer, the transition goes on, and nothing is counted ([CT-5.9], [CT-6.3]).
+//! Whatever an agent answers to `notify`, or if it does not answer, the transition goes on, and nothing is counted
+//! ([CT-5.9], [CT-6.3]).
 
 use super::fixture::Cluster;
 use policy_core::coordinator::attributes::{Request, Update};
@@ -79,7 +80,8 @@ fn an_answer_from_an_older_node_counts_as_little() {
     assert_eq!((cluster.logged("Event failed"), failures(&cluster)), (0, 0));
 }
 
-/// The attribute interrupts the transition before the start that the notification is about, and the next transition notifies again.
+/// The attribute interrupts the transition before the start that the notification is about, and the next transition
+/// notifies again.
 #[test]
 fn an_agent_that_writes_an_attribute_at_each_notification_keeps_nothing_from_starting() {
     let mut cluster = Cluster::new(&clone(false, "restart")).up(3);

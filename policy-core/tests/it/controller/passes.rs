@@ -1,4 +1,5 @@
-//! The transition starts exactly what a walk over the whole graph would start, in the same order ([CT-5.4], [CT-5.5], [CT-5.7]).
+//! The transition starts exactly what a walk over the whole graph would start, in the same order ([CT-5.4], [CT-5.5],
+//! [CT-5.7]).
 
 use policy_core::coordinator::transition::{Completion, INFINITY, Limits, LoadMode, NodeLimit, Transition};
 use policy_core::scheduler::graph::{Action, ElementKind, Graph, Synapse};
@@ -129,7 +130,8 @@ fn graph(rows: &[Row]) -> Graph {
         }
         action
     };
-    // An action waits only for those that are before it in another order than that of the graph, so there are no circles.
+    // An action waits only for those that are before it in another order than that of the graph, so there are no
+    // circles.
     let rank = |i: usize| (i * 7) % rows.len().max(1);
     let inputs = |i: usize| {
         let mut all: Vec<usize> = rows[i].4.iter().map(|j| j % rows.len()).filter(|&j| rank(j) < rank(i)).collect();

@@ -154,7 +154,8 @@ fn a_remote_host_that_cannot_be_reached_fails_the_start_in_time() {
     assert_eq!(cluster.attribute("n1", "fail-count-rem#start_0").as_deref(), Some("INFINITY"));
 }
 
-/// [CT-7.8], [CT-4.4]: what the host says of its start holds whenever its connection is started, not when it only moves.
+/// [CT-7.8], [CT-4.4]: what the host says of its start holds whenever its connection is started, not when it only
+/// moves.
 #[test]
 fn a_remote_host_may_start_in_standby() {
     let mut cluster = Cluster::configured(NO_FENCING, &format!("{CONNECTION}{DUMMY}"), "");

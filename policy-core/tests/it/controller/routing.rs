@@ -32,7 +32,8 @@ fn coordinators_do_not_listen_to_each_other() {
     }
 }
 
-/// [CT-1.6]: a node that views have as lost while it is in the group counts as there after a minute, when the group next changes.
+/// [CT-1.6]: a node that views have as lost while it is in the group counts as there after a minute, when the group
+/// next changes.
 #[test]
 fn the_group_is_believed_in_the_end() {
     let mut cluster = Cluster::new(DUMMY).up(3);

@@ -1,6 +1,7 @@
 //! Memory for large packets, used again and again.
 //!
-//! If each had its own, the allocator would give it back to the system after every burst, and the next burst would pay for each page anew.
+//! If each had its own, the allocator would give it back to the system after every burst, and the next burst would pay
+//! for each page anew.
 
 use crate::link::packet::{Body, Packet, ROOM};
 use bytes::{Bytes, BytesMut};

@@ -1,9 +1,10 @@
 //! Tells hosts that have ended from hosts that only seem to have.
 //!
-//! Reports of the network say that nothing listens at a port, or that no way leads there (`ICMP`). Routers and firewalls send them for hosts that are alive, and
-//! anybody can forge them. So they make this side ask at once, and nothing more. Only a host's own machine can say that it has ended: its kernel closes the
-//! *lifeline*, a TCP connection that nobody writes to, when the last process is gone that holds it. Each ping names the port where the lifelines of its sender
-//! begin. They are the driver's business.
+//! Reports of the network say that nothing listens at a port, or that no way leads there (`ICMP`). Routers and
+//! firewalls send them for hosts that are alive, and anybody can forge them. So they make this side ask at once, and
+//! nothing more. Only a host's own machine can say that it has ended: its kernel closes the *lifeline*, a TCP
+//! connection that nobody writes to, when the last process is gone that holds it. Each ping names the port where the
+//! lifelines of its sender begin. They are the driver's business.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,7 +14,8 @@ use super::Knet;
 use crate::link::heartbeat::GREETING;
 use crate::wire::NodeId;
 
-/// How many questions a host must leave unanswered after its lifeline was closed. One that lives answers the first within milliseconds.
+/// How many questions a host must leave unanswered after its lifeline was closed. One that lives answers the first
+/// within milliseconds.
 const QUESTIONS: u32 = 5;
 
 /// What is known of a host whose lifeline was closed.
@@ -55,8 +57,8 @@ impl Knet {
         paths.filter_map(|(id, link, path)| Some((id, link, SocketAddr::new(path.remote.ip(), path.lifeline?))))
     }
 
-    /// The machine of a host has closed a lifeline in order (`FIN`), not by a reset, which a firewall could send. If the host answers no more, it has
-    /// [ended](Self::ended).
+    /// The machine of a host has closed a lifeline in order (`FIN`), not by a reset, which a firewall could send. If
+    /// the host answers no more, it has [ended](Self::ended).
     pub fn handle_hang_up(&mut self, now: Duration, host: NodeId) {
         if let Some(host) = self.hosts.get_mut(&host) {
             host.doubt.get_or_insert(Doubt { since: now, asked: 0, next: now });

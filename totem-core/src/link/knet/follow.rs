@@ -11,13 +11,15 @@ use std::time::Duration;
 const GREETING: Duration = Duration::from_millis(500);
 
 impl Knet {
-    /// Sends to the port from which a host is heard, where no link to the listed one is up. Several members on one machine differ by nothing else, so a wrong port in a list would cut off
-    /// a member that others reach. Its IP address has to be the listed one.
+    /// Sends to the port from which a host is heard, where no link to the listed one is up. Several members on one
+    /// machine differ by nothing else, so a wrong port in a list would cut off a member that others reach. Its IP
+    /// address has to be the listed one.
     pub fn follow_ports(&mut self) {
         self.follows = true;
     }
 
-    /// A host is heard from this address. Returns false if it is somebody else who uses its name, because the host is known to be elsewhere.
+    /// A host is heard from this address. Returns false if it is somebody else who uses its name, because the host is
+    /// known to be elsewhere.
     pub(super) fn follow(&mut self, id: NodeId, link: u8, from: SocketAddr) -> bool {
         let path = self.hosts.get_mut(&id).and_then(|host| host.paths.get_mut(&link));
         let Some(path) = path.filter(|path| self.follows && path.remote.ip() == from.ip()) else { return true };
@@ -35,7 +37,8 @@ impl Knet {
         hosts.find(|(_, host)| host.paths.values().any(|path| path.remote == from)).map(|(id, _)| *id)
     }
 
-    /// Somebody who is not listed here has the key, and sends to this host. A ping now and then shows that it is heard; nothing else is answered, so that it can say why it is alone.
+    /// Somebody who is not listed here has the key, and sends to this host. A ping now and then shows that it is heard;
+    /// nothing else is answered, so that it can say why it is alone.
     pub(super) fn greet(&mut self, now: Duration, id: NodeId, link: u8, from: SocketAddr) {
         if !self.follows || now < self.greeted + GREETING {
             return;

@@ -1,7 +1,8 @@
 //! Makes the paths to hosts from the configuration, and moves over to new ones without a gap [LK-16.7].
 //!
-//! A path is a link's number and the addresses of its two ends. Nodes take a new configuration at different moments, and it may be wrong. So a working path that
-//! is not listed any more becomes a *former* one: it keeps its socket and its heartbeats, and carries the messages until a listed path to that host works.
+//! A path is a link's number and the addresses of its two ends. Nodes take a new configuration at different moments,
+//! and it may be wrong. So a working path that is not listed any more becomes a *former* one: it keeps its socket and
+//! its heartbeats, and carries the messages until a listed path to that host works.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -13,9 +14,11 @@ use crate::link::mtu;
 use crate::quorum::Level;
 use crate::wire::NodeId;
 
-/// Added to the number of its link, this is the key of a former path. Sockets that only such paths use have numbers from here on, too.
+/// Added to the number of its link, this is the key of a former path. Sockets that only such paths use have numbers
+/// from here on, too.
 pub(super) const FORMER: u8 = MAX_LINK + 1;
-/// How long a new path waits with its first ping, so that the other end has read its file and does not take it for a stranger's.
+/// How long a new path waits with its first ping, so that the other end has read its file and does not take it for a
+/// stranger's.
 const HEAD_START: Duration = Duration::from_millis(300);
 
 /// The number that packets on a path carry.
@@ -24,9 +27,10 @@ pub(super) fn number_of(key: u8) -> u8 {
 }
 
 impl Knet {
-    /// From here on, [`reconfigure`](Self::reconfigure) keeps old addresses and links in use until the new ones answer. For that the driver keeps all
-    /// [`sockets`](Self::sockets) open, and says [at which one](Self::handle_datagram_at) a datagram has come. `interface_mtu` is as in
-    /// [`Settings`](super::Settings), for the links of the next configuration.
+    /// From here on, [`reconfigure`](Self::reconfigure) keeps old addresses and links in use until the new ones answer.
+    /// For that the driver keeps all [`sockets`](Self::sockets) open, and says [at which one](Self::handle_datagram_at)
+    /// a datagram has come. `interface_mtu` is as in [`Settings`](super::Settings), for the links of the next
+    /// configuration.
     pub fn hand_over(&mut self, interface_mtu: BTreeMap<u8, u32>) {
         (self.hands_over, self.interface_mtu) = (true, interface_mtu);
     }
@@ -35,8 +39,8 @@ impl Knet {
         self.hands_over
     }
 
-    /// The addresses at which this node needs a socket, by the number that outputs name as their link. Numbers above [`MAX_LINK`] are addresses of an earlier
-    /// configuration that are [still in use](Self::hand_over).
+    /// The addresses at which this node needs a socket, by the number that outputs name as their link. Numbers above
+    /// [`MAX_LINK`] are addresses of an earlier configuration that are [still in use](Self::hand_over).
     pub fn sockets(&self) -> &BTreeMap<u8, SocketAddr> {
         &self.sockets
     }
@@ -82,8 +86,9 @@ impl Knet {
         if fits { link | FORMER } else { link }
     }
 
-    /// Gives up former paths when a listed one has worked for so long that the other end knows it, too. Their pings end earlier than their answers, so that the
-    /// other end, which may be a little ahead, gets none from an address that it has forgotten.
+    /// Gives up former paths when a listed one has worked for so long that the other end knows it, too. Their pings end
+    /// earlier than their answers, so that the other end, which may be a little ahead, gets none from an address that
+    /// it has forgotten.
     pub(super) fn retire_paths(&mut self, now: Duration) {
         let mut moved = Vec::new();
         for (id, host) in self.hosts.iter_mut().filter(|(_, host)| host.paths.range(FORMER..).next().is_some()) {

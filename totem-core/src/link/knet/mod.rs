@@ -115,7 +115,8 @@ struct Host {
     logged_choice: Option<String>,
     /// The links in round robin. The first one is next.
     rotation: VecDeque<u8>,
-    /// When to report again that its packets cannot be read, and how often that was done since it could last be reached.
+    /// When to report again that its packets cannot be read, and how often that was done since it could last be
+    /// reached.
     complaint: Duration,
     complaints: u32,
     /// When to report again that there are two of it.
@@ -160,9 +161,10 @@ impl Host {
         self.paths.iter().filter(move |(key, path)| path.usable() && (**key < FORMER) == relieved)
     }
 
-    /// The link for passive mode: the one with the highest priority, and among equals the lowest number [LK-10.2]. But links that were down a short time ago
-    /// come last, because their next failure would be noticed late [LK-9.4], too late for the ring. Corosync uses such a link again at once: three members of
-    /// 3.1.7 with `token: 1000` formed six new rings while their first link went down and up seven times for 3 s each.
+    /// The link for passive mode: the one with the highest priority, and among equals the lowest number [LK-10.2]. But
+    /// links that were down a short time ago come last, because their next failure would be noticed late [LK-9.4], too
+    /// late for the ring. Corosync uses such a link again at once: three members of 3.1.7 with `token: 1000` formed six
+    /// new rings while their first link went down and up seven times for 3 s each.
     fn best(&self) -> Option<u8> {
         let rank = |(link, path): &(&u8, &Path)| (Reverse(path.beats.patience()), path.priority, Reverse(**link));
         self.carriers().max_by_key(rank).map(|(link, _)| *link)
@@ -329,13 +331,14 @@ impl Knet {
         links
     }
 
-    /// Sets ports of hosts that do not use the link's port. They count from the next [`reconfigure`](Self::reconfigure) on.
+    /// Sets ports of hosts that do not use the link's port. They count from the next [`reconfigure`](Self::reconfigure)
+    /// on.
     pub fn set_ports(&mut self, ports: BTreeMap<(NodeId, u8), u16>) {
         self.ports = ports;
     }
 
-    /// Takes over a configuration that was read again: hosts and their addresses, mode, timers and priorities. If links of this node itself change, the driver
-    /// has to follow with its [`sockets`](Self::sockets).
+    /// Takes over a configuration that was read again: hosts and their addresses, mode, timers and priorities. If links
+    /// of this node itself change, the driver has to follow with its [`sockets`](Self::sockets).
     pub fn reconfigure(&mut self, now: Duration, config: &Config) {
         self.mode = config.totem.link_mode;
         self.block_unlisted = config.totem.block_unlisted_ips;

@@ -21,7 +21,8 @@ impl Knet {
         self.receive(now, None, from, datagram);
     }
 
-    /// The same with the number of the [socket](Self::sockets), which tells old paths from new ones while links [change](Self::hand_over).
+    /// The same with the number of the [socket](Self::sockets), which tells old paths from new ones while links
+    /// [change](Self::hand_over).
     pub fn handle_datagram_at(&mut self, now: Duration, socket: u8, from: SocketAddr, datagram: &Bytes) {
         self.receive(now, Some(socket), from, datagram);
     }
@@ -99,8 +100,8 @@ impl Knet {
         }
     }
 
-    /// Reports why the packets of a configured host are rejected. Nothing is reported if the host is reachable, because then they may be late packets from
-    /// before a change of keys.
+    /// Reports why the packets of a configured host are rejected. Nothing is reported if the host is reachable, because
+    /// then they may be late packets from before a change of keys.
     fn complain(&mut self, now: Duration, from: SocketAddr, what: &str) {
         let sends = |host: &Host| host.paths.values().any(|path| path.remote.ip() == from.ip());
         let Some((id, host)) = self.hosts.iter_mut().find(|(_, host)| !host.reachable && sends(host)) else { return };
@@ -113,8 +114,8 @@ impl Knet {
         }
     }
 
-    /// Checks a packet of the own mode. Returns true if it is for this node, comes from a valid address, and was not received before. Challenges and answers
-    /// are handled here [LK-25].
+    /// Checks a packet of the own mode. Returns true if it is for this node, comes from a valid address, and was not
+    /// received before. Challenges and answers are handled here [LK-25].
     fn admit(
         &mut self,
         now: Duration,
@@ -192,7 +193,8 @@ impl Knet {
         }
     }
 
-    /// The path of a packet, from its link's number and its source, or only from its source [LK-5]. In the own mode the number is `sealed` with it.
+    /// The path of a packet, from its link's number and its source, or only from its source [LK-5]. In the own mode the
+    /// number is `sealed` with it.
     fn link_of(&self, packet: &Packet, sealed: Option<u8>, socket: Option<u8>, source: IpAddr) -> Option<u8> {
         let host = self.hosts.get(&packet.from)?;
         let agrees = |key: &u8| sealed.is_none_or(|link| link == number_of(*key));
@@ -214,7 +216,8 @@ impl Knet {
     fn handle_pong(&mut self, now: Duration, id: NodeId, link: u8, beat: &Heartbeat) {
         let stamp = packet::stamped(&beat.time);
         let Some(path) = self.hosts.get_mut(&id).and_then(|h| h.paths.get_mut(&link)) else { return };
-        // Only a time stamp that was sent on this link counts, so that a recorded pong cannot keep a dead link up for long.
+        // Only a time stamp that was sent on this link counts, so that a recorded pong cannot keep a dead link up for
+        // long.
         if !path.stamps.contains(&stamp) {
             self.refusals.forged_pongs += 1;
             return;

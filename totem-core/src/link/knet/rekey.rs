@@ -1,13 +1,15 @@
 //! Changes keys while the ring runs [LK-14].
 //!
-//! Each node changes its keys when its own two messages come back. If a node has much to send, that happens late. With Corosync, the other nodes then
-//! cannot read its packets: they have already forgotten the old keys, and the slow node still uses them. Here nodes wait for each other. A node uses the
-//! new keys as soon as all hosts that it reaches do, even if its own message is not back yet. And it forgets the old keys only when no host that it
-//! reaches uses them any more.
+//! Each node changes its keys when its own two messages come back. If a node has much to send, that happens late. With
+//! Corosync, the other nodes then cannot read its packets: they have already forgotten the old keys, and the slow node
+//! still uses them. Here nodes wait for each other. A node uses the new keys as soon as all hosts that it reaches do,
+//! even if its own message is not back yet. And it forgets the old keys only when no host that it reaches uses them any
+//! more.
 //!
-//! In the own mode [LK-25 item 8], the first message also has the name of the new key. A node changes keys only when all nodes that it reaches have
-//! announced the same one. If one of them has another key, or announces none within [`PATIENCE`], the old key stays. After the change, the old key is
-//! accepted no longer than [`PATIENCE`], even if nodes still use it.
+//! In the own mode [LK-25 item 8], the first message also has the name of the new key. A node changes keys only when
+//! all nodes that it reaches have announced the same one. If one of them has another key, or announces none within
+//! [`PATIENCE`], the old key stays. After the change, the old key is accepted no longer than [`PATIENCE`], even if
+//! nodes still use it.
 
 use super::Knet;
 use crate::link::crypto::Guard;
@@ -39,8 +41,9 @@ pub(super) struct Rekeying {
 }
 
 impl Knet {
-    /// Accepts packets with these keys `until` then, and goes on sending with the present ones. If all nodes do so before the first
-    /// [loads](Self::load_protection) them, the change loses no packet. Does nothing while a change is under way.
+    /// Accepts packets with these keys `until` then, and goes on sending with the present ones. If all nodes do so
+    /// before the first [loads](Self::load_protection) them, the change loses no packet. Does nothing while a change is
+    /// under way.
     pub fn expect_protection(&mut self, until: Duration, protection: Guard) {
         if self.rekeying.is_none() && self.slots.sending() != Some(&protection) {
             self.slots.load(Some(protection));
@@ -48,7 +51,8 @@ impl Knet {
         }
     }
 
-    /// Loads new keys in addition to those in use. Both are accepted from now on. The returned value goes into the announcement of phase 1.
+    /// Loads new keys in addition to those in use. Both are accepted from now on. The returned value goes into the
+    /// announcement of phase 1.
     pub fn load_protection(&mut self, now: Duration, protection: Option<Guard>) -> u32 {
         let name = protection.as_ref().and_then(Guard::name);
         let slot = self.slots.load(protection);
@@ -80,7 +84,8 @@ impl Knet {
         self.rekeying.as_ref().map(|rekeying| rekeying.name.unwrap_or(0))
     }
 
-    /// Takes phase 1 of a node, with the name of the key that it has loaded. Returns true if this node has to announce its phase 2 now.
+    /// Takes phase 1 of a node, with the name of the key that it has loaded. Returns true if this node has to announce
+    /// its phase 2 now.
     pub fn announced(&mut self, now: Duration, by: NodeId, name: u32) -> bool {
         let Some(rekeying) = &mut self.rekeying else {
             // This node may still be reading its file.

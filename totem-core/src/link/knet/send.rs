@@ -21,7 +21,8 @@ use crate::wire::NodeId;
 const ALL: NodeId = NodeId(0);
 
 impl Knet {
-    /// Sends a message of the ring to one host, or to all that can be reached. A message to this node is delivered here.
+    /// Sends a message of the ring to one host, or to all that can be reached. A message to this node is delivered
+    /// here.
     pub fn send(&mut self, now: Duration, to: Option<NodeId>, message: &Bytes) {
         let (mut message, target) = (message.clone(), to.map_or(0, |node| node.0).to_le_bytes());
         if message.get(TARGET).is_some_and(|written| written != target) {
@@ -44,7 +45,8 @@ impl Knet {
             self.ping_everywhere(now);
         }
         let packets = self.fragments(&message, to.is_none());
-        // With Corosync's encryption, all hosts and links get the same bytes. In the own mode, they differ for each link and version.
+        // With Corosync's encryption, all hosts and links get the same bytes. In the own mode, they differ for each
+        // link and version.
         let mut sealed: BTreeMap<(u8, Option<u8>), Vec<Bytes>> = BTreeMap::new();
         let own = matches!(self.slots.sending(), Some(Guard::Own(_)));
         let plain = self.slots.sending().is_none();
@@ -93,7 +95,8 @@ impl Knet {
             .collect()
     }
 
-    /// Encrypts a packet for a link to one host, or to all. The version counts in the own mode; without one the receiver is greeted.
+    /// Encrypts a packet for a link to one host, or to all. The version counts in the own mode; without one the
+    /// receiver is greeted.
     pub(super) fn seal(&mut self, to: NodeId, link: u8, version: Option<u8>, kind: Kind, clear: &Bytes) -> Bytes {
         match self.slots.sending() {
             None => clear.clone(),
@@ -113,8 +116,8 @@ impl Knet {
         }
     }
 
-    /// The links for the next message to a host [LK-10.2]. In round robin, links with a missing answer are skipped if another one answers. Otherwise a link
-    /// that has just died would lose every other token until it is taken down.
+    /// The links for the next message to a host [LK-10.2]. In round robin, links with a missing answer are skipped if
+    /// another one answers. Otherwise a link that has just died would lose every other token until it is taken down.
     pub(super) fn links_to(&mut self, now: Duration, id: NodeId) -> SmallVec<[u8; 8]> {
         let mode = self.mode;
         let Some(host) = self.hosts.get_mut(&id) else { return SmallVec::new() };
@@ -142,7 +145,8 @@ impl Knet {
         self.outputs.push_back(Output::Transmit { link: socket, to, datagram });
     }
 
-    /// Replies to a packet with a challenge or an answer, by which a host proves that it is there now. Only the own mode has these.
+    /// Replies to a packet with a challenge or an answer, by which a host proves that it is there now. Only the own
+    /// mode has these.
     pub(super) fn transmit_proof(&mut self, to: &Envelope, link: u8, kind: Kind, content: &Bytes) {
         if matches!(self.slots.sending(), Some(Guard::Own(_))) {
             self.transmit_kind(to.from, link, Some(to.reads.min(NEWEST)), kind, content);

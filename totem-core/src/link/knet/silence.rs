@@ -15,8 +15,8 @@ impl Host {
 }
 
 impl Knet {
-    /// Whether to watch hosts closely: they get more pings than configured, and [`silent`](Self::silent) tells earlier than the links' timers that one does
-    /// not answer.
+    /// Whether to watch hosts closely: they get more pings than configured, and [`silent`](Self::silent) tells earlier
+    /// than the links' timers that one does not answer.
     pub fn watch(&mut self, closely: bool) {
         if self.visits.is_some() != closely {
             self.visits = closely.then(Visits::default);
@@ -33,16 +33,16 @@ impl Knet {
         }
     }
 
-    /// A host that was reachable, and has left all questions unanswered for so long that it must have ended. Each is told once, and again if it stays silent.
-    /// None is while less than half of the cluster is heard.
+    /// A host that was reachable, and has left all questions unanswered for so long that it must have ended. Each is
+    /// told once, and again if it stays silent. None is while less than half of the cluster is heard.
     pub fn silent(&mut self) -> Option<NodeId> {
         let (&id, host) = self.hosts.iter_mut().find(|(_, host)| host.questions.given_up)?;
         host.questions.given_up = false;
         (!self.may_be_deaf()).then_some(id)
     }
 
-    /// Whether less than half of the cluster is heard, this node included. Then silence may be its own fault, as behind a firewall that lets nothing in. The
-    /// others would believe its word that one of them has ended, and part.
+    /// Whether less than half of the cluster is heard, this node included. Then silence may be its own fault, as behind
+    /// a firewall that lets nothing in. The others would believe its word that one of them has ended, and part.
     pub(crate) fn may_be_deaf(&self) -> bool {
         let heard = self.hosts.values().filter(|host| host.paths.values().any(|path| path.beats.was_heard_lately()));
         (heard.count() + 1) * 2 < self.hosts.len() + 1

@@ -35,7 +35,8 @@ impl Log {
         self.digest
     }
 
-    /// Whether another member that holds the order up to `number`, with this digest, has the same. What is stable was compared before.
+    /// Whether another member that holds the order up to `number`, with this digest, has the same. What is stable was
+    /// compared before.
     pub(super) fn agrees(&self, number: u64, digest: u64) -> bool {
         let Some(place) = number.checked_sub(self.stable + 1) else { return true };
         usize::try_from(place).ok().and_then(|place| self.entries.get(place)).is_some_and(|(_, own)| *own == digest)

@@ -1,6 +1,8 @@
-//! The short way of the [services](crate::services): while their view stands, one member orders their messages and sends them to all at once. [SV-18]
+//! The short way of the [services](crate::services): while their view stands, one member orders their messages and
+//! sends them to all at once. [SV-18]
 //!
-//! It lives in the member, so that confirmations wait for nothing that users have written. This file says where in the ring's order a term begins and ends.
+//! It lives in the member, so that confirmations wait for nothing that users have written. This file says where in the
+//! ring's order a term begins and ends.
 
 mod log;
 mod note;
@@ -128,12 +130,14 @@ impl Member {
         Ok(connection)
     }
 
-    /// How the [short way](crate::services::Config::short_way) of this member's services is used; `None` if they have none.
+    /// How the [short way](crate::services::Config::short_way) of this member's services is used; `None` if they have
+    /// none.
     pub fn short_way(&self) -> Option<ShortWay> {
         self.lead.as_ref().map(|lead| ShortWay { leader: lead.open().map(Term::leader), ..lead.counts })
     }
 
-    /// Half of what the ring may send in a round, or of what the sockets hold: the token and the ring's other users need room, too.
+    /// Half of what the ring may send in a round, or of what the sockets hold: the token and the ring's other users
+    /// need room, too.
     fn bounds(&self) -> Bounds {
         let ring = self.ring.config();
         let frames = (ring.timers.window_size as usize).saturating_mul(ring.kin_factor as usize);
@@ -230,7 +234,8 @@ impl Member {
         }
     }
 
-    /// The services' view ends here. They get all that this member has confirmed, and it confirms nothing more. [SV-18.3]
+    /// The services' view ends here. They get all that this member has confirmed, and it confirms nothing more.
+    /// [SV-18.3]
     pub(super) fn end_term(&mut self) {
         let Some(lead) = &mut self.lead else { return };
         let open = lead.open().is_some();
@@ -256,7 +261,8 @@ impl Member {
     /// Takes a datagram of the short way. Returns false for all others.
     pub(super) fn hear_note(&mut self, datagram: &Bytes) -> bool {
         let Some(lead) = self.lead.as_mut().filter(|_| Note::is_one(datagram)) else { return false };
-        // Also before the term opens here: it may have opened at the sender. Nothing is stable until this member has spoken.
+        // Also before the term opens here: it may have opened at the sender. Nothing is stable until this member has
+        // spoken.
         if let (Some((term, _)), Some(note)) = (&mut lead.term, Note::decoded(datagram.clone())) {
             term.handle_note(note);
             lead.stirred = true;
@@ -277,7 +283,8 @@ impl Member {
         }
     }
 
-    /// Sends what the term has to say. It does so when the driver asks for outputs, so that one datagram answers all that came together.
+    /// Sends what the term has to say. It does so when the driver asks for outputs, so that one datagram answers all
+    /// that came together.
     pub(super) fn speak(&mut self) {
         // `Begin` must not overtake a long message, which goes to the ring part by part.
         let waits = |lead: &Lead, groups: &Groups| {

@@ -34,7 +34,8 @@ pub(super) struct Entry {
 pub(super) enum Says {
     /// The entries are in order, and all members hold those up to `stable`.
     Order { stable: u64 },
-    /// The sender holds the order up to `holds`, and the entries are parts that it wants in there. It `asks` to be told what is stable.
+    /// The sender holds the order up to `holds`, and the entries are parts that it wants in there. It `asks` to be told
+    /// what is stable.
     Report { holds: u64, digest: u64, asks: bool },
     /// The sender's disk has the services' changes up to this number. There are no entries.
     Stored { number: u64 },

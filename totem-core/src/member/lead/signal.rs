@@ -1,4 +1,5 @@
-//! What the services and their member say to each other about the short way. It travels where their messages do, so a driver carries it unknowingly.
+//! What the services and their member say to each other about the short way. It travels where their messages do, so a
+//! driver carries it unknowingly.
 
 use crate::wire::NodeId;
 use bytes::{Buf, BufMut, Bytes};
@@ -19,7 +20,8 @@ pub(crate) enum Signal {
     Led(u64),
     /// This term is over. Its messages that still follow may be missing at other members.
     Cut(u64),
-    /// The sender's disk has the changes up to this number. It goes straight to one member, beside the order, and may be lost. [SV-18.6]
+    /// The sender's disk has the changes up to this number. It goes straight to one member, beside the order, and may
+    /// be lost. [SV-18.6]
     Stored { term: u64, to: NodeId, number: u64 },
     /// The sender has waited for that in vain: all are to say it in the order.
     Remind(u64),

@@ -304,7 +304,8 @@ impl Term {
         }
     }
 
-    /// One turn: puts the members' parts in order, one of each after the other, as far as there is room. Returns whether there were any.
+    /// One turn: puts the members' parts in order, one of each after the other, as far as there is room. Returns
+    /// whether there were any.
     fn order(&mut self, bounds: Bounds) -> bool {
         let (begin, (mut last, turns)) = (self.log.end(), self.run);
         let mut senders = 0;
@@ -389,7 +390,8 @@ impl Term {
 
     /// Repeats what has waited from one tick to the next. `visit` is the number of the token's last visit.
     ///
-    /// A message is submitted without a reading of the clock, so the first tick may come at once: it only notes what waits.
+    /// A message is submitted without a reading of the clock, so the first tick may come at once: it only notes what
+    /// waits.
     pub(super) fn handle_timeout(&mut self, now: Duration, visit: u64, bounds: Bounds) {
         if self.watch.tick_at.take_if(|at| *at <= now).is_none() {
             return;

@@ -59,7 +59,8 @@ pub enum Difference {
         /// The node.
         node: String,
     },
-    /// Two members are kept apart, because not all of a common ring would reach each other, or wait for the token for such different times that none would last.
+    /// Two members are kept apart, because not all of a common ring would reach each other, or wait for the token for
+    /// such different times that none would last.
     Apart {
         /// One of them.
         node: String,
@@ -93,7 +94,8 @@ impl fmt::Display for Difference {
             Self::Unanswered { node } => {
                 write!(
                     f,
-                    "{node} is heard, but does not answer: it lists this member under another name or address, or not at all"
+                    "{node} is heard, but does not answer: it lists this member under another name or address, or not \
+                     at all"
                 )
             }
             Self::Blocked(unreachable) => unreachable.fmt(f),

@@ -1,6 +1,7 @@
 //! A node list, and how a member tells it to others.
 //!
-//! The word of a member stands behind its joins and merge detects, where Corosync and earlier releases of this engine pass it over [TM-4.3] [TM-4.4]:
+//! The word of a member stands behind its joins and merge detects, where Corosync and earlier releases of this engine
+//! pass it over [TM-4.3] [TM-4.4]:
 //!
 //! ```text
 //! format 1   asks (u8)   token timeout in use, configured (u32, ms)   digest of its nodes (XXH3, 128 bits)
@@ -9,9 +10,11 @@
 //! length of all this (u16)   "mtl"
 //! ```
 //!
-//! Integers are little endian. A later format has another first byte; whoever does not know it treats its sender like one that says nothing.
+//! Integers are little endian. A later format has another first byte; whoever does not know it treats its sender like
+//! one that says nothing.
 //!
-//! Equal lists have equal digests, and the list itself is only sent to whoever asks for it (`asks` is 1). The ring does not hear such questions and answers.
+//! Equal lists have equal digests, and the list itself is only sent to whoever asks for it (`asks` is 1). The ring does
+//! not hear such questions and answers.
 
 use crate::config::Config;
 use crate::wire::NodeId;

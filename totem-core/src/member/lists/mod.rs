@@ -1,10 +1,12 @@
 //! Members that were started with different node lists.
 //!
-//! A ring can only be formed of nodes that all reach each other. If one of them lacks another in its list, or has it at a wrong address, the others would form a ring with it, lose its
-//! token, and form the next one, for ever. So members tell with each join and merge detect which list they have, and the ring does not hear of a node that would not reach all of its members.
-//! Both sides can say what differs.
+//! A ring can only be formed of nodes that all reach each other. If one of them lacks another in its list, or has it at
+//! a wrong address, the others would form a ring with it, lose its token, and form the next one, for ever. So members
+//! tell with each join and merge detect which list they have, and the ring does not hear of a node that would not reach
+//! all of its members. Both sides can say what differs.
 //!
-//! A large ring is formed with many thousand joins. So a join carries and costs only the digest of a list, and the list itself is sent once, to those who have another one.
+//! A large ring is formed with many thousand joins. So a join carries and costs only the digest of a list, and the list
+//! itself is sent once, to those who have another one.
 //!
 //! Members that say nothing, as those of Corosync, are heard as they always were.
 
@@ -32,12 +34,15 @@ use unreachable::Outages;
 
 /// The run-time key that says what differs, with "; " between the differences; empty if nothing does any more.
 pub const DIFFERENCES: &str = "runtime.config.differences";
-/// A ring breaks again and again if one of its members waits for the token so many times longer than another: an idle ring rests for a fifth of the timeout.
+/// A ring breaks again and again if one of its members waits for the token so many times longer than another: an idle
+/// ring rests for a fifth of the timeout.
 const UNEVEN: u32 = 4;
-/// How long a member with another list may keep out one that has the list of this member. Links need a moment to come up.
+/// How long a member with another list may keep out one that has the list of this member. Links need a moment to come
+/// up.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// That patience grows by this factor each time that the same member has to make room within `RECENTLY`, so many times at most. The ring that it was in may
-/// have ordered the other one to be fenced: if that one comes back and gets the place each time just before it loses power, no fencing ever counts.
+/// That patience grows by this factor each time that the same member has to make room within `RECENTLY`, so many times
+/// at most. The ring that it was in may have ordered the other one to be fenced: if that one comes back and gets the
+/// place each time just before it loses power, no fencing ever counts.
 const MORE_PATIENT: u32 = 4;
 const OUSTINGS: u32 = 3;
 const RECENTLY: Duration = Duration::from_secs(600);
@@ -49,7 +54,8 @@ const AGAIN: Duration = Duration::from_secs(1);
 const FRESH: Duration = Duration::from_secs(10);
 /// How often it sends them the list itself, since a datagram may be lost.
 const RETELL: u8 = 3;
-/// Packets that cannot be read count after this time, since a change of keys or members brings some. They are forgotten when no more have come for as long.
+/// Packets that cannot be read count after this time, since a change of keys or members brings some. They are forgotten
+/// when no more have come for as long.
 const STRANGE: Duration = Duration::from_secs(3);
 /// Addresses of strangers that are kept.
 const STRANGERS: usize = 64;
@@ -166,7 +172,8 @@ impl Lists {
         self.known.get(&self.digest(node)?)?.nodes.as_deref()
     }
 
-    /// Whether two members list the same nodes. Those that say nothing are taken at their best. Each join asks this for each member.
+    /// Whether two members list the same nodes. Those that say nothing are taken at their best. Each join asks this for
+    /// each member.
     fn agree(&self, a: NodeId, b: NodeId) -> bool {
         self.known.len() < 2 || self.digest(a).zip(self.digest(b)).is_none_or(|(a, b)| a == b)
     }
@@ -240,7 +247,8 @@ impl Lists {
         })
     }
 
-    /// Nodes that this member does not list, but others do that belong to its cluster: one that only lists itself is none.
+    /// Nodes that this member does not list, but others do that belong to its cluster: one that only lists itself is
+    /// none.
     pub fn lacking(&self) -> BTreeMap<NodeId, Listed> {
         let mut lacking = BTreeMap::new();
         let Some(Own { list: own, .. }) = &self.own else { return lacking };
@@ -268,7 +276,8 @@ impl Lists {
         self.strange.iter().filter(move |(_, stranger)| unlisted(stranger)).map(|(from, _)| *from)
     }
 
-    /// Whether any member lists a node, other than the node itself; `None` if one of `members` has not been heard, and may.
+    /// Whether any member lists a node, other than the node itself; `None` if one of `members` has not been heard, and
+    /// may.
     pub fn is_listed(&self, node: NodeId, members: impl IntoIterator<Item = NodeId>) -> Option<bool> {
         let mut others = members.into_iter().filter(|member| *member != node);
         others.try_fold(false, |listed, member| Some(listed || self.nodes(member)?.contains_key(&node)))
@@ -313,7 +322,8 @@ impl Lists {
 }
 
 impl Member {
-    /// Tells this member's node list to the others from here on, and compares theirs. Call it at the start, and after each change of the configuration.
+    /// Tells this member's node list to the others from here on, and compares theirs. Call it at the start, and after
+    /// each change of the configuration.
     pub fn introduce(&mut self, list: NodeList) {
         self.lists.me = self.node();
         let (now, lists) = (self.now, &mut self.lists);
@@ -349,8 +359,8 @@ impl Member {
         node == self.node() || self.links.as_ref().map_or_else(listed, |links| links.is_reachable(node))
     }
 
-    /// A datagram of the ring, with this member's word behind it if it can cause a new ring. The members of a ring have heard each other's joins: if nobody else hears it,
-    /// and the list is not new, a merge detect needs no word.
+    /// A datagram of the ring, with this member's word behind it if it can cause a new ring. The members of a ring have
+    /// heard each other's joins: if nobody else hears it, and the list is not new, a merge detect needs no word.
     pub(super) fn with_word(&self, datagram: Bytes) -> Bytes {
         let carries_word = match datagram.get(3) {
             Some(kind) if *kind == Kind::Join as u8 => true,
@@ -435,8 +445,9 @@ impl Member {
         fits
     }
 
-    /// Another node has given these up. The ring takes that only from its own members [TM-8.5], and would wait a consensus timeout for the answer of nodes
-    /// that this member does not hear at all, such as the one whose place it takes.
+    /// Another node has given these up. The ring takes that only from its own members [TM-8.5], and would wait a
+    /// consensus timeout for the answer of nodes that this member does not hear at all, such as the one whose place it
+    /// takes.
     fn give_up_unheard(&mut self, failed: Vec<NodeId>) {
         for node in failed {
             let ring = self.ring.status();
@@ -447,7 +458,8 @@ impl Member {
         }
     }
 
-    /// Whether a message of another ring may cause a new one. Whoever has not said anything yet does so within the interval of merge detects.
+    /// Whether a message of another ring may cause a new one. Whoever has not said anything yet does so within the
+    /// interval of merge detects.
     fn is_heard(&self, from: NodeId) -> bool {
         let ring = self.ring.members();
         match self.lists.others.get(&from) {
@@ -478,8 +490,8 @@ impl Member {
         let third = |node: &&NodeId| **node != me && **node != from;
         let alike = lists.agree(me, from);
         let unknown = |node: &NodeId| !self.config.peers.iter().any(|peer| peer.node == *node);
-        // A node that neither reaches has failed, and a member that this one has lost is for GATHER to sort out. If they
-        // counted here, survivors would ignore each other's joins, and each form a ring alone.
+        // A node that neither reaches has failed, and a member that this one has lost is for GATHER to sort out. If
+        // they counted here, survivors would ignore each other's joins, and each form a ring alone.
         let ring = self.ring.members();
         let unreached = |node: &NodeId| !self.reaches(*node) && word.reached.contains(node) && !ring.contains(node);
         if !alike && (word.ring.iter().filter(third).any(unreached) || proposed.iter().any(unknown)) {
@@ -528,7 +540,8 @@ impl Member {
         }
     }
 
-    /// Asks members of the ring whose joins did not come here: another one's are enough to form it, if a link comes up at that moment.
+    /// Asks members of the ring whose joins did not come here: another one's are enough to form it, if a link comes up
+    /// at that moment.
     fn ask_unheard(&mut self) {
         if self.lists.own.is_none() || self.now < self.lists.unheard {
             return;
@@ -553,7 +566,8 @@ impl Member {
         }
     }
 
-    /// Says this member's word to one node. One that is kept out learns why: others of this ring announce it, and may not reach that node.
+    /// Says this member's word to one node. One that is kept out learns why: others of this ring announce it, and may
+    /// not reach that node.
     fn answer(&mut self, to: NodeId, purpose: Purpose) {
         let merge = MergeDetect { system_from: self.node(), ring: self.ring.status().ring };
         let datagram = Datagram::new(self.node(), Body::MergeDetect(merge)).encode();

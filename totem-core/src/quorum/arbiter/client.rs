@@ -25,7 +25,8 @@ pub struct ClientOptions {
     pub timeout: Duration,
     /// `keep_active_partition_tie_breaker`.
     pub keep_active: bool,
-    /// Whether `wait_for_all` is on. With the last-man-standing algorithm, a quorate node then stays quorate without the arbiter.
+    /// Whether `wait_for_all` is on. With the last-man-standing algorithm, a quorate node then stays quorate without
+    /// the arbiter.
     pub wait_for_all: bool,
     /// Whether own checks run at every change of the ring.
     pub heuristics: bool,
@@ -253,7 +254,8 @@ impl ArbiterClient {
             self.vote = Vote::Nack;
         }
         self.poll_vote(now);
-        // Corosync waits for a random part of 0.9 intervals. Here the time depends on the node's id and the number of its attempts.
+        // Corosync waits for a random part of 0.9 intervals. Here the time depends on the node's id and the number of
+        // its attempts.
         self.attempts += 1;
         let spread =
             (u64::from(self.options.node.0).wrapping_mul(2_654_435_761) ^ self.attempts.wrapping_mul(40_503)) % 900;

@@ -1,7 +1,7 @@
 //! The network arbiter, which gives its vote to one partition, usually from a third site [QG-4.3 to QG-4.8].
 //!
-//! [`Arbiter`] is the server, and [`ArbiterClient`] is the device on every node. [`ffsplit`] and [`lms`] make the decisions, as pure functions. The driver
-//! takes care of TLS.
+//! [`Arbiter`] is the server, and [`ArbiterClient`] is the device on every node. [`ffsplit`] and [`lms`] make the
+//! decisions, as pure functions. The driver takes care of TLS.
 
 mod client;
 mod decision;

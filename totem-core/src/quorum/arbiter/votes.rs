@@ -1,4 +1,5 @@
-//! Sends the arbiter's decisions to its clients: first to losers, and to winners when every loser has confirmed [QG-4.6, QG-4.7].
+//! Sends the arbiter's decisions to its clients: first to losers, and to winners when every loser has confirmed
+//! [QG-4.6, QG-4.7].
 
 use std::time::Duration;
 
@@ -46,8 +47,8 @@ impl Arbiter {
         result.vote
     }
 
-    /// Takes the vote back from clients in other rings. Returns whether some of them have not confirmed that yet. Without this, they would keep the vote until
-    /// they ask again, and two partitions could have it at the same time.
+    /// Takes the vote back from clients in other rings. Returns whether some of them have not confirmed that yet.
+    /// Without this, they would keep the vote until they ask again, and two partitions could have it at the same time.
     pub(super) fn revoke_elsewhere(&mut self, id: ClientId, cluster: &str) -> bool {
         let ring = |s: &Session| s.report.membership.as_ref().map(|(ring, _)| *ring);
         let mine = self.sessions_of(cluster).find(|(other, _)| *other == id).and_then(|(_, s)| ring(s));

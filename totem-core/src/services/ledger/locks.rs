@@ -1,4 +1,5 @@
-//! Locks: strict order of requests, neighbours that share together, fencing tokens, and a mark where a holder died. [SV-6] [SV-13]
+//! Locks: strict order of requests, neighbours that share together, fencing tokens, and a mark where a holder died.
+//! [SV-6] [SV-13]
 
 use super::{Claim, Effect, Seat, bounds};
 use crate::services::codec::wire;
@@ -156,8 +157,8 @@ impl Locks {
         }
     }
 
-    /// Takes a request out, held or waiting; names the locks that may have come free. A holder that gave an exclusive lock up has left what
-    /// it guards in order; one that died has not.
+    /// Takes a request out, held or waiting; names the locks that may have come free. A holder that gave an exclusive
+    /// lock up has left what it guards in order; one that died has not.
     pub(super) fn release(&mut self, claim: Claim, died: bool, effects: &mut Vec<Effect>) -> Vec<String> {
         let Some(hold) = self.holds.remove(&claim) else { return Vec::new() };
         for name in &hold.names {

@@ -110,7 +110,8 @@ impl Map {
         Ok(())
     }
 
-    /// Counts what is written as if nothing were replaced or deleted, unless that is too much: only then the exact sum matters.
+    /// Counts what is written as if nothing were replaced or deleted, unless that is too much: only then the exact sum
+    /// matters.
     fn check_room(&self, batch: &Batch, limits: &Limits) -> Result<(), Refusal> {
         let written = || batch.changes.iter().filter_map(|(key, content)| Some((key, content.as_ref()?)));
         let size = |key: &Bytes, value: &Bytes| (key.len() + value.len()) as u64;

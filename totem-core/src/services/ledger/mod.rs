@@ -1,7 +1,7 @@
 //! The state that these services keep for themselves: one state machine, alike at every member that has it.
 //!
-//! It reads no clock and knows no member of its own. What depends on time is measured by members and told as a [`Change`] that names what it
-//! ends: delivered too late, it does nothing. [SV-1.4]
+//! It reads no clock and knows no member of its own. What depends on time is measured by members and told as a
+//! [`Change`] that names what it ends: delivered too late, it does nothing. [SV-1.4]
 
 mod locks;
 mod map;
@@ -46,7 +46,8 @@ pub(super) enum Change {
         members: Vec<Arrival>,
         /// Who has the state.
         ready: BTreeSet<NodeId>,
-        /// Members that have run since they last took part in a primary view are a majority by themselves. [SV-12.6] rule 3
+        /// Members that have run since they last took part in a primary view are a majority by themselves. [SV-12.6]
+        /// rule 3
         unbroken: bool,
         founding: Option<Box<Founding>>,
     },
@@ -251,7 +252,8 @@ impl Ledger {
         self.queues.settle_all(&self.sessions, effects);
     }
 
-    /// A request takes effect once, in the order of its session: a repeated one and one that comes too early are passed over. [SV-1.3]
+    /// A request takes effect once, in the order of its session: a repeated one and one that comes too early are passed
+    /// over. [SV-1.3]
     fn command(&mut self, at: Position, command: &Command, copies: &mut Copies, effects: &mut Vec<Effect>) {
         let Some(seat) = self.sessions.get_mut(&command.session) else { return };
         if !seat.present || command.number != seat.last + 1 {
@@ -332,8 +334,8 @@ impl Ledger {
         Verdict::from(done)
     }
 
-    /// One voter more or less. The sender must know of the change before it, and those who have the state must be a majority of the new
-    /// voters too: so any two majorities, before and after, share a member that knows. [SV-12.8]
+    /// One voter more or less. The sender must know of the change before it, and those who have the state must be a
+    /// majority of the new voters too: so any two majorities, before and after, share a member that knows. [SV-12.8]
     fn vote(&mut self, at: Position, node: NodeId, votes: bool, after: Position) -> Result<(), Refusal> {
         let refuse = |reason: &str| Err(Refusal::Voters { reason: reason.to_owned() });
         if self.voters.contains(&node) == votes {

@@ -1,4 +1,5 @@
-//! Queues: a message is there until a receiver has confirmed it; what a receiver did not finish goes to the next one. [SV-7]
+//! Queues: a message is there until a receiver has confirmed it; what a receiver did not finish goes to the next one.
+//! [SV-7]
 
 use super::{Claim, Effect, Seat, bounds};
 use crate::services::codec::wire;

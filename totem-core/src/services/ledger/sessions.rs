@@ -117,7 +117,8 @@ impl From<Result<(), Refusal>> for Verdict {
 }
 
 impl Ledger {
-    /// The state begins, or goes on with less than it had: whatever was held is lost, and somebody whom nobody here knows may hold it.
+    /// The state begins, or goes on with less than it had: whatever was held is lost, and somebody whom nobody here
+    /// knows may hold it.
     pub(in crate::services) fn found(&mut self, ring: RingId, founding: &Founding, effects: &mut Vec<Effect>) {
         let sessions: Vec<_> = self.sessions.keys().copied().collect();
         sessions.into_iter().for_each(|session| self.end(session, effects));

@@ -137,7 +137,8 @@ impl World {
     }
 }
 
-/// Whoever listens sees no nonce twice where that would matter (RFC 8439, section 4), wherever the snapshot was taken; and the machine is heard again.
+/// Whoever listens sees no nonce twice where that would matter (RFC 8439, section 4), wherever the snapshot was taken;
+/// and the machine is heard again.
 #[test]
 fn a_machine_that_is_set_back_gives_nothing_away_and_is_heard_again() {
     for percent in [0, 1, 30, 95] {
@@ -187,7 +188,8 @@ fn a_machine_that_stood_still_learns_it_from_the_first_ping() {
     }
 }
 
-/// Two machines with one identity and one memory: one of them is heard, and the others say that there are two, and where the other one is.
+/// Two machines with one identity and one memory: one of them is heard, and the others say that there are two, and
+/// where the other one is.
 #[test]
 fn a_copy_beside_the_first_machine_is_reported() {
     for (moved, address) in [(false, "10.96.0.2"), (true, "10.96.0.12")] {

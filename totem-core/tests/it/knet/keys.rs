@@ -62,8 +62,8 @@ fn keys_change_under_a_running_ring() {
     assert_eq!(net.nodes[&1].data_mtu(), 1365);
 }
 
-/// Two nodes pass through the change before the third's own message comes back: the third follows when it hears them, and
-/// nobody forgets the old keys while it still sends with them.
+/// Two nodes pass through the change before the third's own message comes back: the third follows when it hears them,
+/// and nobody forgets the old keys while it still sends with them.
 #[test]
 fn a_slow_node_is_not_cut_off_by_a_change_of_keys() {
     let mut net = Net::new(3, "passive", Key::Stock(7));

@@ -106,8 +106,8 @@ fn lost_probes_do_not_cost_a_link() {
     assert_eq!(net.received(2).len(), 1);
 }
 
-/// Released programs take a preferred link back at once, and lose the ring if it goes down again soon: then its silence is judged
-/// with up to ten times the timeout [LK-9.4].
+/// Released programs take a preferred link back at once, and lose the ring if it goes down again soon: then its silence
+/// is judged with up to ten times the timeout [LK-9.4].
 #[test]
 fn a_link_that_was_down_carries_messages_again_when_it_has_been_up_for_long() {
     let mut net = Net::new(2, "passive", Key::Clear);

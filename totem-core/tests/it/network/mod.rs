@@ -127,7 +127,8 @@ impl Network {
         }
         let (seed, thread) = (self.seed, std::thread::current());
         panic!(
-            "seed {seed} at {:?}: {what}\nrerun: RING_FROM={seed} RING_SEEDS=1 RING_LOG=1 cargo test -p totem-core --test it {}",
+            "seed {seed} at {:?}: {what}\nrerun: RING_FROM={seed} RING_SEEDS=1 RING_LOG=1 cargo test -p totem-core \
+             --test it {}",
             self.now,
             thread.name().unwrap_or_default()
         );

@@ -1,5 +1,5 @@
-//! Many seeds of splits, merges, crashes, restarts, orderly leaves, windows that expire and devices that are lost: there
-//! are never two quorate partitions, unless the configuration allows it, and then the run says so.
+//! Many seeds of splits, merges, crashes, restarts, orderly leaves, windows that expire and devices that are lost:
+//! there are never two quorate partitions, unless the configuration allows it, and then the run says so.
 //!
 //! `QUORUM_SEEDS=20000 cargo test --release -p totem-core --test it quorum::splits -- --nocapture`
 
@@ -219,9 +219,10 @@ fn check(
         world.cluster.kill(&outside);
         *winner = first.clone();
     }
-    // Members of one ring whose round is over count the same votes, except that a device votes for each of them by itself.
-    // They need not decide alike, in the released program neither: whether a node still waits for all [QG-2.5], how high
-    // its threshold is [QG-2.3] and who was lowest or highest when it last had quorum [QG-2.7] is what it has lived through.
+    // Members of one ring whose round is over count the same votes, except that a device votes for each of them by
+    // itself. They need not decide alike, in the released program neither: whether a node still waits for all [QG-2.5],
+    // how high its threshold is [QG-2.3] and who was lowest or highest when it last had quorum [QG-2.7] is what it has
+    // lived through.
     if scenario.arbiter.is_none() {
         for ring in world.cluster.rings() {
             let settled: Vec<_> = ring.iter().map(|n| &world.cluster.running[n]).filter(|m| m.settled).collect();
@@ -274,8 +275,8 @@ fn splits_never_leave_two_quorate_partitions() {
     assert!(unexpected.is_empty(), "{}", unexpected.join("\n"));
 }
 
-/// Even splits of settled clusters that all reach the arbiter: one half keeps quorum at all its members, the other loses it
-/// at all of its members, and never both have it on the way there.
+/// Even splits of settled clusters that all reach the arbiter: one half keeps quorum at all its members, the other
+/// loses it at all of its members, and never both have it on the way there.
 #[test]
 fn an_even_split_is_always_decided_for_exactly_one_side() {
     let seeds: u64 = std::env::var("QUORUM_SEEDS").ok().and_then(|s| s.parse().ok()).unwrap_or(400);

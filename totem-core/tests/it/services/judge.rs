@@ -193,8 +193,8 @@ impl Judge {
         }
     }
 
-    /// What a member of a primary view has: everything that was answered, nothing that was refused, nothing twice, and what others had at the
-    /// same place.
+    /// What a member of a primary view has: everything that was answered, nothing that was refused, nothing twice, and
+    /// what others had at the same place.
     pub(crate) fn check_state(&mut self, node: usize, services: &Services) -> Result<(), String> {
         let at = services.position();
         let journal = services.state::<Journal>("journal").ok_or("no journal")?;
@@ -230,7 +230,8 @@ impl Judge {
         }
     }
 
-    /// No two nodes may act under one lock at one moment of true time, and whoever acts has a greater token than whoever did before.
+    /// No two nodes may act under one lock at one moment of true time, and whoever acts has a greater token than
+    /// whoever did before.
     pub(crate) fn look<'a>(
         &mut self,
         nodes: impl Iterator<Item = Option<(&'a Services, Duration)>>,

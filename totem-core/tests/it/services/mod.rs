@@ -60,7 +60,8 @@ fn number(name: &str, default: u64) -> u64 {
     std::env::var(name).ok().and_then(|value| value.parse().ok()).unwrap_or(default)
 }
 
-/// A holder with the slowest clock is cut off, and others with the fastest ones wait for its end; says whether both held the lock at one moment.
+/// A holder with the slowest clock is cut off, and others with the fastest ones wait for its end; says whether both
+/// held the lock at one moment.
 fn two_hold(drift: i64, adjust: impl Fn(&Timers) -> Timing) -> bool {
     let mut world = World::new(10, 3, 0, |config, timers| config.timing = adjust(timers));
     world.judge.nodes = 3;
@@ -100,8 +101,8 @@ fn two_hold_one_lock_only_beyond_what_is_promised() {
     assert!(two_hold(0, hasty));
 }
 
-/// The whole of it: `SERVICES_SEEDS=20000 cargo test --release -p totem-core --test it services::sweep -- --nocapture`; parts of it from
-/// `SERVICES_FROM`.
+/// The whole of it: `SERVICES_SEEDS=20000 cargo test --release -p totem-core --test it services::sweep -- --nocapture`;
+/// parts of it from `SERVICES_FROM`.
 #[test]
 fn sweep() {
     sweep_with(storm::run, 20);
@@ -181,8 +182,9 @@ fn takeover_takes_as_long_as_the_way_the_holder_went() {
     assert!(fenced < ms(100), "{fenced:?} after fencing");
 }
 
-/// The holder is stopped at some moment of the token's way, with the next token waiting in its socket. When it goes on, that token proves
-/// nothing about the time in between: whoever counts from its arrival holds the lock beside the next holder. [SV-12.5]
+/// The holder is stopped at some moment of the token's way, with the next token waiting in its socket. When it goes on,
+/// that token proves nothing about the time in between: whoever counts from its arrival holds the lock beside the next
+/// holder. [SV-12.5]
 #[test]
 fn a_holder_that_was_stopped_does_not_go_on() {
     for (phase, stale) in (0..12).flat_map(|phase| [(phase, false), (phase, true)]) {
@@ -221,7 +223,8 @@ fn a_doubt_ends_a_lease_only_where_nobody_answers() {
     assert!(until(&world) < before.map(|at| at - ms(1000)), "{before:?} {:?}", until(&world));
 }
 
-/// What others know of a machine that was set back, it has forgotten: it comes as a new one, and what it asks for takes effect.
+/// What others know of a machine that was set back, it has forgotten: it comes as a new one, and what it asks for takes
+/// effect.
 #[test]
 fn a_machine_that_was_set_back_has_a_new_session() {
     let (mut world, [first, second]) = rivals(8, Timing::brief);
@@ -393,7 +396,8 @@ fn most_of_new_members_begin_and_keep_nothing_before_all_were_here() {
     assert!(has(&world, 0, "late") && has(&world, 0, "later"));
 }
 
-/// Two directories are lost while the third member, which knows everything, is off: what was done is there again when it is back.
+/// Two directories are lost while the third member, which knows everything, is off: what was done is there again when
+/// it is back.
 #[test]
 fn what_only_one_remembers_comes_back_with_it() {
     let mut world = two_of_three(12);

@@ -1,4 +1,5 @@
-//! Faults that strike while changes are on the short way: users send all the time, and each fault comes between two of their requests. [SV-18]
+//! Faults that strike while changes are on the short way: users send all the time, and each fault comes between two of
+//! their requests. [SV-18]
 
 use super::storm::{Report, recover, use_locks};
 use super::world::{Tally, World, id, ms};

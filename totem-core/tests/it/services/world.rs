@@ -1,4 +1,5 @@
-//! Members with services in virtual time: a clock, a disk and a process of its own for each, and a network between them; all from one seed.
+//! Members with services in virtual time: a clock, a disk and a process of its own for each, and a network between
+//! them; all from one seed.
 
 use super::disk::{Disk, Files, Pending};
 use super::judge::Judge;
@@ -184,7 +185,8 @@ impl World {
     pub(crate) fn fail(&self, what: &str) -> ! {
         self.log.iter().flatten().for_each(|line| println!("{line}"));
         panic!(
-            "seed {0} at {1:?}: {what}\nrerun: SERVICES_FROM={0} SERVICES_SEEDS=1 SERVICES_LOG=1 cargo test -p totem-core --test it -- --nocapture --exact {2}",
+            "seed {0} at {1:?}: {what}\nrerun: SERVICES_FROM={0} SERVICES_SEEDS=1 SERVICES_LOG=1 cargo test -p \
+             totem-core --test it -- --nocapture --exact {2}",
             self.seed,
             self.now,
             std::thread::current().name().unwrap_or_default()

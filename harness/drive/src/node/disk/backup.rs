@@ -81,7 +81,8 @@ pub enum BackupError {
     Write(#[from] io::Error),
 }
 
-/// Writes the state of the node called `node` from its directory to `out`. The node may run meanwhile: the backup has the state of one moment.
+/// Writes the state of the node called `node` from its directory to `out`. The node may run meanwhile: the backup has
+/// the state of one moment.
 ///
 /// # Errors
 /// The directory cannot be read, or `out` cannot be written. Then `out` is no valid backup.
@@ -145,8 +146,8 @@ fn look(directory: &Path) -> io::Result<Look> {
     Ok(look)
 }
 
-/// Opens all files as they are at one moment: the directory must look the same before and after. An open file keeps its content when the node
-/// replaces it.
+/// Opens all files as they are at one moment: the directory must look the same before and after. An open file keeps its
+/// content when the node replaces it.
 fn still(directory: &Path) -> Result<(Format, Vec<Found>), BackupError> {
     let read = |error: io::Error| match error.kind() {
         io::ErrorKind::NotFound => BackupError::Nothing(directory.to_owned()),

@@ -5,10 +5,10 @@
 //! | 1 | commit 4bdb6c3 and later | files side by side; `lock` is one of them |
 //! | 2 | a node whose cluster has confirmed its upgrade | the same files; `lock` is a folder with the `lock`, the number of the `format`, and the `release` that chose it |
 //!
-//! A node that knows only format 1 takes every unknown file for one of the CIB, and ignores folders. So a directory of format 1 may get new folders,
-//! but no new files. Such a node opens `lock` as a file, so it refuses a directory of format 2. A single renaming changes one format into the other, and
-//! the locked file is the same before and after. Later formats keep the folder `lock`, so that every release from format 2 on can say which format it
-//! does not know.
+//! A node that knows only format 1 takes every unknown file for one of the CIB, and ignores folders. So a directory of
+//! format 1 may get new folders, but no new files. Such a node opens `lock` as a file, so it refuses a directory of
+//! format 2. A single renaming changes one format into the other, and the locked file is the same before and after.
+//! Later formats keep the folder `lock`, so that every release from format 2 on can say which format it does not know.
 
 use super::{DiskError, LOCK};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
@@ -106,7 +106,8 @@ impl Format {
     }
 }
 
-/// The steps of [`Format::advance`]. After each, the directory is valid in the old or the new format, also for nodes of earlier releases.
+/// The steps of [`Format::advance`]. After each, the directory is valid in the old or the new format, also for nodes of
+/// earlier releases.
 const STEPS: [fn(Format, &Path) -> io::Result<()>; 4] = [complete, replace, sync, |_, directory| tidy(directory)];
 
 /// Completes the new folder with the locked file, and makes it durable.
@@ -138,7 +139,8 @@ pub(super) fn exchange(one: &Path, other: &Path) -> io::Result<bool> {
     }
 }
 
-/// For file systems that cannot exchange two names: `lock` becomes a link to the folder, which old releases refuse as well.
+/// For file systems that cannot exchange two names: `lock` becomes a link to the folder, which old releases refuse as
+/// well.
 fn replace_by_link(directory: &Path) -> io::Result<()> {
     let link = directory.join(OTHER);
     remove(&link)?;

@@ -1,7 +1,9 @@
-//! A current copy of the configuration in the folder where Pacemaker keeps `cib.xml`, for programs that read that file or put a saved one back.
+//! A current copy of the configuration in the folder where Pacemaker keeps `cib.xml`, for programs that read that file
+//! or put a saved one back.
 //!
-//! The state directory has a note with the digest of the copy. A file with another digest was put there by somebody else, and becomes the node's
-//! configuration at its next start. A thread of its own writes the copy, so no change waits for it.
+//! The state directory has a note with the digest of the copy. A file with another digest was put there by somebody
+//! else, and becomes the node's configuration at its next start. A thread of its own writes the copy, so no change
+//! waits for it.
 
 use super::format::remove;
 use crate::threads;
@@ -38,7 +40,8 @@ pub(super) struct Mirror {
 }
 
 impl Mirror {
-    /// Takes a configuration that was put into `folder`, and starts to copy. `tell` gets what an administrator should know.
+    /// Takes a configuration that was put into `folder`, and starts to copy. `tell` gets what an administrator should
+    /// know.
     pub(super) fn start(state: &Path, folder: &Path, tell: impl Fn(&str) + Send + 'static) -> io::Result<Mirror> {
         let places = Places { state: state.to_owned(), folder: folder.to_owned() };
         let file = folder.join(FILE).display().to_string();
@@ -109,8 +112,8 @@ impl Places {
 
     /// Makes a file that somebody has put into the folder the node's configuration. Returns whether there was one.
     ///
-    /// What an earlier cluster has left on this machine is not taken: its version may be higher than that of the cluster which the node joins. It has a
-    /// signature, which a restored file has not.
+    /// What an earlier cluster has left on this machine is not taken: its version may be higher than that of the
+    /// cluster which the node joins. It has a signature, which a restored file has not.
     fn take(&self) -> io::Result<bool> {
         let Some(found) = content(&self.folder.join(FILE))? else { return Ok(false) };
         let own = content(&self.state.join(FILE))?;

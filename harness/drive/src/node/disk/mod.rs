@@ -1,5 +1,5 @@
-//! The state directory of a node. Only one node at a time can use it. Files are written in the order that the node says, and a number grows with each
-//! start.
+//! The state directory of a node. Only one node at a time can use it. Files are written in the order that the node
+//! says, and a number grows with each start.
 
 pub mod backup;
 mod format;
@@ -48,8 +48,8 @@ pub enum DiskError {
     },
     /// A newer program wrote the directory.
     #[error(
-        "{}: this state directory has format {format}{}, and this program ({}) reads formats up to {}: start the newer program again, \
-         or go back to a backup of an older format with 'metronome restore'",
+        "{}: this state directory has format {format}{}, and this program ({}) reads formats up to {}: start the newer \
+         program again, or go back to a backup of an older format with 'metronome restore'",
         path.display(),
         release.as_ref().map(|release| format!(", written by {release}")).unwrap_or_default(),
         env!("CARGO_PKG_VERSION"),
@@ -66,8 +66,8 @@ pub enum DiskError {
     },
     /// The directory has a format that cannot be read.
     #[error(
-        "{}: the number of this state directory's format cannot be read in lock/format: put a backup in its place with 'metronome restore', \
-         or move the directory away, and the node takes the configuration from the other members",
+        "{}: the number of this state directory's format cannot be read in lock/format: put a backup in its place with \
+         'metronome restore', or move the directory away, and the node takes the configuration from the other members",
         .0.display()
     )]
     Unnumbered(PathBuf),
@@ -97,7 +97,8 @@ impl DiskError {
     }
 }
 
-/// The directory, locked for this process. It can also be on a disk that is full or fails. Then it is made, locked and written as soon as that works.
+/// The directory, locked for this process. It can also be on a disk that is full or fails. Then it is made, locked and
+/// written as soon as that works.
 #[derive(Debug)]
 pub struct Disk {
     path: PathBuf,
@@ -140,7 +141,8 @@ impl Disk {
         let fail = |error| DiskError::Io { path: path.clone(), error };
         fs::DirBuilder::new().recursive(true).mode(0o750).create(path).map_err(fail)?;
         if self.directory.is_none() {
-            // This lock is there although a full disk may have no room for the lock file. Some network file systems have none for directories.
+            // This lock is there although a full disk may have no room for the lock file. Some network file systems
+            // have none for directories.
             match Locked::new(File::open(path).map_err(fail)?) {
                 Ok(lock) => self.locks[0] = Some(lock),
                 Err(TryLockError::WouldBlock) => return Err(DiskError::InUse(path.clone())),
@@ -174,8 +176,9 @@ impl Disk {
         }
     }
 
-    /// Keeps a current copy of the configuration as `cib.xml` in `folder`, as Pacemaker does. A file that was restored there replaces the stored
-    /// configuration, so call this before [`stored`](Disk::stored). `tell` gets messages for the log, also from another thread.
+    /// Keeps a current copy of the configuration as `cib.xml` in `folder`, as Pacemaker does. A file that was restored
+    /// there replaces the stored configuration, so call this before [`stored`](Disk::stored). `tell` gets messages for
+    /// the log, also from another thread.
     ///
     /// # Errors
     /// The thread that copies cannot be made.
@@ -194,9 +197,9 @@ impl Disk {
         self.format.0
     }
 
-    /// Counts a start, durably, and returns its number. An empty directory begins with the seconds since 1970: the other nodes remember earlier starts
-    /// of a machine that was installed anew, and would ignore messages with a lower number. So does a node that cannot store the number, because its disk
-    /// is full or fails.
+    /// Counts a start, durably, and returns its number. An empty directory begins with the seconds since 1970: the
+    /// other nodes remember earlier starts of a machine that was installed anew, and would ignore messages with a lower
+    /// number. So does a node that cannot store the number, because its disk is full or fails.
     ///
     /// # Errors
     /// The number cannot be made durable for another reason.

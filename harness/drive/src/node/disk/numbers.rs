@@ -1,8 +1,9 @@
 //! Files with one number each, which a node can write on a full disk.
 //!
-//! A node may enter a new ring only when its number is durable, so a full disk must not keep it from writing that. Therefore each of these files has a
-//! second one in the folder `spare`. A new number is written over the old content of that one, in the block that it has already, and then the two change
-//! their names at once. After a crash at any moment the file has the old number or the new one.
+//! A node may enter a new ring only when its number is durable, so a full disk must not keep it from writing that.
+//! Therefore each of these files has a second one in the folder `spare`. A new number is written over the old content
+//! of that one, in the block that it has already, and then the two change their names at once. After a crash at any
+//! moment the file has the old number or the new one.
 
 use super::{LIVES, format, write_over};
 use std::fs::{self, File};

@@ -1,8 +1,9 @@
 //! Replaces the files of a state directory with those of a backup.
 //!
-//! The archive is unpacked into a folder of the directory and checked before anything changes. Then its files are put in place one by one, in such
-//! an order that after every step a node of any release finds the old or the new configuration. A second folder keeps the previous files until
-//! everything is done; they are put back if something fails.
+//! The archive is unpacked into a folder of the directory and checked before anything changes. Then its files are put
+//! in place one by one, in such an order that after every step a node of any release finds the old or the new
+//! configuration. A second folder keeps the previous files until everything is done; they are put back if something
+//! fails.
 
 use super::backup::{ABOUT, About, Digested, LAYOUT, STATE, SUMS, version};
 use super::format::{FORMAT, Format, NEWEST, remove};
@@ -42,8 +43,8 @@ pub enum RestoreError {
     Unsound(String),
     /// It holds a format that this program does not know.
     #[error(
-        "the backup holds a state directory of format {format}, written by {release}, and this program ({}) reads formats up to {NEWEST}: \
-         restore it with that release or a later one",
+        "the backup holds a state directory of format {format}, written by {release}, and this program ({}) reads \
+         formats up to {NEWEST}: restore it with that release or a later one",
         env!("CARGO_PKG_VERSION")
     )]
     #[non_exhaustive]
@@ -105,9 +106,10 @@ pub struct Restored {
 
 /// Replaces the state in `directory` with that in `archive`. The directory is made if there is none.
 ///
-/// Three numbers never go down. The node numbers its rings by one and its starts by another, and must not use a number twice. If the directory does
-/// not show that the node continued from this backup, both are increased by as much as the node may have used since. The third, the highest number of
-/// expected votes, keeps a minority from taking itself for a quorum.
+/// Three numbers never go down. The node numbers its rings by one and its starts by another, and must not use a number
+/// twice. If the directory does not show that the node continued from this backup, both are increased by as much as the
+/// node may have used since. The third, the highest number of expected votes, keeps a minority from taking itself for a
+/// quorum.
 ///
 /// # Errors
 /// The archive is damaged, a node uses the directory, or the system refuses. Then the directory is as it was.
@@ -139,7 +141,8 @@ pub(super) fn tidy(directory: &Path) -> io::Result<()> {
     remove(&directory.join(PREVIOUS))
 }
 
-// --- reading the archive ---------------------------------------------------------------------------------------------------
+// --- reading the
+// archive ---------------------------------------------------------------------------------------------------
 
 fn unsound<T>(text: impl Into<String>) -> Result<T, RestoreError> {
     Err(RestoreError::Unsound(text.into()))
@@ -248,7 +251,8 @@ fn copy(from: &mut impl Read, to: &Path) -> Result<(), Copying> {
     }
 }
 
-// --- putting the files in place --------------------------------------------------------------------------------------------
+// --- putting the files in
+// place --------------------------------------------------------------------------------------------
 
 const RING: &str = "ringid";
 const VOTES: &str = "ev_tracking";
@@ -338,8 +342,8 @@ fn keep(directory: &Path, present: &BTreeSet<String>) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
-/// The steps that replace the files. The numbers come first, since higher ones do no harm with any configuration. A document without a signature is
-/// accepted, so the new one counts even before its signature is in place.
+/// The steps that replace the files. The numbers come first, since higher ones do no harm with any configuration. A
+/// document without a signature is accepted, so the new one counts even before its signature is in place.
 fn steps(present: &BTreeSet<String>, new: &BTreeSet<String>) -> Vec<Persist> {
     let place = |name: &&String| match name.as_str() {
         RING | VOTES | LIVES => 0,
@@ -391,7 +395,9 @@ mod tests {
     use harness_node::{Node, NodeConfig};
     use std::time::Duration;
 
-    const CONF: &str = "totem {\n version: 2\n transport: udpu\n}\nnodelist {\n node {\n ring0_addr: 10.0.0.1\n name: n1\n nodeid: 1\n }\n}\n";
+    const CONF: &str = "totem {\n version: 2\n transport: udpu\n\
+        }\nnodelist {\n node {\n ring0_addr: 10.0.0.1\n name: n1\n nodeid: 1\n }\n\
+        }\n";
 
     /// The epoch of the configuration with which a node of any release starts.
     fn epoch(directory: &Path) -> i64 {

@@ -5,7 +5,8 @@ use rustix::io::Errno;
 use std::io;
 use std::path::Path;
 
-/// Whether an error means that the disk is full or fails. Others, such as missing permissions, are mistakes in the configuration.
+/// Whether an error means that the disk is full or fails. Others, such as missing permissions, are mistakes in the
+/// configuration.
 pub(crate) fn is_of_disk(error: &io::Error) -> bool {
     let of_disk = [Errno::NOSPC, Errno::DQUOT, Errno::ROFS, Errno::IO, Errno::NXIO, Errno::STALE];
     Errno::from_io_error(error).is_some_and(|errno| of_disk.contains(&errno))

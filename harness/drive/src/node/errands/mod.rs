@@ -1,7 +1,8 @@
-//! Brings [errands](crate::control::errand) of tools to the members, and their findings back. They wait for disks and name services, so they have a thread of their own.
+//! Brings [errands](crate::control::errand) of tools to the members, and their findings back. They wait for disks and
+//! name services, so they have a thread of their own.
 //!
-//! They travel in a process group of their own, which also shows who takes part: older releases do not join it. A message is the byte [`FORMAT`] and a
-//! [`Letter`] as JSON. It grows as the questions of the control socket do.
+//! They travel in a process group of their own, which also shows who takes part: older releases do not join it. A
+//! message is the byte [`FORMAT`] and a [`Letter`] as JSON. It grows as the questions of the control socket do.
 
 mod access;
 mod files;
@@ -36,7 +37,8 @@ pub(super) const GROUP: &[u8] = b"metronome-errands";
 const PATIENCE: Duration = Duration::from_secs(15);
 /// How often to look for what is overdue.
 const REVIEW: Duration = Duration::from_millis(200);
-/// The most messages that wait for the thread. Further ones are lost, and their tool hears that this node has not answered.
+/// The most messages that wait for the thread. Further ones are lost, and their tool hears that this node has not
+/// answered.
 const WAITING: usize = 512;
 
 pub(super) fn group() -> GroupName {

@@ -62,7 +62,8 @@ impl Survey {
         silent.collect()
     }
 
-    /// Says so if the members have quorum, and would lose it with this configuration. A quorum device is taken to vote for them.
+    /// Says so if the members have quorum, and would lose it with this configuration. A quorum device is taken to vote
+    /// for them.
     pub(super) fn loss_of_quorum(&self, new: &Config) -> Option<String> {
         let options = Options::at_start(&new.quorum, Some(Roster::of(new)?), 0, &mut Vec::new()).ok()?;
         let votes = self.members.iter().filter_map(|id| new.node(*id)).map(|node| node.votes);
@@ -70,7 +71,10 @@ impl Survey {
         let expected = u64::from(options.expected_votes);
         let enough = options.two_node || 2 * present + u64::from(options.tie_breaker.is_on()) > expected;
         (self.quorate && new.quorum.provider.is_some() && !enough).then(|| {
-            format!("the cluster would lose quorum, with {present} of {expected} votes. Add nodes one at a time, and start each")
+            format!(
+                "the cluster would lose quorum, with {present} of {expected} votes. Add nodes one at a time, and \
+                start each"
+            )
         })
     }
 }

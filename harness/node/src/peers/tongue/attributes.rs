@@ -37,7 +37,8 @@ impl Codec {
         }
     }
 
-    /// Updates go one by one, which every release of 2.1 understands. No manager sends its peers a `refresh`, or removes a node that was fenced.
+    /// Updates go one by one, which every release of 2.1 understands. No manager sends its peers a `refresh`, or
+    /// removes a node that was fenced.
     fn say_request(&self, request: &Request, scene: Scene<'_>) -> Vec<Draft> {
         let envelope = |task| envelope(task, scene.is_writer);
         match request {

@@ -1,6 +1,8 @@
-//! Pacemaker's tongue: the messages of this node's parts in the form that Pacemaker 2.1 has on the wire, and back. No I/O.
+//! Pacemaker's tongue: the messages of this node's parts in the form that Pacemaker 2.1 has on the wire, and back. No
+//! I/O.
 //!
-//! A [`Codec`] keeps only what that form needs beyond a message itself: counters, and the fields of a fencing request that its answers repeat.
+//! A [`Codec`] keeps only what that form needs beyond a message itself: counters, and the fields of a fencing request
+//! that its answers repeat.
 
 mod action;
 mod attributes;
@@ -191,7 +193,8 @@ impl Codec {
         }
     }
 
-    /// The messages that say the same as `envelope`, and their group. There are none if Pacemaker says nothing in that case.
+    /// The messages that say the same as `envelope`, and their group. There are none if Pacemaker says nothing in that
+    /// case.
     pub fn encode(&mut self, envelope: &Envelope, scene: Scene<'_>) -> (Group, Vec<Bytes>) {
         let (group, said) = match envelope {
             Envelope::Controller(to, message) => {

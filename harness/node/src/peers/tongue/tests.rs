@@ -120,7 +120,8 @@ fn a_recorded_life_is_understood_and_said_again() {
     }
     println!("{repeated} messages were said again");
     assert!(repeated > 300);
-    // Nobody reads these: two fields in the answer to an order that has named no device, and the key of a shutdown, which has no answer.
+    // Nobody reads these: two fields in the answer to an order that has named no device, and the key of a shutdown,
+    // which has no answer.
     let names: Vec<&str> = lacking.keys().filter_map(|pair| pair.split('=').next()).collect();
     assert_eq!(names, ["st_device_action", "st_device_id", "transition-key"], "{lacking:?}");
 }

@@ -23,10 +23,11 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// The largest request. Those of Prometheus are shorter.
 const LONGEST: usize = 8 * 1024;
 
-/// Serve metrics of the engine to Prometheus: recovery times, decisions, operations, fencing, and the longest turn of the ring's loop.
+/// Serve metrics of the engine to Prometheus: recovery times, decisions, operations, fencing, and the longest turn of
+/// the ring's loop.
 ///
-/// It complements ha_cluster_exporter, which works with this engine's tools as it does with those of Corosync and Pacemaker. Only this machine can
-/// connect, unless --listen says otherwise.
+/// It complements ha_cluster_exporter, which works with this engine's tools as it does with those of Corosync and
+/// Pacemaker. Only this machine can connect, unless --listen says otherwise.
 #[derive(Parser)]
 #[command(name = "metronome metrics")]
 #[doc(hidden)]
@@ -119,7 +120,9 @@ fn answer(mut stream: TcpStream, text: impl FnOnce() -> String) -> io::Result<()
     };
     let length = text.len();
     let head = format!(
-        "HTTP/1.1 {status}\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n"
+        "HTTP/1.1 {status}\r\nContent-Type: text/plain; version=0.0.4; charset=utf-8\r\n\
+         Content-Length: {length}\r\nConnection: close\r\n\
+         \r\n"
     );
     stream.write_all(head.as_bytes())?;
     if method != "HEAD" {

@@ -61,7 +61,8 @@ fn names(call: &mut Call<'_>, (list, attributes): (&str, &[(&str, &str)]), item:
     }
 }
 
-/// Reads an agent from the command line. Only standards that have providers name one; for others, the name may have colons.
+/// Reads an agent from the command line. Only standards that have providers name one; for others, the name may have
+/// colons.
 fn parse(text: &str) -> Option<AgentName> {
     let (standard, rest) = text.split_once(':')?;
     let standard = Standard::parse(standard);

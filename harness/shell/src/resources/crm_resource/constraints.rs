@@ -54,7 +54,8 @@ fn locations(m: &Model, r: ResourceIx, report: &mut Report) {
     }
 }
 
-/// Lists the colocations of a resource on one side; if `recursive`, also those of the resources found. Resources that are already listed are not repeated.
+/// Lists the colocations of a resource on one side; if `recursive`, also those of the resources found. Resources that
+/// are already listed are not repeated.
 fn colocations(
     m: &Model,
     r: ResourceIx,

@@ -55,8 +55,8 @@ impl Call<'_> {
         let doing = if promoted { "being promoted" } else { "running" };
         self.output.info(&format!(
             "WARNING: Creating rsc_location constraint '{}' with a score of -INFINITY for resource {name} on {node}.\n\
-             \tThis will prevent {name} from {doing} on {node} until the constraint is removed using the clear option or by editing the CIB \
-             with an appropriate tool.\n\
+             \tThis will prevent {name} from {doing} on {node} until the constraint is removed using the clear option \
+             or by editing the CIB with an appropriate tool.\n\
              \tThis will be the case even if {node} is the last node in the cluster",
             order.id()
         ));

@@ -104,7 +104,8 @@ pub(super) fn show(call: &mut Call<'_>, kind: &str) -> Result<(), Failure> {
             "Parameters that every fence device takes, whatever its agent. The cluster reads them, not the agent.";
         ("fence-attributes", "Parameters of all fence devices", long, fencing())
     } else {
-        let long = "Meta-attributes tell the cluster how to treat a resource. Set them with crm_resource --meta --set-parameter.";
+        let long = "Meta-attributes tell the cluster how to treat a resource. Set them with crm_resource --meta \
+            --set-parameter.";
         ("primitive-meta", "Meta-attributes of primitives", long, primitive())
     };
     if call.output.is_xml() {

@@ -186,10 +186,10 @@ pub const TOOL: Tool = Tool {
     ],
     synonyms: &[('H', "host-uname", "node"), (' ', "master", "promoted")],
     joined: "GHINSTdginpstuvx",
-    examples: "\nExamples:\n\n\
-        Where does web run?\n\n  crm_resource --resource web --locate\n\n\
-        Move it to node2, and let it go again:\n\n  crm_resource --resource web --move --node node2\n  crm_resource --resource web --clear\n\n\
-        Forget its failures, once their cause is gone:\n\n  crm_resource --resource web --cleanup\n",
+    examples: "\nExamples:\n\nWhere does web run?\n\n  crm_resource --resource web --locate\n\n\
+        Move it to node2, and let it go again:\n\n  crm_resource --resource web --move --node node2\n  crm_resource \
+        --resource web --clear\n\nForget its failures, once their cause is gone:\n\n  crm_resource --resource web \
+        --cleanup\n",
 };
 
 /// Checks the values of options. Returns an error message.

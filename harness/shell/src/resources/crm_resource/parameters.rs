@@ -230,8 +230,8 @@ impl Change<'_, '_> {
         Ok(true)
     }
 
-    /// Changes the resources that are meant by `r`, and with `recursive` all that depend on them. Returns whether there was something to change in the last
-    /// one.
+    /// Changes the resources that are meant by `r`, and with `recursive` all that depend on them. Returns whether there
+    /// was something to change in the last one.
     fn change(&mut self, r: ResourceIx, given: &str, wanted: Wanted<'_>, recursive: bool) -> Result<bool, Failure> {
         let mut any = true;
         for target in self.targets(r, given, wanted) {

@@ -5,7 +5,8 @@ use super::{Call, Subject};
 use cib_core::xml::XmlNode as Element;
 use policy_core::scheduler::model::{HealthStrategy, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role, sym};
 
-/// The nodes where a resource is active, and whether it is promoted there. A clone, or the common name of its instances, means all of them.
+/// The nodes where a resource is active, and whether it is promoted there. A clone, or the common name of its
+/// instances, means all of them.
 pub(crate) fn nodes_of(m: &Model, resource: ResourceIx, name: &str) -> Vec<(NodeIx, bool)> {
     let top = m.top(resource);
     let shared = m[top].kind() == Kind::Clone && m.is_anonymous(top);

@@ -1,8 +1,8 @@
 //! The element layer: it writes the content of the text as XML elements with attributes.
 //!
-//! Sections with the same content in both forms write both at once, through [`Report::open_as`](super::Report::open_as) and
-//! [`Report::tell`](super::Report::tell). This module has the sections that differ: text summarises nodes and resources, while
-//! elements show each of them in full; and where text names a constraint, elements name its rule.
+//! Sections with the same content in both forms write both at once, through [`Report::open_as`](super::Report::open_as)
+//! and [`Report::tell`](super::Report::tell). This module has the sections that differ: text summarises nodes and
+//! resources, while elements show each of them in full; and where text names a constraint, elements name its rule.
 
 mod nodes;
 mod resources;

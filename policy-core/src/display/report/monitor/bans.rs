@@ -7,8 +7,8 @@ use crate::display::report::scope::View;
 use crate::display::report::text::Report;
 use crate::scheduler::model::{Element, Location, Model, NodeIx, Role, Score};
 
-/// Writes the location constraints that keep resources away, the last one first. Each has the id of its rule, or its own if it has none,
-/// and only those whose id begins with `prefix` are written.
+/// Writes the location constraints that keep resources away, the last one first. Each has the id of its rule, or its
+/// own if it has none, and only those whose id begins with `prefix` are written.
 pub(super) fn section(m: &mut Model, prefix: &str, view: View<'_>, printed: &mut bool, report: &mut Report) {
     read_constraints(m);
     let mut open = false;

@@ -284,7 +284,9 @@ mod tests {
         let display = FencingDisplay { history: Some(Ok(history)), ..FencingDisplay::default() };
         assert_eq!(
             shown(display.clone(), false),
-            "Failed Fencing Actions:\n  * reboot of n1 by n3 for stonith_admin.7@n2 last failed (Agent exited with error) at 1970-01-01 00:15:00.123456Z (a later attempt from n2 succeeded)\n\nPending Fencing Actions:\n  * turning off of n1 for stonith_admin.7@n2 pending\n"
+            "Failed Fencing Actions:\n  * reboot of n1 by n3 for stonith_admin.7@n2 last failed (Agent exited with \
+             error) at 1970-01-01 00:15:00.123456Z (a later attempt from n2 succeeded)\n\n\
+             Pending Fencing Actions:\n  * turning off of n1 for stonith_admin.7@n2 pending\n"
         );
         let full = shown(FencingDisplay { succeeded: true, full: true, ..display.clone() }, true);
         let lines: Vec<&str> = full.lines().collect();
@@ -293,7 +295,8 @@ mod tests {
         assert_eq!(lines[1], "  * turning off of n1 pending: client=stonith_admin.7, origin=n2");
         assert_eq!(
             lines[2],
-            "  * reboot of n1 successful: delegate=n3, client=stonith_admin.7, origin=n2, completed='1970-01-01 00:16:40.123456Z'"
+            "  * reboot of n1 successful: delegate=n3, client=stonith_admin.7, origin=n2, completed='1970-01-01 \
+             00:16:40.123456Z'"
         );
         let mut elements = Report::of_elements("all");
         let whole = FencingDisplay { succeeded: true, ..display.clone() };
