@@ -49,7 +49,7 @@ pub use limits::Limits;
 pub use names::Name;
 pub use text::{TextError, check_text, storable};
 pub use walk::{Attributes, Children, Descendants, Nodes};
-pub use write::Style;
+pub use write::{Style, escape_attribute};
 pub use xpath::{Found, XPath, XPathError};
 
 /// The name of [`XmlNode`] in the first release. It was changed because the cluster's nodes had the same name.

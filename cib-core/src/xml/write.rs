@@ -1,5 +1,7 @@
 //! Exact serialisation [CB-2.2].
 
+use std::borrow::Cow;
+
 use super::characters::is_blank;
 use super::document::{Document, Kind, NONE, XmlNode};
 use super::names::Name;
@@ -221,7 +223,24 @@ const IN_VALUE: [bool; 256] = {
     special
 };
 
-/// Escapes an attribute value.
+/// Escapes an attribute value as Pacemaker does: `<`, `>`, `&` and `"` by name, ASCII control characters as `&#xHH;`.
+///
+/// Digests are computed over this exact form. `quick_xml::escape` differs for `'` and for control characters.
+///
+/// ```
+/// assert_eq!(cib_core::xml::escape_attribute("'a' < b\n"), "'a' &lt; b&#x0A;");
+/// ```
+pub fn escape_attribute(value: &str) -> Cow<'_, str> {
+    let special = |b: u8| b == 0 || IN_VALUE[usize::from(b)];
+    if !value.bytes().any(special) {
+        return Cow::Borrowed(value);
+    }
+    let mut out = String::with_capacity(value.len());
+    escape(value, &mut out, special);
+    Cow::Owned(out)
+}
+
+/// Appends an escaped attribute value.
 pub(crate) fn escape_value(value: &str, out: &mut String) {
     // Hardly any value has such a byte, so checking all bytes without a branch is faster than searching for the first
     // one.
