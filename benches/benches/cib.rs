@@ -8,7 +8,8 @@ use cib_core::cib::{Cib, Holder, Operation, Request};
 use cib_core::patch::{self, Ordered, digest};
 use cib_core::schema;
 use cib_core::xml::{Document, Limits};
-use criterion::{BatchSize::PerIteration, Criterion, Throughput, criterion_group, criterion_main};
+use criterion::BatchSize::PerIteration;
+use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use std::hint::black_box;
 use std::sync::LazyLock;
 

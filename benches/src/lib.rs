@@ -10,6 +10,7 @@
 
 #![forbid(unsafe_code)]
 
+// `cluster`, `large_cib` and `shapes` are links to the generators of `metronome bench`.
 pub mod cluster;
 #[cfg(feature = "cib")]
 pub mod large_cib;

@@ -1,5 +1,6 @@
 //! The accounts of this machine, for people who log in with them [HC-10.1].
 
+use super::error::AccessError;
 use nix::unistd::{Group, Uid, User, getgrouplist};
 use std::ffi::CString;
 use std::io::Write;
@@ -19,12 +20,10 @@ fn checker() -> Option<&'static str> {
 ///
 /// # Errors
 /// Why it cannot.
-pub(super) fn usable() -> Result<(), String> {
+pub(super) fn usable() -> Result<(), AccessError> {
     match checker() {
-        _ if !Uid::effective().is_root() => {
-            Err("only root can check the passwords of this machine's accounts".to_owned())
-        }
-        None => Err(format!("{} is missing, which checks the passwords of this machine's accounts", CHECKERS[0])),
+        _ if !Uid::effective().is_root() => Err(AccessError::NotRoot),
+        None => Err(AccessError::NoChecker { program: CHECKERS[0] }),
         Some(_) => Ok(()),
     }
 }

@@ -1,5 +1,6 @@
 //! The console's certificate, which may be renewed while it runs.
 
+use super::error::AccessError;
 use harness_drive::certificates::{self, DAY, Summary, Watched};
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
@@ -19,17 +20,20 @@ pub(super) struct Certificate {
 }
 
 impl Certificate {
-    pub(super) fn read(chain: &Path, key: &Path) -> Result<Certificate, String> {
+    pub(super) fn read(chain: &Path, key: &Path) -> Result<Certificate, AccessError> {
         let files = Watched::new([chain.to_owned(), key.to_owned()]);
-        let wrong = |path: &Path, error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
+        let wrong = |path: &Path, error| AccessError::Pem { path: path.to_owned(), error };
         let all = CertificateDer::pem_file_iter(chain).and_then(Iterator::collect);
-        let all: Vec<CertificateDer<'static>> = all.map_err(|error| wrong(chain, &error))?;
+        let all: Vec<CertificateDer<'static>> = all.map_err(|error| wrong(chain, error))?;
         let summaries = all.iter().filter_map(|one| Summary::of(one)).collect();
-        let private = PrivateKeyDer::from_pem_file(key).map_err(|error| wrong(key, &error))?;
+        let private = PrivateKeyDer::from_pem_file(key).map_err(|error| wrong(key, error))?;
         let provider = Arc::new(harness_drive::certificates::crypto_provider());
         let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let builder = builder.map_err(|error| error.to_string())?.with_no_client_auth();
-        let config = builder.with_single_cert(all, private).map_err(|error| wrong(chain, &error))?.into();
+        let builder = builder?.with_no_client_auth();
+        let config = builder
+            .with_single_cert(all, private)
+            .map_err(|error| AccessError::Certificate { path: chain.to_owned(), error })?
+            .into();
         Ok(Certificate { chain: chain.to_owned(), key: key.to_owned(), files, config, summaries, warned: None })
     }
 

@@ -13,12 +13,11 @@ use cib_core::options::cluster_option;
 use cib_core::rules::parse_boolean;
 use cib_core::schema;
 use cib_core::xml::{Document, XmlNode};
+use harness_client::clock::local_now;
+use harness_client::history::{is_secret, without_secrets};
+use harness_client::resource_agents::SystemAgents;
+use harness_client::{cleanup_requests, instances};
 use harness_drive::cluster::Request;
-use harness_shell::cib_tools::local_now;
-use harness_shell::cluster::cleanup_orders;
-use harness_shell::history::{is_secret, without_secrets};
-use harness_shell::resource_agents::SystemAgents;
-use harness_shell::resources::instances;
 use maud::{Markup, html};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -269,7 +268,7 @@ impl Draft {
         if let Some(id) = resource.filter(|id| Configuration::new(&self.after).find_resource(id).is_none()) {
             return Err(t!("wrong-resource", value = id));
         }
-        let orders = cleanup_orders(&self.after, verb == "refresh", arguments).map_err(|error| html! { (error) })?;
+        let orders = cleanup_requests(&self.after, verb == "refresh", arguments).map_err(|error| html! { (error) })?;
         let cib = &mut self.after;
         let status = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
         let states = status.filter(|&state| {

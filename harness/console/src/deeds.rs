@@ -6,9 +6,9 @@ use super::locked;
 use super::snapshot::State;
 use cib_core::crmsh::Running;
 use cib_core::xml::Document;
+use harness_client::NodeClient;
 use harness_drive::cluster::Request;
 use harness_node::journal::sentence::Sentence;
-use harness_shell::cluster::Live;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
@@ -86,7 +86,7 @@ impl Deeds {
 
 /// Only what differs is sent, so that what others change at the same time stays. The status of a copy is for the
 /// preview alone.
-fn write(live: &Live, before: &Document, after: &Document) -> Result<(), NotMade> {
+fn write(live: &NodeClient, before: &Document, after: &Document) -> Result<(), NotMade> {
     match live.write(&change::without_status(before), &change::without_status(after), "console") {
         Ok(Ok(())) => Ok(()),
         Ok(Err(code)) => Err(NotMade::Refused(code.text().to_owned())),
@@ -94,7 +94,7 @@ fn write(live: &Live, before: &Document, after: &Document) -> Result<(), NotMade
     }
 }
 
-fn finish(live: &Live, before: &Document, after: &Document, orders: Vec<Request>) -> Result<Instant, NotMade> {
+fn finish(live: &NodeClient, before: &Document, after: &Document, orders: Vec<Request>) -> Result<Instant, NotMade> {
     write(live, before, after)?;
     live.order_all(orders).map_err(|error| NotMade::Refused(error.to_string()))?;
     Ok(Instant::now())
@@ -105,7 +105,7 @@ fn finish(live: &Live, before: &Document, after: &Document, orders: Vec<Request>
 ///
 /// # Errors
 /// Nothing was changed, and why.
-pub(super) fn make(deed: &Arc<Deed>, draft: Draft, before: Document, live: Live) -> Result<(), NotMade> {
+pub(super) fn make(deed: &Arc<Deed>, draft: Draft, before: Document, live: NodeClient) -> Result<(), NotMade> {
     let (same, after) = (deed.clone(), draft.after.clone());
     harness_drive::threads::spawn_or_run("forecast", move || {
         _ = same.foreseen.set(foresee(&same.before, &after).unwrap_or_default())
@@ -129,7 +129,7 @@ pub(super) fn make(deed: &Arc<Deed>, draft: Draft, before: Document, live: Live)
 }
 
 /// Whether the resources stop in time.
-fn await_stop(live: &Live, ids: &[String]) -> bool {
+fn await_stop(live: &NodeClient, ids: &[String]) -> bool {
     let begin = Instant::now();
     while begin.elapsed() < STOPPING {
         let look = Instant::now();

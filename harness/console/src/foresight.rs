@@ -1,6 +1,7 @@
 //! What the scheduler would make of a CIB, and how that compares with what is.
 
 use super::snapshot::{Form, Resource, State, options};
+use crate::error::SourceError;
 use cib_core::xml::Document;
 use policy_core::display::report::{Report, changes};
 use policy_core::display::simulate;
@@ -27,9 +28,9 @@ pub(super) struct Foreseen {
 ///
 /// # Errors
 /// The document cannot be scheduled; why.
-pub(super) fn foresee(before: &State, cib: &Document) -> Result<Foreseen, String> {
-    let (mut cib, options) = (prepare(cib.clone()).map_err(|error| error.to_string())?, options(false));
-    let mut model = Model::read(&cib, &options).map_err(|error| error.to_string())?;
+pub(super) fn foresee(before: &State, cib: &Document) -> Result<Foreseen, SourceError> {
+    let (mut cib, options) = (prepare(cib.clone())?, options(false));
+    let mut model = Model::read(&cib, &options)?;
     let (graph, mut summary) = (model.decide_compact(), Report::of_elements("console"));
     changes::summary(&mut model, &mut summary);
     let mut copy = simulate::Copy::new(&mut cib, options.clock, false);

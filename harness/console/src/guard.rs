@@ -1,6 +1,7 @@
 //! Decides who gets an answer [HC-10.4]: people with the printed token or, if the console is open to other machines,
 //! with a name and a password. Changes are accepted from the console's own pages only.
 
+use super::error::AccessError;
 use super::exchange::Asked;
 use super::{accounts, locked};
 use sha2::{Digest, Sha256};
@@ -19,7 +20,7 @@ const PERIOD: Duration = Duration::from_secs(60);
 const SESSION: Duration = Duration::from_secs(12 * 60 * 60);
 const SESSIONS: usize = 100;
 /// The shortest password.
-const SHORTEST: usize = 10;
+pub(super) const SHORTEST: usize = 10;
 
 /// Names and passwords of people on other machines.
 #[derive(Debug, Default)]
@@ -30,13 +31,13 @@ impl Passwords {
     ///
     /// # Errors
     /// It cannot be read, others may read it, or a line is not acceptable.
-    pub(super) fn read(path: &Path) -> Result<Passwords, String> {
-        let shown = path.display();
-        let about = std::fs::metadata(path).map_err(|error| format!("{shown}: {error}"))?;
+    pub(super) fn read(path: &Path) -> Result<Passwords, AccessError> {
+        let about = std::fs::metadata(path).map_err(|error| AccessError::Read { path: path.to_owned(), error })?;
         if about.permissions().mode() & 0o077 != 0 {
-            return Err(format!("{shown}: others may read it; 'chmod 600 {shown}' changes that"));
+            return Err(AccessError::NotPrivate { path: path.to_owned() });
         }
-        let text = harness_tool::reading::text(path).map_err(|error| format!("{shown}: {error}"))?;
+        let text =
+            harness_tool::reading::text(path).map_err(|error| AccessError::Read { path: path.to_owned(), error })?;
         let mut found = Vec::new();
         for (number, line) in
             (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#'))
@@ -46,14 +47,11 @@ impl Passwords {
                     found.push((name.trim().to_owned(), password.to_owned()));
                 }
                 _ => {
-                    let text = format!(
-                        "{shown}, line {number}: write NAME:PASSWORD, the password with at least {SHORTEST} characters"
-                    );
-                    return Err(text);
+                    return Err(AccessError::InvalidLine { path: path.to_owned(), number });
                 }
             }
         }
-        if found.is_empty() { Err(format!("{shown}: it has no line NAME:PASSWORD")) } else { Ok(Passwords(found)) }
+        if found.is_empty() { Err(AccessError::NoPasswords { path: path.to_owned() }) } else { Ok(Passwords(found)) }
     }
 }
 
@@ -70,10 +68,10 @@ pub(super) struct People {
 impl People {
     /// # Errors
     /// One of those who may only read is unknown: with a misspelt name somebody could change more than is meant.
-    pub(super) fn check(&self) -> Result<(), String> {
+    pub(super) fn check(&self) -> Result<(), AccessError> {
         let is_known = |name: &str| self.passwords.0.iter().any(|(known, _)| known == name) || accounts::exists(name);
         match self.read_only.iter().find(|name| !is_known(name)) {
-            Some(name) => Err(format!("'{name}' is to read only, but there is no such person or group")),
+            Some(name) => Err(AccessError::UnknownUser { name: name.to_owned() }),
             None => Ok(()),
         }
     }
@@ -408,7 +406,7 @@ mod tests {
             read("# people\nanna:correct: horse\r\n\n", 0o600).unwrap().0,
             [("anna".to_owned(), "correct: horse".to_owned())]
         );
-        assert!(read("anna:correct horse", 0o644).unwrap_err().contains("others may read it"));
+        assert!(read("anna:correct horse", 0o644).unwrap_err().to_string().contains("others may read it"));
         for text in ["", "anna:short", "correct horse battery", ":correct horse"] {
             assert!(read(text, 0o600).is_err(), "{text}");
         }

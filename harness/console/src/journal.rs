@@ -4,11 +4,11 @@
 use super::pages::parts::milliseconds;
 use super::snapshot::Snapshot;
 use super::source::Source;
+use harness_client::NodeClient;
+use harness_client::history::{DUPLICATE_WINDOW_MS, HistoryError, Period, first_occurrences, read_entries};
 use harness_node::RecordQuestion;
 use harness_node::journal::story::is_catching_up;
 use harness_node::journal::{Entry, Kind, Severity, Step};
-use harness_shell::cluster::Live;
-use harness_shell::history::{Period, TOGETHER, first_tellings, read_entries};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
@@ -113,11 +113,11 @@ impl Known {
         let Some((first, last)) = times().min().zip(times().max()) else { return };
         let entries = Arc::make_mut(&mut self.entries);
         let place = |time: i64| entries.partition_point(|entry| entry.time < time);
-        let near = place(first - TOGETHER)..place(last + TOGETHER);
+        let near = place(first - DUPLICATE_WINDOW_MS)..place(last + DUPLICATE_WINDOW_MS);
         new.splice(..0, entries[near.clone()].iter().cloned());
         new.sort_by(|a, b| a.place().cmp(&b.place()));
         new.dedup_by(|a, b| a.place() == b.place() && a.text == b.text);
-        let is_news = first_tellings(new.iter().map(Arc::as_ref));
+        let is_news = first_occurrences(new.iter().map(Arc::as_ref));
         entries.splice(near, new.into_iter().zip(is_news).filter(|(_, is_news)| *is_news).map(|(entry, _)| entry));
         if entries.len() > MOST {
             entries.drain(..entries.len() - MOST);
@@ -192,7 +192,7 @@ impl Journal {
         online
     }
 
-    fn read_newer(&self, live: &Live, node: &str, question: RecordQuestion) {
+    fn read_newer(&self, live: &NodeClient, node: &str, question: RecordQuestion) {
         let answer = read_entries(live, node, question, PATIENCE);
         let last = answer.as_ref().ok().and_then(|entries| entries.last()).map(|entry| (entry.time, entry.number));
         self.take(node, answer, |place| {
@@ -201,7 +201,7 @@ impl Journal {
     }
 
     /// Reads backwards from `to`, in stretches that grow: a page shows the latest part while the rest is on its way.
-    fn read_older(&self, live: &Live, node: &str, from: i64, mut to: i64) {
+    fn read_older(&self, live: &NodeClient, node: &str, from: i64, mut to: i64) {
         let (mut length, mut goes_on) = (FIRST, true);
         while goes_on {
             let begin = (to - length).max(from);
@@ -215,11 +215,11 @@ impl Journal {
     }
 
     /// Takes the answer of a node, and lets `note` keep what else follows from it.
-    fn take(&self, node: &str, answer: Result<Vec<Entry>, String>, note: impl FnOnce(&mut Place)) {
+    fn take(&self, node: &str, answer: Result<Vec<Entry>, HistoryError>, note: impl FnOnce(&mut Place)) {
         let answer = answer.map(chosen);
         let mut known = self.known();
         let place = known.places.entry(node.to_owned()).or_default();
-        place.trouble = answer.as_ref().err().cloned();
+        place.trouble = answer.as_ref().err().map(ToString::to_string);
         note(place);
         known.add(answer.unwrap_or_default());
         self.news.notify_all();

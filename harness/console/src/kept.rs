@@ -3,16 +3,16 @@
 
 use super::change;
 use cib_core::xml::{Document, Limits};
+use harness_client::NodeClient;
+use harness_client::history::{History, Input, Place};
 use harness_node::journal::{Entry, Step};
-use harness_shell::cluster::Live;
-use harness_shell::history::{History, Input, Place};
 use std::sync::Arc;
 
 /// So many decisions on each side of a change are looked at: the clocks of nodes differ.
 const NEAR: usize = 3;
 
 /// The configurations before and after the change that `entries[at]` tells, if both are kept.
-pub(super) fn around(entries: &[Arc<Entry>], at: usize, live: Live) -> Option<(Document, Document)> {
+pub(super) fn around(entries: &[Arc<Entry>], at: usize, live: NodeClient) -> Option<(Document, Document)> {
     let mut version = entries[at].change.as_ref()?.version.split('.');
     let (admin_epoch, epoch) = (version.next()?, version.next()?.parse::<u64>().ok()?);
     let earlier: Vec<Input> = entries[..at].iter().rev().filter_map(input).take(NEAR).collect();

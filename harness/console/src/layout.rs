@@ -1,7 +1,9 @@
 //! Arranges resources that depend on each other. Each cluster of them is a small graph of its own, so that hundreds of
 //! resources stay readable.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use petgraph::graphmap::UnGraphMap;
+use petgraph::visit::{Bfs, Walker};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Resources that are tied together, in columns: each stands to the right of those that it depends on, where no circle
 /// forbids that.
@@ -16,20 +18,20 @@ pub(super) struct Graph {
 /// The graphs around `wanted` resources, each with at most `most` of those nearest to the first wanted one. A tie is a
 /// resource and one that it depends on.
 pub(super) fn graphs(ties: &[(usize, usize)], wanted: &[usize], most: usize) -> Vec<Graph> {
-    let mut neighbours: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
+    // Sorted edges make the search visit neighbours in ascending order, whatever the order of the constraints.
+    let edges: BTreeSet<_> = ties.iter().map(|&(a, b)| (a.min(b), a.max(b))).collect();
+    let graph = UnGraphMap::<usize, ()>::from_edges(edges);
     let mut needs: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
     for &(resource, on) in ties {
-        neighbours.entry(resource).or_default().insert(on);
-        neighbours.entry(on).or_default().insert(resource);
         needs.entry(resource).or_default().insert(on);
     }
     let (mut seen, mut graphs) = (BTreeSet::new(), Vec::new());
-    for &first in wanted.iter().filter(|first| neighbours.contains_key(first)) {
-        let (mut members, mut next) = (Vec::new(), VecDeque::from_iter(seen.insert(first).then_some(first)));
-        while let Some(member) = next.pop_front() {
-            members.push(member);
-            next.extend(neighbours[&member].iter().filter(|other| seen.insert(**other)));
+    for &first in wanted {
+        if !graph.contains_node(first) || seen.contains(&first) {
+            continue;
         }
+        let mut members: Vec<usize> = Bfs::new(&graph, first).iter(&graph).collect();
+        seen.extend(members.iter().copied());
         let more = members.len().saturating_sub(most);
         members.truncate(most);
         graphs.extend((!members.is_empty()).then(|| Graph { places: arrange(members, &needs), more }));

@@ -13,9 +13,6 @@
 //! # Ok::<(), std::io::Error>(())
 //! ```
 
-// What only other rooms need is public, but hidden, and its comments may name private items.
-#![allow(rustdoc::private_intra_doc_links)]
-
 // A `source` gives a `snapshot`, `watch` keeps it young, `pages` are functions from it to HTML, and `server` is a thin
 // adapter around them.
 mod accounts;
@@ -24,6 +21,7 @@ mod change;
 mod connections;
 mod constraints;
 mod deeds;
+mod error;
 mod exchange;
 mod foresight;
 mod guard;

@@ -2,14 +2,15 @@
 //! beside it.
 
 use super::constraints::{self, Constraint};
+use crate::error::SourceError;
 use cib_core::options::ClusterOption;
 use cib_core::rules::DateTime;
 use cib_core::xml::{Document, XmlNode};
+use harness_client::clock::local_now;
+use harness_client::history::is_secret;
+use harness_client::{NodeClient, fencing_history};
 use harness_drive::cluster::NodeReport;
 use harness_node::journal::Outcome;
-use harness_shell::cib_tools::local_now;
-use harness_shell::cluster::{Live, fencing_history};
-use harness_shell::history::is_secret;
 use policy_core::display::report::{DISK_FAILURE, Monitor, Report, execution_status_text, monitor, why};
 use policy_core::scheduler::model::{Level, Model, Wants};
 use policy_core::{Options, prepare};
@@ -176,9 +177,13 @@ impl Snapshot {
     ///
     /// # Errors
     /// It is none that can be shown.
-    pub(super) fn of(cib: Document, view: Option<NodeReport>, live: Option<&Live>) -> Result<Snapshot, String> {
-        let doc = prepare(cib.clone()).map_err(|error| error.to_string())?;
-        let mut decided = Model::read(&doc, &options(true)).map_err(|error| error.to_string())?;
+    pub(super) fn of(
+        cib: Document,
+        view: Option<NodeReport>,
+        live: Option<&NodeClient>,
+    ) -> Result<Snapshot, SourceError> {
+        let doc = prepare(cib.clone())?;
+        let mut decided = Model::read(&doc, &options(true))?;
         decided.decide_compact();
         let state = State::displayed(&doc, live)?.completed(&cib, &decided);
         let (cib, state, decided) = (Arc::new(cib), Arc::new(state), Arc::new(decided));
@@ -208,9 +213,9 @@ impl Snapshot {
 
 impl State {
     /// What the status display tells of a prepared CIB: no reasons, constraints or options, which take longer.
-    pub(super) fn displayed(doc: &Document, live: Option<&Live>) -> Result<State, String> {
+    pub(super) fn displayed(doc: &Document, live: Option<&NodeClient>) -> Result<State, SourceError> {
         let options = options(false);
-        let mut model = Model::read(doc, &options).map_err(|error| error.to_string())?;
+        let mut model = Model::read(doc, &options)?;
         let mut what = Monitor::whole();
         what.fencing.history = live.map(|live| fencing_history(live, None).map_err(|error| error.to_string()));
         let mut report = Report::of_elements("console");

@@ -1,12 +1,13 @@
 //! Where a console gets what it shows.
 
 use super::snapshot::Snapshot;
+use crate::error::SourceError;
 use cib_core::xml::{Document, Limits};
+use harness_client::history::{History, Period, gather, read_report};
+use harness_client::playground::Controls;
+use harness_client::{ClientError, NodeClient};
 use harness_drive::cluster::{self, NodeReport};
 use harness_drive::control::{Answer, Question, Reply, Request, socket_path};
-use harness_shell::cluster::{Live, Silent};
-use harness_shell::history::{History, Period, gather, read_report};
-use harness_shell::playground::Controls;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -33,12 +34,12 @@ impl Place {
 
     /// # Errors
     /// The report cannot be read.
-    pub(super) fn open(self) -> Result<Arc<dyn Source>, String> {
+    pub(super) fn open(self) -> Result<Arc<dyn Source>, SourceError> {
         Ok(match self {
             Place::Report(path) => Arc::new(Report::read(&path)?),
             Place::Nodes(sockets) => {
-                let nodes: Vec<Live> = sockets.iter().map(|socket| Live::at(socket.to_str())).collect();
-                let nodes = if nodes.is_empty() { vec![Live::at(None)] } else { nodes };
+                let nodes: Vec<NodeClient> = sockets.iter().map(|socket| NodeClient::at(socket.to_str())).collect();
+                let nodes = if nodes.is_empty() { vec![NodeClient::at(None)] } else { nodes };
                 Arc::new(Nodes { nodes, current: AtomicUsize::new(0) })
             }
         })
@@ -51,7 +52,7 @@ pub(super) trait Source: Send + Sync {
     ///
     /// # Errors
     /// Why it cannot be known, as a sentence.
-    fn look(&self, known: Option<&Snapshot>) -> Result<Snapshot, String>;
+    fn look(&self, known: Option<&Snapshot>) -> Result<Snapshot, SourceError>;
 
     /// When a history that is over began and ended: milliseconds since 1970.
     fn past(&self) -> Option<(i64, i64)> {
@@ -62,23 +63,23 @@ pub(super) trait Source: Send + Sync {
     ///
     /// # Errors
     /// Nobody can tell; why.
-    fn history(&self, period: Period) -> Result<History, String>;
+    fn history(&self, period: Period) -> Result<History, SourceError>;
 
     /// The node that takes changes, if there is one.
-    fn live(&self) -> Option<Live>;
+    fn live(&self) -> Option<NodeClient>;
 }
 
 /// A running cluster, seen through one of its nodes.
 struct Nodes {
-    nodes: Vec<Live>,
+    nodes: Vec<NodeClient>,
     /// The one that answered last.
     current: AtomicUsize,
 }
 
 impl Source for Nodes {
-    fn look(&self, known: Option<&Snapshot>) -> Result<Snapshot, String> {
+    fn look(&self, known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
         let current = self.current.load(Ordering::Relaxed);
-        let mut best = Err(String::new());
+        let mut best = Err(SourceError::NoNode);
         for at in (0..self.nodes.len()).map(|step| (current + step) % self.nodes.len()) {
             let found = status(&self.nodes[at]).map(|report| (at, report));
             // A node with quorum knows more of the cluster than one that is cut off.
@@ -95,8 +96,8 @@ impl Source for Nodes {
         look_at(&self.nodes[at], report, known)
     }
 
-    fn history(&self, period: Period) -> Result<History, String> {
-        let live = self.live().ok_or("no node runs here")?;
+    fn history(&self, period: Period) -> Result<History, SourceError> {
+        let live = self.live().ok_or(SourceError::NoNode)?;
         // Whoever is gone would be waited for.
         let online = live.status().map(|report| report.online).unwrap_or_default();
         let mut history = gather(&live, period, &online)?;
@@ -104,7 +105,7 @@ impl Source for Nodes {
         Ok(history)
     }
 
-    fn live(&self) -> Option<Live> {
+    fn live(&self) -> Option<NodeClient> {
         self.nodes.get(self.current.load(Ordering::Relaxed)).cloned()
     }
 }
@@ -117,7 +118,7 @@ struct Report {
 }
 
 impl Report {
-    fn read(path: &Path) -> Result<Report, String> {
+    fn read(path: &Path) -> Result<Report, SourceError> {
         let history = read_report(&path.to_string_lossy())?;
         let times = history.parts.iter().flat_map(|part| {
             part.entries.iter().map(|entry| entry.time).chain(part.inputs.iter().map(|input| input.time))
@@ -138,7 +139,7 @@ impl Report {
             Some(cib) if has_status(&cib) => Some(cib),
             configured => last().or(configured),
         };
-        let cib = cib.ok_or_else(|| format!("{}: it holds no configuration that can be read", path.display()))?;
+        let cib = cib.ok_or_else(|| SourceError::NoConfiguration { path: path.to_owned() })?;
         let end = u64::try_from(past.1).unwrap_or(0);
         let mut snapshot = Snapshot::of(cib, None, None)?;
         snapshot.taken = Some(UNIX_EPOCH + Duration::from_millis(end));
@@ -147,7 +148,7 @@ impl Report {
 }
 
 impl Source for Report {
-    fn look(&self, _known: Option<&Snapshot>) -> Result<Snapshot, String> {
+    fn look(&self, _known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
         Ok(self.snapshot.clone())
     }
 
@@ -155,26 +156,26 @@ impl Source for Report {
         Some(self.past)
     }
 
-    fn history(&self, _period: Period) -> Result<History, String> {
+    fn history(&self, _period: Period) -> Result<History, SourceError> {
         Ok(self.history.clone())
     }
 
-    fn live(&self) -> Option<Live> {
+    fn live(&self) -> Option<NodeClient> {
         None
     }
 }
 
-fn status(live: &Live) -> Result<NodeReport, String> {
+fn status(live: &NodeClient) -> Result<NodeReport, SourceError> {
     let asked = Question::Request(Request::Cluster(cluster::Request::Status));
     match live.inquire_for(PATIENCE, asked) {
         Ok(Reply::Answer(Answer::Cluster(cluster::Answer::Status(report)))) => Ok(report),
-        Ok(_) => Err("only a ring runs there, no whole node".to_owned()),
-        Err(Silent::Nobody { .. }) => Err("no node runs here".to_owned()),
-        Err(error) => Err(error.to_string()),
+        Ok(_) => Err(SourceError::RingOnly),
+        Err(ClientError::NotRunning { .. }) => Err(SourceError::NoNode),
+        Err(error) => Err(error.into()),
     }
 }
 
-fn look_at(live: &Live, report: NodeReport, known: Option<&Snapshot>) -> Result<Snapshot, String> {
+fn look_at(live: &NodeClient, report: NodeReport, known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
     // The status of a node says which version of the CIB it has: most of the time nothing else has to be read.
     match known {
         Some(known)
@@ -185,7 +186,7 @@ fn look_at(live: &Live, report: NodeReport, known: Option<&Snapshot>) -> Result<
             Ok(snapshot)
         }
         _ => {
-            let cib = live.read().map_err(|error| error.to_string())?;
+            let cib = live.read()?;
             Snapshot::of(cib, Some(report), Some(live))
         }
     }

@@ -156,7 +156,7 @@ fn run(shared: &Shared, source: &dyn Source, after_look: impl Fn(&Snapshot)) {
                     seen.rest = idle.then(|| seen.rest.unwrap_or(asked.1));
                     (seen.snapshot, seen.confirmed, seen.trouble) = (Some(Arc::new(snapshot)), Some(asked), None);
                 }
-                Err(trouble) => seen.trouble = Some(trouble),
+                Err(trouble) => seen.trouble = Some(trouble.to_string()),
             }
         }
         shared.turn.notify_all();
@@ -169,9 +169,10 @@ fn run(shared: &Shared, source: &dyn Source, after_look: impl Fn(&Snapshot)) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::error::SourceError;
     use cib_core::xml::Document;
-    use harness_shell::cluster::Live;
-    use harness_shell::history::{History, Period};
+    use harness_client::NodeClient;
+    use harness_client::history::{History, Period};
 
     /// A cluster that is read once, and then not until the gate opens.
     struct Slow {
@@ -180,16 +181,16 @@ mod tests {
     }
 
     impl Source for Slow {
-        fn look(&self, known: Option<&Snapshot>) -> Result<Snapshot, String> {
+        fn look(&self, known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
             let _passed = known.map(|_| crate::locked(&self.gate));
             Ok(self.snapshot.clone())
         }
 
-        fn history(&self, _period: Period) -> Result<History, String> {
+        fn history(&self, _period: Period) -> Result<History, SourceError> {
             Ok(History::default())
         }
 
-        fn live(&self) -> Option<Live> {
+        fn live(&self) -> Option<NodeClient> {
             None
         }
     }

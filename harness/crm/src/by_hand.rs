@@ -10,6 +10,17 @@ use cib_core::crmsh::Keyword;
 use super::commit::property;
 use super::session::Session;
 
+/// Why the agent of a resource is not known.
+#[derive(Debug, thiserror::Error)]
+enum LookupError {
+    #[error("no CIB")]
+    NoCib,
+    #[error("Not found: {id}")]
+    NotFound { id: String },
+    #[error("Not a primitive: {id}")]
+    NotPrimitive { id: String },
+}
+
 /// Runs an action and prints the agent's output. Returns whether it succeeded.
 fn run(
     session: &mut Session,
@@ -18,7 +29,7 @@ fn run(
     action: &str,
     parameters: BTreeMap<String, String>,
 ) -> bool {
-    let places = harness_shell::resource_agents::places();
+    let places = harness_client::resource_agents::places();
     let call = Call {
         run: RunId(0),
         resource: resource.to_owned(),
@@ -30,7 +41,7 @@ fn run(
     };
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return session.fail(&error.to_string()),
+        Err(error) => return session.fail(&error),
     };
     match runtime.block_on(run_once(&call, &places, places.metadata_timeout)) {
         Exit::Exited { code, stdout, stderr, .. } => {
@@ -44,11 +55,11 @@ fn run(
 }
 
 /// The agent and the parameters of a primitive, including those of its template.
-fn described(session: &mut Session, id: &str) -> Result<(AgentName, BTreeMap<String, String>), String> {
-    let copy = session.open_copy().ok_or_else(|| "no CIB".to_owned())?;
-    let object = copy.find(id).ok_or_else(|| format!("Not found: {id}"))?;
+fn described(session: &mut Session, id: &str) -> Result<(AgentName, BTreeMap<String, String>), LookupError> {
+    let copy = session.open_copy().ok_or(LookupError::NoCib)?;
+    let object = copy.find(id).ok_or_else(|| LookupError::NotFound { id: id.to_owned() })?;
     if object.keyword != Keyword::Primitive {
-        return Err(format!("Not a primitive: {id}"));
+        return Err(LookupError::NotPrimitive { id: id.to_owned() });
     }
     let doc = copy.document();
     let template = doc.attr(object.node, "template").and_then(|id| copy.find(id)).map(|template| template.node);

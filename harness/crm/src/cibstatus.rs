@@ -9,7 +9,7 @@ use super::session::Session;
 use super::shadow;
 use super::status::{injected, ptest};
 use super::store::{read_file, write_file};
-use harness_shell::texts::status_text;
+use harness_shell::internal::texts::status_text;
 
 /// A status, its origin, and the changes since.
 #[derive(Clone, Debug)]

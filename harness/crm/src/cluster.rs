@@ -4,7 +4,21 @@
 use super::corosync::nodes_of_file;
 use super::others::absent;
 use super::session::Session;
-use harness_shell::setup::{self, Service};
+use harness_shell::internal::Service;
+use harness_shell::setup::{self};
+
+/// Why a command of this level has failed.
+#[derive(Debug, thiserror::Error)]
+enum ClusterError {
+    #[error(transparent)]
+    Setup(#[from] harness_shell::internal::SetupError),
+    #[error("{option} needs a value")]
+    MissingValue { option: String },
+    #[error("{option} is not part of this program: `metronome setup --help` shows what is")]
+    UnknownOption { option: String },
+    #[error("-c NODE names one node of the cluster")]
+    NotOneNode,
+}
 
 /// The default name of a cluster.
 const UNNAMED: &str = "hacluster";
@@ -21,7 +35,7 @@ struct Words {
 }
 
 /// Reads the options. An option that does not exist here is an error that names it.
-fn read(arguments: &[String]) -> Result<Words, String> {
+fn read(arguments: &[String]) -> Result<Words, ClusterError> {
     let mut found = Words::default();
     let mut words = arguments.iter();
     while let Some(word) = words.next() {
@@ -29,8 +43,12 @@ fn read(arguments: &[String]) -> Result<Words, String> {
             Some((option, value)) if option.starts_with("--") => (option, Some(value.to_owned())),
             _ => (word.as_str(), None),
         };
-        let mut value =
-            || joined.clone().or_else(|| words.next().cloned()).ok_or_else(|| format!("{option} needs a value"));
+        let mut value = || {
+            joined
+                .clone()
+                .or_else(|| words.next().cloned())
+                .ok_or_else(|| ClusterError::MissingValue { option: option.to_owned() })
+        };
         match option {
             "-y" | "--yes" => found.yes = true,
             "-F" | "--force" => found.force = true,
@@ -42,7 +60,7 @@ fn read(arguments: &[String]) -> Result<Words, String> {
                 found.nodes.extend(value()?.split_whitespace().map(str::to_owned));
             }
             _ if option.starts_with('-') => {
-                return Err(format!("{option} is not part of this program: `metronome setup --help` shows what is"));
+                return Err(ClusterError::UnknownOption { option: option.to_owned() });
             }
             _ => found.nodes.push(word.clone()),
         }
@@ -80,8 +98,8 @@ pub(super) fn init(session: &mut Session, arguments: &[String]) -> bool {
 /// `join -c NODE [-i INTERFACE]...`: adds this machine to the cluster of that node.
 pub(super) fn join(session: &mut Session, arguments: &[String]) -> bool {
     let joined = read(arguments).and_then(|words| {
-        let [host] = &words.nodes[..] else { return Err("-c NODE names one node of the cluster".to_owned()) };
-        setup::join_host(host, &setup::this_machine(&words.interfaces)?)
+        let [host] = &words.nodes[..] else { return Err(ClusterError::NotOneNode) };
+        Ok(setup::join_host(host, &setup::this_machine(&words.interfaces)?)?)
     });
     joined.map_or_else(|text| session.fail(&text), |()| true)
 }
@@ -124,7 +142,7 @@ pub(super) fn test_fencing(session: &mut Session, arguments: &[String]) -> bool 
     }
     let sure =
         words.yes || words.force || session.ask(&format!("This really switches {node} off and on, are you sure"));
-    sure && setup::test_fencing(node).map_or_else(|error| session.fail(&error.to_string()), |()| true)
+    sure && harness_shell::internal::test_fencing(node).map_or_else(|error| session.fail(&error), |()| true)
 }
 
 /// `start`, `stop`, `restart`, `enable` and `disable`, here or on the named nodes.
@@ -159,7 +177,7 @@ pub(super) fn services(session: &mut Session, arguments: &[String]) -> bool {
 mod tests {
     use super::*;
 
-    fn words(line: &str) -> Result<Words, String> {
+    fn words(line: &str) -> Result<Words, ClusterError> {
         read(&line.split(' ').map(str::to_owned).collect::<Vec<_>>())
     }
 
@@ -174,7 +192,7 @@ mod tests {
             ..Words::default()
         };
         assert_eq!(found, expected);
-        assert!(words("-s /dev/sda1").unwrap_err().starts_with("-s is not part"));
+        assert!(words("-s /dev/sda1").unwrap_err().to_string().starts_with("-s is not part"));
         assert!(words("-n").is_err());
     }
 }

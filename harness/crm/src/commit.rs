@@ -5,8 +5,8 @@ use cib_core::crmsh::{Checked, Keyword, Object, Strictness};
 use cib_core::xml::Document;
 
 use super::session::Session;
-use harness_shell::cib_tools::checker::{self, Verdict};
-use harness_shell::cib_tools::local_now;
+use harness_client::clock::local_now;
+use harness_shell::internal::checker::{self, Verdict};
 
 /// The warning in the words of the released shell [SH-9.1].
 const NO_FENCING: [&str; 3] = [

@@ -4,7 +4,7 @@ use cib_core::crmsh::{Agents, Configuration, Keyword};
 
 use super::help::text;
 use super::levels::{Child, level};
-use harness_shell::resource_agents::SystemAgents;
+use harness_client::resource_agents::SystemAgents;
 
 /// An object of the configuration, as far as completion needs it.
 #[derive(Clone, Debug)]

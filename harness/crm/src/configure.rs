@@ -121,7 +121,7 @@ pub(super) fn refresh(session: &mut Session, _arguments: &[String]) -> bool {
 pub(super) fn set(session: &mut Session, arguments: &[String]) -> bool {
     match session.with_copy(|copy| copy.set(&arguments[0], &arguments[1])) {
         Ok(()) => true,
-        Err(error) => session.fail(&error.to_string()),
+        Err(error) => session.fail(&error),
     }
 }
 
@@ -133,7 +133,7 @@ pub(super) fn modgroup(session: &mut Session, arguments: &[String]) -> bool {
     let rest = words(&arguments[1..]);
     match session.with_copy(|copy| copy.modgroup(&arguments[0], &rest)) {
         Ok(()) => true,
-        Err(error) => session.fail(&error.to_string()),
+        Err(error) => session.fail(&error),
     }
 }
 
@@ -188,7 +188,7 @@ pub(super) fn upgrade(session: &mut Session, arguments: &[String]) -> bool {
             session.with_copy(|copy| copy.with_document(|doc| *doc = candidate));
             true
         }
-        Err(error) => session.fail(&error.to_string()),
+        Err(error) => session.fail(&error),
     }
 }
 

@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 use super::others::absent;
 use super::session::Session;
-use harness_shell::ring::{conf_text, corosync_cfgtool, corosync_quorumtool};
+use harness_shell::internal::conf_text;
+use harness_shell::ring::{corosync_cfgtool, corosync_quorumtool};
 use harness_tool::reading;
 
 /// The variable that names another file than the usual one.
@@ -266,7 +267,7 @@ pub(super) fn run(session: &mut Session, arguments: &[String]) -> bool {
     }
     match Command::new("sh").arg("-c").arg(&arguments[0]).status() {
         Ok(status) => status.success(),
-        Err(error) => session.fail(&error.to_string()),
+        Err(error) => session.fail(&error),
     }
 }
 

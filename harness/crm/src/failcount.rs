@@ -5,8 +5,8 @@ use super::others::no_cluster;
 use super::session::Session;
 use cib_core::cib::{INFINITY, parse_score};
 use cib_core::rules::parse_milliseconds;
+use harness_client::instances;
 use harness_drive::cluster::{Answer, AttributeRow, Request};
-use harness_shell::resources::instances;
 use policy_core::scheduler::model::base_name;
 
 /// `RESOURCE set|delete|show NODE [VALUE] [OPERATION] [INTERVAL]`. A group or clone stands for its primitives.
@@ -28,7 +28,7 @@ pub(super) fn failcount(session: &mut Session, arguments: &[String]) -> bool {
     }
     let (cib, mut counts) = match (live.read(), live.ask(Request::Attributes { name: None, node: Some(of.clone()) })) {
         (Ok(cib), Ok(Answer::Attributes(rows))) => (cib, rows),
-        (Err(error), _) | (_, Err(error)) => return session.fail(&error.to_string()),
+        (Err(error), _) | (_, Err(error)) => return session.fail(&error),
         _ => return false,
     };
     let mut primitives: Vec<String> = instances(&cib, &arguments[..1]).into_iter().map(|one| one.id).collect();

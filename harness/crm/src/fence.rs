@@ -6,9 +6,9 @@ use super::session::Session;
 use cib_core::cib::settings::cluster_value;
 use cib_core::crmsh::Configuration;
 use cib_core::rules::parse_boolean;
+use harness_client::clock::Timer;
+use harness_client::{ClientError, NodeClient, fencing_history};
 use harness_drive::cluster::{Answer, Request};
-use harness_shell::cluster::{Live, Silent, fencing_history};
-use harness_shell::simulated::Timer;
 use policy_core::display::report::{Fencing, FencingState};
 use std::time::Duration;
 
@@ -22,10 +22,10 @@ const POLL: Duration = Duration::from_millis(250);
 pub(super) fn fence(session: &mut Session, arguments: &[String]) -> bool {
     let Some(live) = node(session) else { return no_cluster(session, arguments) };
     let Some(target) = known_node(session, &arguments[0]) else { return false };
-    request(session, &live, &target).unwrap_or_else(|error| session.fail(&error.to_string()))
+    request(session, &live, &target).unwrap_or_else(|error| session.fail(&error))
 }
 
-fn request(session: &mut Session, live: &Live, target: &str) -> Result<bool, Silent> {
+fn request(session: &mut Session, live: &NodeClient, target: &str) -> Result<bool, ClientError> {
     let cib = live.read()?;
     if cluster_value(&cib, "stonith-enabled").and_then(parse_boolean) == Some(false) {
         return Ok(session.fail("fencing is disabled (stonith-enabled=false)"));
@@ -60,7 +60,7 @@ fn request(session: &mut Session, live: &Live, target: &str) -> Result<bool, Sil
 }
 
 /// Waits for a successful fencing that is not among the `earlier` ones, as long as the coordinator tries.
-fn is_fenced(live: &Live, target: &str, earlier: &[Fencing]) -> Result<bool, Silent> {
+fn is_fenced(live: &NodeClient, target: &str, earlier: &[Fencing]) -> Result<bool, ClientError> {
     let is_new = |one: &Fencing| one.completed.is_none() || earlier.iter().all(|old| old.completed != one.completed);
     let (mut timer, mut last_busy) = (Timer::start(), Duration::ZERO);
     while timer.elapsed() < TIMEOUT.min(last_busy + IDLE) {

@@ -4,7 +4,6 @@ use super::levels::{Child, Command, LEVELS, level};
 use super::session::Session;
 
 /// Level, command, its arguments, what it does.
-#[doc(hidden)]
 pub const TEXTS: &[(&str, &str, &str, &str)] = &[
     (
         "",

@@ -4,13 +4,14 @@ use super::session::Session;
 use super::{graph, status};
 use cib_core::crmsh::Configuration;
 use cib_core::xml::{Document, Limits};
-use harness_node::journal::{Entry, Kind, Recoveries, Severity, Step};
-use harness_shell::difference::unified;
-use harness_shell::history::{
-    self, History, Input, Period, Transition, Wish, day_and_time, during, gather, line, parse_time, read_report,
-    reasons, time_of_day, transitions, triggers,
+use harness_client::history::{
+    self, History, HistoryError, Input, Period, Transition, day_and_time, during, gather, line, parse_time,
+    read_report, reasons, time_of_day, transitions, triggers,
 };
-use harness_shell::texts::{configuration_text, status_text};
+use harness_node::journal::{Entry, Kind, Recoveries, Severity, Step};
+use harness_shell::internal::ReportOptions;
+use harness_shell::internal::difference::unified;
+use harness_shell::internal::texts::{configuration_text, status_text};
 use harness_tool::reading;
 use jiff::Zoned;
 use policy_core::display::report::printable;
@@ -76,7 +77,10 @@ fn open(session: &mut Session) -> Option<(History, Period)> {
             Some(path) => read_report(path),
             None => match super::live::node(session) {
                 Some(live) => gather(&live, period, &[]),
-                None => Err("this needs a running cluster, or a report: crm -H REPORT history ...".to_owned()),
+                None => {
+                    session.fail("this needs a running cluster, or a report: crm -H REPORT history ...");
+                    return None;
+                }
             },
         };
         match read {
@@ -358,7 +362,7 @@ fn place(input: &Input) -> String {
 }
 
 /// The file of an input, for tools that read it. It is fetched if another node has it.
-fn file_of(history: &History, input: &Input) -> Result<PathBuf, String> {
+fn file_of(history: &History, input: &Input) -> Result<PathBuf, HistoryError> {
     let history::Place::Node(node) = &input.place else {
         return Ok(PathBuf::from(place(input)));
     };
@@ -366,9 +370,10 @@ fn file_of(history: &History, input: &Input) -> Result<PathBuf, String> {
     let path = folder.join(format!("{}-{}.xml", input.name, input.time));
     if !path.exists() {
         let text = history.input(input)?;
-        std::fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+        std::fs::create_dir_all(&folder)
+            .map_err(|error| HistoryError::Io { path: folder.display().to_string(), error })?;
         let written = harness_tool::file::write_configuration(&path, text);
-        written.map_err(|error| format!("{}: {error}", path.display()))?;
+        written.map_err(|error| HistoryError::Io { path: path.display().to_string(), error })?;
     }
     Ok(path)
 }
@@ -572,14 +577,8 @@ fn state(session: &mut Session, word: &str) -> Option<Document> {
         session.fail(&format!("the input of {} was not kept", all[at].name()));
         return None;
     };
-    let read = history.input(input);
-    match read.and_then(|text| Document::parse_with(&text, &Limits::file()).map_err(|error| error.to_string())) {
-        Ok(cib) => Some(cib),
-        Err(error) => {
-            session.fail(&error);
-            None
-        }
-    }
+    let text = history.input(input).map_err(|error| session.fail(&error)).ok()?;
+    Document::parse_with(&text, &Limits::file()).map_err(|error| session.fail(&error)).ok()
 }
 
 fn shown(session: &mut Session, word: &str, as_status: bool) -> Option<String> {
@@ -769,7 +768,10 @@ fn keep(session: &mut Session, dest: PathBuf, as_directory: bool) -> Option<()> 
         let _ = std::fs::create_dir_all(folder);
     }
     let by = "crm history session".to_owned();
-    match history::write_report(&history, &Wish { period, by, dest, as_directory, replace: true, ..Wish::default() }) {
+    match harness_shell::internal::write_report(
+        &history,
+        &ReportOptions { period, by, dest, as_directory, replace: true, ..ReportOptions::default() },
+    ) {
         Ok(said) => {
             session.inform(said.trim_end());
             Some(())

@@ -1,6 +1,15 @@
 //! The command line of `crm` [SH-16.1].
 
-use harness_shell::command_line::{Opt, Takes, argument, listed};
+use harness_shell::internal::command_line::{Opt, Takes, argument, listed};
+
+/// What is wrong with the command line.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum UsageError {
+    #[error("crm: {what} requires argument")]
+    MissingArgument { what: String },
+    #[error("crm: bad option: {text}")]
+    BadOption { text: String },
+}
 
 const OPTIONS: &[Opt] = &[
     Opt('f', "file", Takes::Value, "FILE", "commands from FILE ('-' is standard input)"),
@@ -29,7 +38,6 @@ fn usage() -> String {
 }
 
 /// Describes the shell for manual pages and completion.
-#[doc(hidden)]
 pub fn described() -> clap::Command {
     clap::Command::new("crm")
         .long_about(format!("Shows and changes a cluster with commands, which are grouped in levels. {ABOUT}"))
@@ -58,7 +66,7 @@ pub(super) struct Invocation {
 }
 
 impl Invocation {
-    pub(super) fn parse(args: &[String]) -> Result<Invocation, String> {
+    pub(super) fn parse(args: &[String]) -> Result<Invocation, UsageError> {
         let mut found = Invocation::default();
         let mut args = args.iter();
         while let Some(arg) = args.next() {
@@ -70,7 +78,7 @@ impl Invocation {
                 attached
                     .clone()
                     .or_else(|| args.next().cloned())
-                    .ok_or_else(|| format!("crm: {what} requires argument"))
+                    .ok_or_else(|| UsageError::MissingArgument { what: what.to_owned() })
             };
             match name {
                 "-f" | "--file" => found.file = Some(value(name)?),
@@ -83,7 +91,8 @@ impl Invocation {
                 }
                 "-o" | "--opt" => {
                     let text = value(name)?;
-                    let (option, value) = text.split_once('=').ok_or_else(|| format!("crm: bad option: {text}"))?;
+                    let (option, value) =
+                        text.split_once('=').ok_or_else(|| UsageError::BadOption { text: text.to_owned() })?;
                     found.options.push((option.to_owned(), value.to_owned()));
                 }
                 "--compgen" => {

@@ -7,9 +7,6 @@
 //!
 //! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
 
-// What only other rooms need is public, but hidden, and its comments may name private items.
-#![allow(rustdoc::private_intra_doc_links)]
-
 mod by_hand;
 mod cibstatus;
 mod cluster;
@@ -45,18 +42,14 @@ use harness_tool::reading;
 use std::io::{BufRead, IsTerminal};
 use std::process::ExitCode;
 
-#[doc(hidden)]
 pub use help::TEXTS;
 use invocation::Invocation;
-#[doc(hidden)]
 pub use invocation::described;
-#[doc(hidden)]
 pub use monitor::TOOL as CRM_MON;
 use session::Session;
 use store::Store;
 
 /// The words that may come next in a command, for completion in other shells. Commands have a description.
-#[doc(hidden)]
 pub fn next(words: &[String], begun: &str) -> Vec<(String, String)> {
     let mut session = Session::new(Store::new(None, None), false, false);
     session.store.use_shadow(reading::variable("CIB_shadow"), None);

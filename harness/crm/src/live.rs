@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use super::others::no_cluster;
 use super::session::Session;
+use harness_client::{NodeClient, cleanup_requests};
 use harness_drive::cluster::Request;
-use harness_shell::cluster::{Live, cleanup_orders};
 
 /// How long a restart waits for the cluster to come to rest.
 const REST: Duration = Duration::from_secs(600);
 
 /// The node that the session works on, unless it works on a file.
-pub(super) fn node(session: &Session) -> Option<Live> {
+pub(super) fn node(session: &Session) -> Option<NodeClient> {
     session.store.live().cloned()
 }
 
 /// The default node of commands: the one that the session works on, or else the name of this host.
 pub(super) fn local_name(session: &Session) -> String {
-    match session.store.live().map(Live::status) {
+    match session.store.live().map(NodeClient::status) {
         Some(Ok(report)) => report.name,
         _ => std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned(),
     }
@@ -28,7 +28,7 @@ fn order(session: &mut Session, arguments: &[String], request: Request) -> bool 
     let Some(live) = node(session) else { return no_cluster(session, arguments) };
     match live.order(request) {
         Ok(()) => !session.options.is_true("core.wait") || wait(session),
-        Err(error) => session.fail(&error.to_string()),
+        Err(error) => session.fail(&error),
     }
 }
 
@@ -54,12 +54,12 @@ pub(super) fn cleanup(session: &mut Session, arguments: &[String]) -> bool {
         Err(text) => return session.fail(&text),
     };
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let orders = match cleanup_orders(&cib, session.command == "refresh", &words) {
+    let orders = match cleanup_requests(&cib, session.command == "refresh", &words) {
         Ok(orders) => orders,
-        Err(error) => return session.fail(&error.to_string()),
+        Err(error) => return session.fail(&error),
     };
     if let Err(error) = live.order_all(orders) {
-        return session.fail(&error.to_string());
+        return session.fail(&error);
     }
     let done = !session.options.is_true("core.wait") || wait(session);
     if done {
@@ -76,7 +76,7 @@ pub(super) fn clear_state(session: &mut Session, arguments: &[String]) -> bool {
     let name = match (arguments.first(), live.status()) {
         (Some(name), _) => name.clone(),
         (None, Ok(report)) => report.name,
-        (None, Err(error)) => return session.fail(&error.to_string()),
+        (None, Err(error)) => return session.fail(&error),
     };
     let Some(name) = known_node(session, &name) else { return false };
     session.ask(&format!("Do you really want to drop state for node {name}"))
@@ -119,7 +119,7 @@ pub(super) fn transient(
 /// Waits until the cluster has nothing left to do; `false` if that takes too long.
 pub(super) fn wait(session: &mut Session) -> bool {
     let Some(live) = node(session) else { return true };
-    let mut timer = harness_shell::simulated::Timer::start();
+    let mut timer = harness_client::clock::Timer::start();
     let mut quiet = 0;
     while timer.elapsed() < REST {
         match live.status() {
@@ -127,7 +127,7 @@ pub(super) fn wait(session: &mut Session) -> bool {
             // transition.
             Ok(report) if report.idle => quiet += 1,
             Ok(_) => quiet = 0,
-            Err(error) => return session.fail(&error.to_string()),
+            Err(error) => return session.fail(&error),
         }
         if quiet > 1 {
             return true;

@@ -12,19 +12,26 @@ use super::session::Session;
 use harness_tool::file::write_configuration;
 use harness_tool::reading;
 
-fn read_text(path: &str, xml: bool) -> Result<String, String> {
+fn read_text(path: &str, xml: bool) -> Result<String, OpenError> {
     let text = if xml { reading::xml(path) } else { reading::text(path) };
-    text.map_err(|error| {
-        let reason = match error.raw_os_error() {
-            Some(code) => {
-                let full = error.to_string();
-                let words = full.split(" (os error").next().unwrap_or_default();
-                format!("[Errno {code}] {words}: '{path}'")
-            }
-            None => error.to_string(),
-        };
-        format!("could not open {path}: {reason}")
-    })
+    text.map_err(|error| OpenError { path: path.to_owned(), error })
+}
+
+/// A file cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("could not open {path}: {}", self.reason())]
+struct OpenError {
+    path: String,
+    error: std::io::Error,
+}
+
+impl OpenError {
+    /// The reason as crmsh prints it.
+    fn reason(&self) -> String {
+        let full = self.error.to_string();
+        let Some(code) = self.error.raw_os_error() else { return full };
+        format!("[Errno {code}] {}: '{}'", full.split(" (os error").next().unwrap_or_default(), self.path)
+    }
 }
 
 pub(super) fn load(session: &mut Session, arguments: &[String]) -> bool {
@@ -66,7 +73,7 @@ pub(super) fn load(session: &mut Session, arguments: &[String]) -> bool {
         session.flush();
         match done {
             Ok(done) => done,
-            Err(error) => return session.fail(&error.to_string()),
+            Err(error) => return session.fail(&error),
         }
     };
     for (name, value) in own {
@@ -86,7 +93,7 @@ fn in_language(session: &mut Session, text: &str) -> Option<String> {
     let doc = match Document::parse(text) {
         Ok(doc) => doc,
         Err(error) => {
-            session.error(&error.to_string());
+            session.error(&error);
             session.inform(&format!("offending string: {text}"));
             return None;
         }
@@ -175,7 +182,7 @@ pub(super) fn filter(session: &mut Session, arguments: &[String]) -> bool {
             filtered == text || put_back(session, &filtered, selection.objects, xml)
         }
         Ok(_) => true,
-        Err(error) => session.fail(&error.to_string()),
+        Err(error) => session.fail(&error),
     }
 }
 
@@ -227,7 +234,7 @@ pub(super) fn in_editor(session: &mut Session, text: &str, suffix: &str) -> Opti
     match edited {
         Ok(edited) => Some(edited),
         Err(error) => {
-            session.fail(&error.to_string());
+            session.fail(&error);
             None
         }
     }

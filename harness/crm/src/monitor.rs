@@ -13,18 +13,18 @@ use policy_core::display::report::{Monitor, Report, Scope, monitor_of, one_line}
 use policy_core::scheduler::model::Model;
 
 use super::session::Session;
-use harness_shell::cib_tools::local_now;
+use harness_client::clock::local_now;
+use harness_client::{NodeClient, fencing_history};
 use harness_shell::cib_tools::tool::{Arguments, Finished, STATUS_API, Surroundings};
-use harness_shell::cluster::{Live, fencing_history};
-use harness_shell::command_line::{Group, Opt, Takes, Tool, USAGE};
-use harness_shell::output::{Form, Output};
+use harness_shell::internal::command_line::{Group, Opt, Takes, Tool, USAGE};
+use harness_shell::internal::output::{Form, Output};
+use harness_shell::internal::source::Source;
 use harness_shell::scheduler::run::ready;
-use harness_shell::source::Source;
 
 const SECTIONS: &str = "failcounts, failures, fencing, fencing-failed, fencing-pending, fencing-succeeded, maint-mode, \
                         nodes, none, operations, options, resources, stack, summary, tickets, times";
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_mon",
     about: "Shows the state of a cluster as its CIB has it: that of the node that runs here, of the shadow copy that \
@@ -195,7 +195,7 @@ fn level(what: &mut Monitor, value: Option<&str>) -> Result<(), Refused> {
 }
 
 /// Adds the fencing history of a running cluster. A file has none.
-fn with_history(mut what: Monitor, live: Option<&Live>) -> Monitor {
+fn with_history(mut what: Monitor, live: Option<&NodeClient>) -> Monitor {
     let fencing = &what.fencing;
     let live = live.filter(|_| fencing.failed || fencing.pending || fencing.succeeded);
     what.fencing.history = live.map(|live| fencing_history(live, None).map_err(|error| error.to_string()));
@@ -203,7 +203,7 @@ fn with_history(mut what: Monitor, live: Option<&Live>) -> Monitor {
 }
 
 /// Writes the status of a CIB.
-fn show(args: &Arguments, cib: Document, live: Option<&Live>, output: &mut Output) -> Result<(), Refused> {
+fn show(args: &Arguments, cib: Document, live: Option<&NodeClient>, output: &mut Output) -> Result<(), Refused> {
     let what = with_history(wanted(args, output.form())?, live);
     let mut report = if output.is_xml() { Report::of_elements(LEGACY_ROOT) } else { Report::new() };
     let doc = ready(cib, &mut report).map_err(|exit| (exit, report.merged().trim_end().to_owned()))?;
@@ -217,7 +217,7 @@ fn show(args: &Arguments, cib: Document, live: Option<&Live>, output: &mut Outpu
     }
     let mut scope = Scope::of(&model, args.value("node"), args.value("resource"));
     scope.descriptions = args.has("show-description");
-    scope.origin = live.and_then(Live::name);
+    scope.origin = live.and_then(NodeClient::name);
     monitor_of(&mut model, &doc, &what, &scope, clock, &mut report);
     if args.has("as-xml")
         && let Some(elements) = report.elements()
@@ -434,8 +434,8 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
                 output = Output::new("crm_mon", &words, Form::Xml);
             }
             if let Some(live) = live.as_ref().filter(|_| output.form() == Form::Text) {
-                additions =
-                    harness_shell::history::lately::of_failures(live, &cib) + &harness_shell::setup::reminders(&cib);
+                additions = harness_client::history::recent::of_failures(live, &cib)
+                    + &harness_shell::internal::reminders(&cib);
             }
             match show(&args, cib, live, &mut output) {
                 Ok(()) => output.finish(0),

@@ -6,6 +6,19 @@ use std::collections::BTreeMap;
 
 use super::session::Session;
 
+/// Why an option cannot be set.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum OptionError {
+    #[error("Unknown option: {name}")]
+    Unknown { name: String },
+    #[error("Setting invalid option {name}")]
+    Invalid { name: String },
+    #[error("Not a boolean: {value} (try one of: {choices})")]
+    NotBoolean { value: String, choices: String },
+    #[error("{value} not in {choices}")]
+    NotAllowed { value: String, choices: String },
+}
+
 /// Name, default, and allowed values: none for any text, `bool` for a boolean.
 const KNOWN: [(&str, &str, &[&str]); 22] = [
     ("core.skill_level", "expert", &["operator", "administrator", "expert"]),
@@ -47,18 +60,18 @@ impl Options {
         is_true(Some(self.get(name)))
     }
 
-    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
+    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), OptionError> {
         if !name.contains('.') {
-            return Err(format!("Unknown option: {name}"));
+            return Err(OptionError::Unknown { name: name.to_owned() });
         }
         let known = KNOWN.iter().find(|known| known.0 == name);
-        let (name, _, allowed) = known.ok_or_else(|| format!("Setting invalid option {name}"))?;
+        let (name, _, allowed) = known.ok_or_else(|| OptionError::Invalid { name: name.to_owned() })?;
         let words = ["yes", "true", "on", "1", "no", "false", "off", "0"];
         if *allowed == ["bool"] && !words.contains(&value) {
-            return Err(format!("Not a boolean: {value} (try one of: {})", words.join(", ")));
+            return Err(OptionError::NotBoolean { value: value.to_owned(), choices: words.join(", ") });
         }
         if !allowed.is_empty() && *allowed != ["bool"] && !allowed.contains(&value) {
-            return Err(format!("{value} not in {}", allowed.join(", ")));
+            return Err(OptionError::NotAllowed { value: value.to_owned(), choices: allowed.join(", ") });
         }
         self.0.insert(name, value.to_owned());
         Ok(())

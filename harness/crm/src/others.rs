@@ -126,12 +126,16 @@ pub(super) fn verify(session: &mut Session, _arguments: &[String]) -> bool {
 }
 
 pub(super) fn ra_classes(_session: &mut Session, _arguments: &[String]) -> bool {
-    print!("{}", resource_agents::classes(&resource_agents::places()));
+    print!("{}", resource_agents::classes(&harness_client::resource_agents::places()));
     true
 }
 
 pub(super) fn ra_list(session: &mut Session, arguments: &[String]) -> bool {
-    match resource_agents::list(&resource_agents::places(), &arguments[0], arguments.get(1).map(String::as_str)) {
+    match resource_agents::list(
+        &harness_client::resource_agents::places(),
+        &arguments[0],
+        arguments.get(1).map(String::as_str),
+    ) {
         Ok(text) => {
             print!("{text}");
             true
@@ -148,13 +152,13 @@ pub(super) fn ra_providers(session: &mut Session, arguments: &[String]) -> bool 
         session.error(&format!("no providers for class {class}"));
         return false;
     }
-    print!("{}", resource_agents::providers(&resource_agents::places(), &arguments[0], "ocf"));
+    print!("{}", resource_agents::providers(&harness_client::resource_agents::places(), &arguments[0], "ocf"));
     true
 }
 
 /// `info [CLASS:[PROVIDER:]]AGENT`, or the old form `info AGENT CLASS [PROVIDER]`.
 pub(super) fn ra_info(session: &mut Session, arguments: &[String]) -> bool {
-    let places = resource_agents::places();
+    let places = harness_client::resource_agents::places();
     let agent = match arguments {
         [name, class, rest @ ..] => AgentName::new(class, rest.first().map(String::as_str), name),
         _ => resource_agents::resolve(&places, &arguments[0]),
@@ -165,7 +169,7 @@ pub(super) fn ra_info(session: &mut Session, arguments: &[String]) -> bool {
             true
         }
         Err(error) => {
-            session.error(&error.to_string());
+            session.error(&error);
             false
         }
     }

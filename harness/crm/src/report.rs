@@ -9,7 +9,7 @@ pub(super) fn report(session: &mut Session, arguments: &[String]) -> bool {
     if super::live::node(session).is_none() {
         return of_file(session, arguments);
     }
-    let mut words = harness_shell::history::translated(arguments);
+    let mut words = harness_shell::internal::translated(arguments);
     if let Some(socket) = &session.socket {
         words.splice(0..0, ["--socket".to_owned(), socket.clone()]);
     }
@@ -37,7 +37,7 @@ fn of_file(session: &mut Session, arguments: &[String]) -> bool {
         conf.lines().filter(|line| !line.trim_start().starts_with("key:")).map(|line| format!("{line}\n")).collect();
     let version = env!("CARGO_PKG_VERSION");
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let state = harness_shell::texts::status_text(&cib).unwrap_or_else(|error| error + "\n");
+    let state = harness_shell::internal::texts::status_text(&cib).unwrap_or_else(|error| format!("{error}\n"));
     let text = format!(
         "Metronome {version} on {}, {}\n\n\
          == Status\n{state}\n== Configuration\n\

@@ -51,7 +51,7 @@ fn find(cib: &Document, id: &str) -> Option<XmlNode> {
 pub(super) fn why(session: &mut Session, arguments: &[String]) -> bool {
     let Some(cib) = session.read_cib() else { return false };
     let node = arguments.get(1).map(String::as_str);
-    match harness_shell::scheduler::sentences(cib, &arguments[0], node, harness_shell::cib_tools::local_now()) {
+    match harness_shell::internal::sentences(cib, &arguments[0], node, harness_client::clock::local_now()) {
         Ok(text) => {
             print!("{text}");
             true

@@ -4,7 +4,7 @@ use super::live::wait;
 use super::others::no_cluster;
 use super::session::Session;
 use super::verbs::{on_cib, on_copy, run_on_copy};
-use harness_shell::resources::{Instance, instances};
+use harness_client::{Instance, instances};
 use std::collections::BTreeSet;
 
 /// The instances of these resources in the running cluster.

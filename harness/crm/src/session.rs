@@ -1,5 +1,6 @@
 //! A session of the shell: its levels, the working copy, and how lines are run [SH-16.2, SH-16.3].
 
+use std::fmt::Display;
 use std::process::ExitCode;
 
 use cib_core::crmsh::{Configuration, Level as Gravity, Line, Message, Running, logical_lines};
@@ -11,7 +12,7 @@ use super::history::Past;
 use super::levels::{Child, Command, level};
 use super::options::Options;
 use super::store::Store;
-use harness_shell::resource_agents::SystemAgents;
+use harness_client::resource_agents::SystemAgents;
 
 /// The state of the shell.
 pub(super) struct Session {
@@ -107,12 +108,12 @@ impl Session {
         format!("crm({}/{}){}# ", self.store.name(), host.trim(), self.levels.join(" "))
     }
 
-    pub(super) fn error(&mut self, text: &str) {
+    pub(super) fn error(&mut self, text: &(impl Display + ?Sized)) {
         eprintln!("ERROR: {text}");
     }
 
     /// Prints an error of the running command, with its path. Returns false.
-    pub(super) fn fail(&mut self, text: &str) -> bool {
+    pub(super) fn fail(&mut self, text: &(impl Display + ?Sized)) -> bool {
         eprintln!("ERROR: {}: {text}", self.current);
         false
     }

@@ -8,7 +8,7 @@ use cib_core::xml::Document;
 use super::session::Session;
 use super::store::{empty, read_file};
 use harness_shell::cib_tools::tool::Surroundings;
-use harness_shell::shadow::{self, Part, Shadow};
+use harness_shell::internal::shadow::{self, Part, Shadow};
 
 /// The name of an unnamed shadow in the prompt.
 const TEMPORARY: &str = "@tmp@";

@@ -3,13 +3,22 @@
 use cib_core::xml::{Document, Limits};
 
 use super::session::Session;
-use harness_shell::cib_tools::local_now;
-use harness_shell::scheduler::{arguments, run};
-use harness_shell::texts::{simulated, status_text};
+use harness_shell::internal::texts::{simulate, simulated, status_text};
+
+/// Why `crm_simulate` gave no result.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SimulateError {
+    #[error(transparent)]
+    Xml(#[from] cib_core::xml::XmlError),
+    #[error(transparent)]
+    Usage(#[from] harness_shell::internal::command_line::UsageError),
+    #[error("{output}")]
+    Failed { output: String },
+}
 
 /// The output of `crm_simulate` for a saved input, or only the actions in it.
-pub(super) fn played(text: &str, scores: bool, utilization: bool, only_actions: bool) -> Result<String, String> {
-    let cib = Document::parse_with(text, &Limits::file()).map_err(|error| error.to_string())?;
+pub(super) fn played(text: &str, scores: bool, utilization: bool, only_actions: bool) -> Result<String, SimulateError> {
+    let cib = Document::parse_with(text, &Limits::file())?;
     let mut words = vec!["-x", "-", "-S"];
     words.extend(scores.then_some("-s"));
     words.extend(utilization.then_some("-U"));
@@ -22,22 +31,20 @@ pub(super) fn played(text: &str, scores: bool, utilization: bool, only_actions: 
 }
 
 /// The graph of a saved input as DOT.
-pub(super) fn graph_of(text: &str) -> Result<String, String> {
-    let arguments = arguments::parse(&["-x", "-", "-S", "-D", "-"].map(str::to_owned))?;
-    let now = local_now();
-    let outcome = run::run(&arguments, text, now.epoch_seconds(), now.offset());
-    outcome.dot.ok_or_else(|| outcome.report.merged().trim_end().to_owned())
+pub(super) fn graph_of(text: &str) -> Result<String, SimulateError> {
+    let outcome = simulate(text, &["-x", "-", "-S", "-D", "-"])?;
+    outcome.dot.ok_or_else(|| SimulateError::Failed { output: outcome.report.merged().trim_end().to_owned() })
 }
 
 /// The CIB after `crm_simulate` has applied these injections.
-pub(super) fn injected(cib: &Document, injections: &[&str]) -> Result<Document, String> {
-    let words = ["-x", "-", "-Q", "--save-input", "-"].iter().chain(injections).map(|word| (*word).to_owned());
-    let arguments = arguments::parse(&words.collect::<Vec<_>>())?;
-    let now = local_now();
-    let outcome = run::run(&arguments, &cib.write(), now.epoch_seconds(), now.offset());
+pub(super) fn injected(cib: &Document, injections: &[&str]) -> Result<Document, SimulateError> {
+    let outcome = simulate(&cib.write(), &[&["-x", "-", "-Q", "--save-input", "-"], injections].concat())?;
     let told = outcome.report.merged();
-    let made = outcome.input.filter(|_| outcome.exit == 0).ok_or_else(|| told.trim_end().to_owned())?;
-    Document::parse_with(&made, &Limits::file()).map_err(|error| error.to_string())
+    let made = outcome
+        .input
+        .filter(|_| outcome.exit == 0)
+        .ok_or_else(|| SimulateError::Failed { output: told.trim_end().to_owned() })?;
+    Ok(Document::parse_with(&made, &Limits::file())?)
 }
 
 /// The lines of the list of resources, as `resource status` shows them.

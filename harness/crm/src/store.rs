@@ -6,9 +6,20 @@ use std::path::Path;
 use cib_core::cib::settings;
 use cib_core::xml::Document;
 
+use harness_client::{ClientError, NodeClient};
 use harness_shell::cib_tools::tool::{Surroundings, Unreadable};
-use harness_shell::cluster::{Live, Silent};
-use harness_shell::source::{Source, Unavailable, write_cib};
+use harness_shell::internal::source::{Source, Unavailable, write_cib};
+
+/// Why a CIB cannot be read or written, in the words of crmsh.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StoreError {
+    #[error("{}", describe(.0))]
+    Read(Unavailable),
+    #[error("Call failed: {error}")]
+    Change { error: Unavailable },
+    #[error("could not write {path}: {error}")]
+    Write { path: std::path::PathBuf, error: std::io::Error },
+}
 
 /// A shadow that is in use.
 #[derive(Debug)]
@@ -46,7 +57,7 @@ impl Store {
     }
 
     /// The node, also if a shadow is in use.
-    pub(super) fn live(&self) -> Option<&Live> {
+    pub(super) fn live(&self) -> Option<&NodeClient> {
         self.behind.node()
     }
 
@@ -75,20 +86,20 @@ impl Store {
     }
 
     /// Reads the CIB. If there is no file yet, it is empty.
-    pub(super) fn read(&self) -> Result<Document, String> {
-        let cib = self.source().read().map_err(unread)?;
+    pub(super) fn read(&self) -> Result<Document, StoreError> {
+        let cib = self.source().read().map_err(StoreError::Read)?;
         self.seen.replace(Some(cib.clone()));
         Ok(cib)
     }
 
     /// Reads as much of the CIB as a display of the cluster's state needs. No change can be based on that.
-    pub(super) fn read_state(&self) -> Result<Document, String> {
-        self.source().read_state().map_err(unread)
+    pub(super) fn read_state(&self) -> Result<Document, StoreError> {
+        self.source().read_state().map_err(StoreError::Read)
     }
 
     /// Reads the CIB, perhaps without its status. No change can be based on that.
-    pub(super) fn read_configuration(&self) -> Result<Document, String> {
-        self.source().read_configuration().map_err(unread)
+    pub(super) fn read_configuration(&self) -> Result<Document, StoreError> {
+        self.source().read_configuration().map_err(StoreError::Read)
     }
 
     /// The CIB as last read. If it were read again, a later write could undo changes that others have made in the
@@ -98,12 +109,12 @@ impl Store {
     }
 
     /// Reads the live CIB, even if a shadow is in use.
-    pub(super) fn read_live(&self) -> Result<Document, String> {
-        self.behind.read().map_err(unread)
+    pub(super) fn read_live(&self) -> Result<Document, StoreError> {
+        self.behind.read().map_err(StoreError::Read)
     }
 
     /// Writes the differences to the CIB as last read.
-    pub(super) fn write(&self, cib: &mut Document) -> Result<(), String> {
+    pub(super) fn write(&self, cib: &mut Document) -> Result<(), StoreError> {
         let before = self.seen.take().map_or_else(|| self.read(), Ok)?;
         self.change(&before, cib)?;
         self.seen.replace(Some(cib.clone()));
@@ -112,17 +123,17 @@ impl Store {
 
     /// Changes the CIB from `before` to `after`, without what would overrule the new settings. Changes of others stay,
     /// if they are in other places.
-    pub(super) fn change(&self, before: &Document, after: &mut Document) -> Result<(), String> {
+    pub(super) fn change(&self, before: &Document, after: &mut Document) -> Result<(), StoreError> {
         let said = settings::settle(before, after);
-        self.source().change(before, after, "crm").map_err(|error| format!("Call failed: {error}"))?;
+        self.source().change(before, after, "crm").map_err(|error| StoreError::Change { error })?;
         said.iter().for_each(|text| println!("WARNING: {text}"));
         Ok(())
     }
 }
 
-fn unread(error: Unavailable) -> String {
+fn describe(error: &Unavailable) -> String {
     match error {
-        Unavailable::Silent(Silent::Nobody { .. }) => {
+        Unavailable::Node(ClientError::NotRunning { .. }) => {
             format!("no CIB: {error}; start one, or name a file with -c FILE or the environment variable CIB_file")
         }
         Unavailable::Missing { .. } | Unavailable::Unreadable { error: Unreadable::Io(_), .. } => {
@@ -134,14 +145,14 @@ fn unread(error: Unavailable) -> String {
 }
 
 /// Reads a CIB from a file that a command names.
-pub(super) fn read_file(path: &Path) -> Result<Document, String> {
+pub(super) fn read_file(path: &Path) -> Result<Document, StoreError> {
     let file = path.display().to_string();
-    Surroundings::default().document(&file).map_err(|error| unread(Unavailable::Unreadable { file, error }))
+    Surroundings::default().document(&file).map_err(|error| StoreError::Read(Unavailable::Unreadable { file, error }))
 }
 
 /// Writes a CIB to a file that a command names.
-pub(super) fn write_file(path: &Path, cib: &Document) -> Result<(), String> {
-    write_cib(path, cib).map_err(|error| format!("could not write {}: {error}", path.display()))
+pub(super) fn write_file(path: &Path, cib: &Document) -> Result<(), StoreError> {
+    write_cib(path, cib).map_err(|error| StoreError::Write { path: path.to_owned(), error })
 }
 
 /// An empty CIB.

@@ -4,7 +4,7 @@ use cib_core::xml::{Document, XmlNode};
 
 use super::session::Session;
 use super::verbs::write;
-use harness_shell::cib_tools::local_now;
+use harness_client::clock::local_now;
 
 const WORDS: [&str; 7] = ["grant", "revoke", "delete", "standby", "activate", "show", "time"];
 

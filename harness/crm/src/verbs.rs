@@ -5,7 +5,7 @@ use cib_core::crmsh::{Children, Circumstances, Outcome, Said, command};
 use cib_core::xml::Document;
 
 use super::session::Session;
-use harness_shell::cib_tools::local_now;
+use harness_client::clock::local_now;
 
 /// Carries out the running command of level `resource` or `node` on the CIB.
 pub(super) fn on_cib(session: &mut Session, arguments: &[String]) -> bool {

@@ -5,53 +5,74 @@ use super::output::{Form, Output};
 use clap::{Arg, ArgAction};
 use std::fmt::Write;
 
+/// What is wrong with a command line, in the words of Pacemaker's tools.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum UsageError {
+    #[error("Unknown option {word}")]
+    UnknownOption { word: String },
+    #[error("Missing argument for {word}")]
+    MissingArgument { word: String },
+    #[error("Error parsing option --{name}")]
+    NegatedFlag { name: &'static str },
+    #[error("Cannot parse integer value \u{2018}{text}\u{2019} for -N")]
+    InvalidRepeat { text: String },
+    #[error("Error creating output format {text}: Unknown output format")]
+    UnknownFormat { text: String },
+    #[error("Invalid value '{other}' for option '--show-access'")]
+    InvalidAccessMode { other: String },
+    #[error("-U/--user is required with -S/--show-access")]
+    MissingUser,
+    #[error("No resource specified")]
+    NoResource,
+    #[error("must specify a command")]
+    MissingCommand,
+    #[error("resource name required")]
+    MissingResource,
+    #[error("node name required")]
+    MissingNode,
+    #[error("Invalid date/time specified: {text}")]
+    InvalidDate { text: String },
+    #[error("Invalid duration specified: {text}")]
+    InvalidDuration { text: String },
+    #[error("Invalid interval specified: {text}")]
+    InvalidInterval { text: String },
+}
+
 /// The command line is wrong.
-#[doc(hidden)]
 pub const USAGE: u8 = 64;
 
 /// The command line of a tool.
-#[doc(hidden)]
 pub struct Tool {
     /// The command.
-    #[doc(hidden)]
     pub name: &'static str,
     /// What it does, in a line.
-    #[doc(hidden)]
     pub about: &'static str,
     /// The words after the options in the first line of the help.
-    #[doc(hidden)]
     pub parameters: &'static str,
     /// Options by topic.
-    #[doc(hidden)]
     pub groups: &'static [Group],
     /// Older letters or names of options, which the help leaves out.
-    #[doc(hidden)]
     pub synonyms: &'static [(char, &'static str, &'static str)],
     /// Letters whose value scripts still write without a blank, which is deprecated [TR-1.4].
-    #[doc(hidden)]
     pub joined: &'static str,
     /// Lines at the end of the help.
-    #[doc(hidden)]
     pub examples: &'static str,
 }
 
 /// Options with a title.
-#[doc(hidden)]
 pub struct Group {
     /// `--help-KEY` shows only this group. A group without a key is part of every help.
-    #[doc(hidden)]
     pub key: &'static str,
     /// Its title, without the colon.
-    #[doc(hidden)]
     pub title: &'static str,
     /// The options.
-    #[doc(hidden)]
     pub options: &'static [Opt],
 }
 
 /// Whether an option takes a value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[doc(hidden)]
 pub enum Takes {
     /// No value.
     Nothing,
@@ -65,7 +86,6 @@ pub enum Takes {
 
 /// An option: its letter or a blank, its name, whether it takes a value, the name of the value, and what the option
 /// does. The help leaves out options without a description.
-#[doc(hidden)]
 pub struct Opt(pub char, pub &'static str, pub Takes, pub &'static str, pub &'static str);
 
 const HELP: &[Opt] =
@@ -109,7 +129,6 @@ fn is_plain(word: &str) -> bool {
 }
 
 /// The help for these options, a line for each.
-#[doc(hidden)]
 pub fn listed(options: &[Opt]) -> String {
     listed_as(options, |option| Some(option.0))
 }
@@ -144,7 +163,6 @@ fn alone(letter: char) -> Option<&'static str> {
 }
 
 /// Describes an option for manual pages and completion.
-#[doc(hidden)]
 pub fn argument(option: &Opt, letter: Option<char>) -> Arg {
     let &Opt(_, name, takes, value, about) = option;
     let letter = letter.filter(|&letter| letter != ' ');
@@ -200,7 +218,7 @@ impl Known for Tool {
 }
 
 /// Reads a command line. `notes` gets lines for standard error. An error is the tool's last message.
-pub(super) fn read(known: &impl Known, words: &[String], notes: &mut String) -> Result<Arguments, String> {
+pub(super) fn read(known: &impl Known, words: &[String], notes: &mut String) -> Result<Arguments, UsageError> {
     let mut found = Arguments::default();
     let mut words = words.iter().peekable();
     let is_digit =
@@ -215,19 +233,19 @@ pub(super) fn read(known: &impl Known, words: &[String], notes: &mut String) -> 
             let Some((name, takes)) = known.by_name(name) else {
                 // `--help-GROUP` has the group as its value.
                 let key = name.strip_prefix("help-").filter(|key| joined.is_none() && known.has_help_on(key));
-                let key = key.ok_or_else(|| format!("Unknown option {word}"))?;
+                let key = key.ok_or_else(|| UsageError::UnknownOption { word: word.to_owned() })?;
                 found.options.push(("help", Some(key.to_owned())));
                 continue;
             };
             let value = match (takes, joined) {
                 // Pacemaker's tools ignore the value of a flag, but `--force=no` must not force.
                 (Takes::Nothing, Some(value)) if cib_core::rules::parse_boolean(&value) == Some(false) => {
-                    return Err(format!("Error parsing option --{name}"));
+                    return Err(UsageError::NegatedFlag { name });
                 }
                 (Takes::Nothing, _) => None,
                 (_, Some(value)) => Some(value),
                 (Takes::Value, None) => {
-                    Some(words.next().ok_or_else(|| format!("Missing argument for {word}"))?.clone())
+                    Some(words.next().ok_or_else(|| UsageError::MissingArgument { word: word.to_owned() })?.clone())
                 }
                 (Takes::Optional, None) => words.next_if(|next| !next.starts_with('-')).cloned(),
                 (Takes::Joined, None) => None,
@@ -247,10 +265,11 @@ fn read_letters<'a>(
     words: &mut std::iter::Peekable<impl Iterator<Item = &'a String>>,
     found: &mut Arguments,
     notes: &mut String,
-) -> Result<(), String> {
+) -> Result<(), UsageError> {
     let mut rest = letters.chars();
     while let Some(letter) = rest.next() {
-        let (name, takes) = known.by_letter(letter).ok_or_else(|| format!("Unknown option -{letter}"))?;
+        let (name, takes) =
+            known.by_letter(letter).ok_or_else(|| UsageError::UnknownOption { word: format!("-{letter}") })?;
         let joined = rest.as_str();
         if takes == Takes::Nothing {
             found.options.push((name, None));
@@ -267,7 +286,9 @@ fn read_letters<'a>(
             Some(joined.to_owned())
         } else {
             match takes {
-                Takes::Value => Some(words.next().ok_or_else(|| format!("Missing argument for -{letter}"))?.clone()),
+                Takes::Value => Some(
+                    words.next().ok_or_else(|| UsageError::MissingArgument { word: format!("-{letter}") })?.clone(),
+                ),
                 Takes::Optional => words.next_if(|next| !next.starts_with('-')).cloned(),
                 Takes::Joined | Takes::Nothing => None,
             }
@@ -315,7 +336,6 @@ impl Tool {
     }
 
     /// Describes the tool for manual pages and completion.
-    #[doc(hidden)]
     pub fn described(&self) -> clap::Command {
         let groups = self.groups.iter().map(|group| (group.title, group.options));
         let common = [
@@ -338,7 +358,6 @@ impl Tool {
     }
 
     /// The help: for one group, for all, or for the common ones.
-    #[doc(hidden)]
     pub fn help(&self, key: Option<&str>, all: bool) -> String {
         let parameters = if self.parameters.is_empty() { String::new() } else { format!(" {}", self.parameters) };
         let mut text = format!("Usage:\n  {} [OPTION…]{parameters}\n\n{}\n", self.name, self.about);
@@ -378,7 +397,6 @@ impl Tool {
 
     /// Reads the command line and prepares the output. Returns an error if there is nothing more to do, after help or a
     /// wrong command line.
-    #[doc(hidden)]
     pub fn begin(&self, words: &[String]) -> Result<(Arguments, Output), Finished> {
         let mut notes = String::new();
         let args = read(self, words, &mut notes).map_err(|text| {
@@ -467,7 +485,7 @@ mod tests {
     /// Options, other words, and notes.
     type Parsed = (Vec<(&'static str, Option<String>)>, Vec<String>, String);
 
-    fn parse(words: &[&str]) -> Result<Parsed, String> {
+    fn parse(words: &[&str]) -> Result<Parsed, UsageError> {
         let words: Vec<String> = words.iter().map(|&word| word.to_owned()).collect();
         let mut notes = String::new();
         read(&TOOL, &words, &mut notes).map(|args| (args.options, args.rest, notes))
@@ -503,9 +521,9 @@ mod tests {
     fn words_that_are_no_options() {
         let words = parse(&["-INFINITY", "-", "-12", "--", "-f"]).unwrap().1;
         assert_eq!(words, ["-INFINITY", "-", "-12", "-f"]);
-        assert_eq!(parse(&["--sett"]).unwrap_err(), "Unknown option --sett");
-        assert_eq!(parse(&["-x"]).unwrap_err(), "Unknown option -x");
-        assert_eq!(parse(&["-s"]).unwrap_err(), "Missing argument for -s");
+        assert_eq!(parse(&["--sett"]).unwrap_err().to_string(), "Unknown option --sett");
+        assert_eq!(parse(&["-x"]).unwrap_err().to_string(), "Unknown option -x");
+        assert_eq!(parse(&["-s"]).unwrap_err().to_string(), "Missing argument for -s");
     }
 
     #[test]

@@ -150,7 +150,6 @@ pub(crate) fn metadata(name: &str) -> Option<String> {
 }
 
 /// What the daemon `name` answers to these arguments; `None` if no daemon has that name.
-#[doc(hidden)]
 pub fn answer(name: &str, args: &[String]) -> Option<Finished> {
     let daemon = DAEMONS.iter().find(|daemon| daemon.name == name);
     if daemon.is_none() && name != "pacemakerd" {

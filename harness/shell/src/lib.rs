@@ -3,9 +3,6 @@
 //!
 //! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
 
-// What only other rooms need is public, but hidden, and its comments may name private items.
-#![allow(rustdoc::private_intra_doc_links)]
-
 #[cfg(all(doc, not(doctest)))]
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
@@ -14,18 +11,15 @@ pub mod attributes;
 pub mod bench;
 pub mod cib_tools;
 pub mod cluster;
-#[doc(hidden)]
-pub mod command_line;
+mod command_line;
 pub mod conformance;
-#[doc(hidden)]
-pub mod daemons;
-#[doc(hidden)]
-pub mod difference;
-#[doc(hidden)]
-pub mod fence_agents;
+mod daemons;
+mod difference;
+mod fence_agents;
 pub mod history;
 #[doc(hidden)]
-pub mod output;
+pub mod internal;
+mod output;
 mod page;
 pub mod playground;
 pub mod resource_agents;
@@ -33,17 +27,11 @@ pub mod resources;
 pub mod ring;
 pub mod scheduler;
 pub mod setup;
-#[doc(hidden)]
-pub mod shadow;
-#[doc(hidden)]
-pub mod signals;
-#[doc(hidden)]
-pub mod simulated;
-#[doc(hidden)]
-pub mod source;
-#[doc(hidden)]
-pub mod startup;
+mod shadow;
+mod signals;
+mod simulated;
+mod source;
+mod startup;
 pub mod state;
-#[doc(hidden)]
-pub mod texts;
+mod texts;
 pub mod travel;

@@ -8,9 +8,10 @@ use policy_core::display::report::{Chunk, Report, printable};
 
 /// A form of output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[doc(hidden)]
 pub enum Form {
+    /// Plain text.
     Text,
+    /// XML.
     Xml,
     /// The text as a web page.
     Html,
@@ -29,7 +30,6 @@ const LATER: &[(&[&str], &[&str])] = &[
 
 /// The output of a tool. A tool can write both text and elements, and only the requested form is kept.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Output {
     tool: &'static str,
     form: Form,
@@ -45,7 +45,6 @@ pub struct Output {
 
 impl Output {
     /// The output of a tool that was called with `words`.
-    #[doc(hidden)]
     pub fn new(tool: &'static str, words: &[String], form: Form) -> Output {
         let mut document = Document::new("pacemaker-result");
         let root = document.root();
@@ -58,7 +57,6 @@ impl Output {
     }
 
     /// Takes the head of a web page from the options.
-    #[doc(hidden)]
     pub fn head_page(&mut self, args: &Arguments) {
         let [title, stylesheet] = ["html-title", "html-stylesheet"].map(|name| args.value(name).map(str::to_owned));
         self.head = Head { cgi: args.has("html-cgi") || args.has("web-cgi"), title, stylesheet };
@@ -75,13 +73,11 @@ impl Output {
     }
 
     /// The form.
-    #[doc(hidden)]
     pub fn form(&self) -> Form {
         self.form
     }
 
     /// Whether it is XML.
-    #[doc(hidden)]
     pub fn is_xml(&self) -> bool {
         self.form == Form::Xml
     }
@@ -93,7 +89,6 @@ impl Output {
 
     /// Removes everything that is newer than this version of the interface. Call it last. Programs such as `pcs` check
     /// the output against the schema of their distribution, and refuse anything that it does not know.
-    #[doc(hidden)]
     pub fn keep_to_api(&mut self, version: &str) {
         self.set_api(version);
         for element in self.document.descendants(self.document.root()).collect::<Vec<_>>() {
@@ -107,7 +102,6 @@ impl Output {
     }
 
     /// Writes this document instead of everything else.
-    #[doc(hidden)]
     pub fn replace(&mut self, document: Document) {
         (self.document, self.framed) = (document, false);
     }
@@ -118,7 +112,6 @@ impl Output {
     }
 
     /// Adds a line of text.
-    #[doc(hidden)]
     pub fn line(&mut self, text: &str) {
         self.text.push_str(text);
         self.text.push('\n');
@@ -140,7 +133,6 @@ impl Output {
     }
 
     /// Adds a line to standard error, in every form.
-    #[doc(hidden)]
     pub fn note(&mut self, text: &str) {
         self.notes.push_str(text);
     }
@@ -185,7 +177,6 @@ impl Output {
     }
 
     /// Adds a report.
-    #[doc(hidden)]
     pub fn report(&mut self, parent: Option<XmlNode>, report: &Report) {
         for chunk in report.chunks() {
             match chunk {
@@ -199,14 +190,12 @@ impl Output {
     }
 
     /// Ends with an error message and an exit code.
-    #[doc(hidden)]
     pub fn refuse(mut self, text: &str, code: u8) -> Finished {
         self.complain(&format!("{}: {text}", self.tool));
         self.finish(code)
     }
 
     /// Ends.
-    #[doc(hidden)]
     pub fn finish(mut self, code: u8) -> Finished {
         match self.form {
             Form::None => Finished { code, ..Finished::default() },

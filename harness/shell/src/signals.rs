@@ -15,18 +15,18 @@ use tokio::time::Instant;
 
 /// Signals that come within this time are one request: `timeout(1)` and terminals send theirs to a process and to its
 /// whole group.
-const TOGETHER: Duration = Duration::from_millis(100);
+const DEBOUNCE: Duration = Duration::from_millis(100);
 
 /// What a signal asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Wish {
+    /// Shut down.
     End,
+    /// Reload the configuration.
     Reread,
 }
 
 /// From here on, no signal but SIGKILL ends this process unless it listens. Needs a tokio runtime.
-#[doc(hidden)]
 pub fn hold() -> io::Result<()> {
     use SignalKind as Kind;
     let all = [Kind::terminate(), Kind::interrupt(), Kind::quit(), Kind::hangup()];
@@ -35,13 +35,11 @@ pub fn hold() -> io::Result<()> {
 }
 
 /// Listens for SIGHUP. Needs a tokio runtime.
-#[doc(hidden)]
 pub fn hangup() -> io::Result<Signal> {
     signal(SignalKind::hangup())
 }
 
 /// A future that completes at the `count`th request to end. Needs a tokio runtime.
-#[doc(hidden)]
 pub fn ends(count: usize) -> io::Result<Pin<Box<dyn Future<Output = ()> + Send>>> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -54,7 +52,7 @@ pub fn ends(count: usize) -> io::Result<Pin<Box<dyn Future<Output = ()> + Send>>
                 _ = interrupt.recv() => {}
                 _ = quit.recv() => {}
             }
-            if last.replace(Instant::now()).is_none_or(|last| last.elapsed() > TOGETHER) {
+            if last.replace(Instant::now()).is_none_or(|last| last.elapsed() > DEBOUNCE) {
                 heard += 1;
             }
         }
@@ -62,7 +60,6 @@ pub fn ends(count: usize) -> io::Result<Pin<Box<dyn Future<Output = ()> + Send>>
 }
 
 /// Calls `act` for each request, in a thread of its own, until one is to end. For services without a tokio runtime.
-#[doc(hidden)]
 pub fn watch(mut act: impl FnMut(Wish) + Send + 'static) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (mut end, mut hangup) = {
@@ -83,7 +80,6 @@ pub fn watch(mut act: impl FnMut(Wish) + Send + 'static) -> io::Result<()> {
 }
 
 /// For a service that has nothing to put in order: a request to end ends it at once.
-#[doc(hidden)]
 pub fn end_at_once() -> io::Result<()> {
     watch(|wish| {
         if wish == Wish::End {
@@ -112,7 +108,7 @@ mod tests {
         once.await;
         send(Number::TERM);
         assert!(tokio::time::timeout(soon, &mut twice).await.is_err(), "the same request, sent to the group, too");
-        tokio::time::sleep(2 * TOGETHER).await;
+        tokio::time::sleep(2 * DEBOUNCE).await;
         send(Number::QUIT);
         twice.await;
     }

@@ -11,27 +11,25 @@ use cib_core::schema;
 use cib_core::xml::{Document, Limits};
 
 use super::cib_tools::tool::{Surroundings, Unreadable};
-use super::cluster::{Ended, Live, Silent};
 use super::shadow::Shadow;
+use harness_client::{CibResponse, ClientError, NodeClient};
 use harness_drive::users::groups_of;
 use harness_tool::file;
 use harness_tool::packing::Packing;
 
 /// The CIB that a tool uses.
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum Source {
     /// A shadow copy, or a file.
     File(Box<Stored>),
     /// The node that runs here.
-    Node(Live),
+    Node(NodeClient),
     /// A cluster on another machine, which the environment names. These tools cannot reach it.
     Elsewhere,
 }
 
 /// A CIB in a file.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Stored {
     /// The name that the user has given; `-` is standard input.
     name: String,
@@ -45,7 +43,7 @@ pub struct Stored {
 
 /// Why there is no CIB, or why it could not be changed.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
+#[allow(missing_docs, reason = "the fields are the name of the file and the cause")]
 pub enum Unavailable {
     /// There is no such file.
     #[error("{file}: there is no such file")]
@@ -69,12 +67,11 @@ pub enum Unavailable {
     Refused(Code),
     /// The node gave no answer.
     #[error(transparent)]
-    Silent(#[from] Silent),
+    Node(#[from] ClientError),
 }
 
 impl Unavailable {
     /// The code for the tools' message and exit status.
-    #[doc(hidden)]
     pub fn code(&self) -> Code {
         match self {
             Unavailable::Missing { .. } => Code::Enxio,
@@ -87,12 +84,11 @@ impl Unavailable {
             Unavailable::Unwritten { .. } => Code::CibSave,
             Unavailable::Elsewhere => Code::Eopnotsupp,
             Unavailable::Refused(code) => *code,
-            Unavailable::Silent(silent) => silent.code(),
+            Unavailable::Node(silent) => silent.code(),
         }
     }
 
     /// Details that the text of the code does not have: which file is damaged, and where.
-    #[doc(hidden)]
     pub fn detail(&self) -> Option<String> {
         match self {
             Unavailable::Unreadable { .. } | Unavailable::Unwritten { .. } | Unavailable::Elsewhere => {
@@ -105,7 +101,6 @@ impl Unavailable {
 
 impl Source {
     /// Chooses by the environment. `socket` is the value of the tool's own option.
-    #[doc(hidden)]
     pub fn of(around: &Surroundings, socket: Option<&str>) -> Source {
         match around.variable("CIB_shadow") {
             Some(name) => Shadow::named(around, name).source(),
@@ -114,20 +109,18 @@ impl Source {
     }
 
     /// The same, but ignores a shadow that is in use.
-    #[doc(hidden)]
     pub fn behind_shadow(around: &Surroundings, socket: Option<&str>) -> Source {
         match around.variable("CIB_file") {
             Some(file) => Source::file(around, file),
             None if socket.is_none() && around.variable("CIB_port").is_some() => Source::Elsewhere,
             None => {
-                let live = Live::at(socket.or(around.variable("METRONOME_SOCKET")));
+                let live = NodeClient::at(socket.or(around.variable("METRONOME_SOCKET")));
                 Source::Node(live.with_rights_of(around.variable("CIB_user")))
             }
         }
     }
 
     /// Uses a file from an option of the tool; `-` is standard input.
-    #[doc(hidden)]
     pub fn file(around: &Surroundings, name: impl Into<String>) -> Source {
         Source::File(Box::new(Stored {
             name: name.into(),
@@ -138,7 +131,6 @@ impl Source {
     }
 
     /// The same for an editor: a file may break its schema until it is changed, and a missing one holds `first`.
-    #[doc(hidden)]
     pub fn beginning_with(mut self, first: Document) -> Source {
         if let Source::File(stored) = &mut self {
             stored.first = Some(first);
@@ -147,21 +139,18 @@ impl Source {
     }
 
     /// The name of the file, if it is one.
-    #[doc(hidden)]
     pub fn file_name(&self) -> Option<&str> {
         let Source::File(stored) = self else { return None };
         Some(&stored.name)
     }
 
     /// Whether it is the running cluster.
-    #[doc(hidden)]
     pub fn is_live(&self) -> bool {
         !matches!(self, Source::File(_))
     }
 
     /// The node that runs here, if its CIB is used.
-    #[doc(hidden)]
-    pub fn node(&self) -> Option<&Live> {
+    pub fn node(&self) -> Option<&NodeClient> {
         match self {
             Source::Node(live) => Some(live),
             _ => None,
@@ -169,13 +158,11 @@ impl Source {
     }
 
     /// The whole document, as far as `CIB_user` may read it. Adds a missing status section.
-    #[doc(hidden)]
     pub fn read(&self) -> Result<Document, Unavailable> {
         self.query(CallOptions::NONE)
     }
 
     /// The same for those who only show the state of the cluster: see [`CallOptions::BRIEF`].
-    #[doc(hidden)]
     pub fn read_state(&self) -> Result<Document, Unavailable> {
         self.query(CallOptions::BRIEF)
     }
@@ -187,7 +174,6 @@ impl Source {
     }
 
     /// The same for those who do not look at the status: a node is not asked for that, by far the largest part.
-    #[doc(hidden)]
     pub fn read_configuration(&self) -> Result<Document, Unavailable> {
         if self.node().is_none() {
             return self.read();
@@ -203,7 +189,6 @@ impl Source {
 
     /// Changes it from `before` to `after` in the name of the tool `client`. Changes of others in the meantime stay, if
     /// they are in other places.
-    #[doc(hidden)]
     pub fn change(&self, before: &Document, after: &Document, client: &str) -> Result<(), Unavailable> {
         if let Source::Node(live) = self {
             return live.write(before, after, client)?.map_err(Unavailable::Refused);
@@ -240,7 +225,7 @@ impl Source {
 
     /// Queries or changes it, with the rights of the request's user or else of `CIB_user`. When this returns, a change
     /// of a file is on disk.
-    pub(crate) fn perform(&self, request: &CibRequest) -> Result<Ended, Unavailable> {
+    pub(crate) fn perform(&self, request: &CibRequest) -> Result<CibResponse, Unavailable> {
         match self {
             Source::File(stored) => stored.perform(request),
             Source::Node(live) => Ok(live.perform(request)?),
@@ -275,7 +260,7 @@ impl Stored {
         Ok(cib)
     }
 
-    fn perform(&self, request: &CibRequest) -> Result<Ended, Unavailable> {
+    fn perform(&self, request: &CibRequest) -> Result<CibResponse, Unavailable> {
         let mut request = request.clone();
         if let (None, Some(user)) = (&request.user, self.around.variable("CIB_user")) {
             request.groups = groups_of(user);
@@ -286,7 +271,7 @@ impl Stored {
         if outcome.result.is_ok() && request.operation.modifies() {
             self.write(cib.document())?;
         }
-        Ok(Ended { result: outcome.result, output: outcome.output })
+        Ok(CibResponse::new(outcome.result, outcome.output))
     }
 
     fn write(&self, cib: &Document) -> Result<(), Unavailable> {
@@ -303,19 +288,12 @@ impl Stored {
 ///
 /// # Errors
 /// The system refused; the file is as it was.
-#[doc(hidden)]
 pub fn write_cib(path: &Path, cib: &Document) -> io::Result<()> {
     let text = cib.write();
     match Packing::of_file(path) {
         Some(packing) => file::write_configuration(path, packing.pack(text.as_bytes())?),
         None => file::write_configuration(path, text),
     }
-}
-
-/// A text in an XPath, which has no escapes.
-pub(crate) fn literal(text: &str) -> String {
-    let quote = if text.contains('\'') { '"' } else { '\'' };
-    format!("{quote}{}{quote}", text.replace(quote, ""))
 }
 
 #[cfg(test)]

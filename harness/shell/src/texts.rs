@@ -1,9 +1,10 @@
 //! A CIB as text, as the cluster shell shows it.
 
-use crate::cib_tools::local_now;
+use crate::command_line::UsageError;
 use crate::scheduler::{arguments, run};
 use cib_core::crmsh::Configuration;
 use cib_core::xml::Document;
+use harness_client::clock::local_now;
 use policy_core::display::report::Chunk;
 
 /// The configuration in the language of the shell.
@@ -13,7 +14,7 @@ pub fn configuration_text(cib: &Document) -> String {
 }
 
 /// The lists of nodes and resources, with one level less indentation.
-pub fn status_text(cib: &Document) -> Result<String, String> {
+pub fn status_text(cib: &Document) -> Result<String, UsageError> {
     let (text, _) = simulated(cib, &["-x", "-"])?;
     let mut lines = text.lines().skip_while(|line| *line != "Current cluster status:").skip(1).peekable();
     let mut shown = String::new();
@@ -30,12 +31,16 @@ pub fn status_text(cib: &Document) -> Result<String, String> {
     Ok(shown)
 }
 
-/// The output of `crm_simulate` with these arguments for this CIB.
-pub fn simulated(cib: &Document, words: &[&str]) -> Result<(String, u8), String> {
+/// Runs `crm_simulate` with these arguments on the text of a CIB, at the current time.
+pub fn simulate(cib: &str, words: &[&str]) -> Result<run::Outcome, UsageError> {
     let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
-    let arguments = arguments::parse(&words)?;
     let now = local_now();
-    let outcome = run::run(&arguments, &cib.write(), now.epoch_seconds(), now.offset());
+    Ok(run::run(&arguments::try_parse(&words)?, cib, now.epoch_seconds(), now.offset()))
+}
+
+/// The standard output and exit code of `crm_simulate` with these arguments for this CIB.
+pub fn simulated(cib: &Document, words: &[&str]) -> Result<(String, u8), UsageError> {
+    let outcome = simulate(&cib.write(), words)?;
     let out = outcome.report.chunks().iter().filter_map(|chunk| match chunk {
         Chunk::Out(text) => Some(text.as_str()),
         Chunk::Err(_) => None,

@@ -2,8 +2,8 @@
 
 use clap::Parser;
 use harness_console::Console;
-use harness_shell::signals;
-use harness_shell::startup::Cause;
+use harness_shell::internal::signals;
+use harness_shell::internal::startup::Cause;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;

@@ -15,8 +15,9 @@ pub use harness_tool::reading::arguments;
 pub use simulate as simulation;
 
 use clap::CommandFactory;
-use harness_shell::daemons;
-use harness_shell::fence_agents::{legacy, watchdog};
+use harness_shell::internal;
+use harness_shell::internal::daemons;
+use harness_shell::internal::fence_agents::{legacy, watchdog};
 use std::process::ExitCode;
 
 /// A subcommand.
@@ -53,54 +54,54 @@ commands! {
     "playground", "run three real nodes here, and kill them", playground::playground, playground::Arguments::command();
     "crm", "the cluster shell", crm::crm, crm::described();
     "crm_mon", "show the status of a cluster", crm::crm_mon, crm::CRM_MON.described();
-    "crm_report", "collect what happened on all nodes in one archive", history::crm_report, history::ReportArguments::command();
+    "crm_report", "collect what happened on all nodes in one archive", history::crm_report, internal::ReportArguments::command();
     "crm_simulate", "show what the scheduler would do", scheduler::crm_simulate, scheduler::arguments::TOOL.described();
-    "why", "explain why a resource runs where it does, or not at all", scheduler::why, scheduler::Why::command();
+    "why", "explain why a resource runs where it does, or not at all", scheduler::why, internal::Why::command();
     "travel", "step through what happened, and change it", travel::travel, travel::Arguments::command();
     "explain", "list the scores and rules behind a resource's place", scheduler::explain, guide::described::explain();
     "conformance", "run a scheduler corpus and report equality", scheduler::conformance, guide::described::conformance();
-    "cibadmin", "query and change a CIB", cib_tools::cibadmin, cib_tools::CIBADMIN.described();
-    "crm_attribute", "set attributes of nodes, cluster options", attributes::crm_attribute, attributes::CRM_ATTRIBUTE.described();
-    "crm_master", "set a promotion score (for agents)", attributes::crm_master, attributes::MASTER.described();
-    "crm_standby", "keep resources away from a node", attributes::crm_standby, attributes::STANDBY.described();
-    "crm_failcount", "show how often a resource failed", attributes::crm_failcount, attributes::FAILCOUNT.described();
-    "attrd_updater", "set attributes that live until their node leaves", cluster::attrd_updater, cluster::ATTRD_UPDATER.described();
-    "crm_node", "show the node that runs here", cluster::crm_node, cluster::CRM_NODE.described();
-    "stonith_admin", "show what was fenced, fence by hand", cluster::stonith_admin, cluster::STONITH_ADMIN.described();
-    "crm_resource", "find, move, change, restart resources", resources::crm_resource, resources::CRM_RESOURCE.described();
-    "crm_shadow", "try changes on a copy of the CIB", resources::crm_shadow, resources::CRM_SHADOW.described();
-    "crm_ticket", "grant and revoke tickets of sites", resources::crm_ticket, resources::CRM_TICKET.described();
-    "crmadmin", "list nodes, ask controllers", resources::crmadmin, resources::CRMADMIN.described();
-    "cibsecret", "keep passwords out of the CIB", resources::cibsecret, resources::CIBSECRET.described();
-    "crm_error", "explain a result code", resources::crm_error, resources::CRM_ERROR.described();
-    "crm_diff", "compare two CIBs, or apply a patch", cib_tools::crm_diff, cib_tools::CRM_DIFF.described();
-    "crm_verify", "check a configuration", cib_tools::crm_verify, cib_tools::CRM_VERIFY.described();
-    "crm_rule", "evaluate rules of a CIB", cib_tools::crm_rule, cib_tools::CRM_RULE.described();
-    "iso8601", "parse and show dates, durations and intervals", cib_tools::iso8601, cib_tools::ISO8601.described();
+    "cibadmin", "query and change a CIB", cib_tools::cibadmin, internal::CIBADMIN.described();
+    "crm_attribute", "set attributes of nodes, cluster options", attributes::crm_attribute, internal::CRM_ATTRIBUTE.described();
+    "crm_master", "set a promotion score (for agents)", attributes::crm_master, internal::MASTER.described();
+    "crm_standby", "keep resources away from a node", attributes::crm_standby, internal::STANDBY.described();
+    "crm_failcount", "show how often a resource failed", attributes::crm_failcount, internal::FAILCOUNT.described();
+    "attrd_updater", "set attributes that live until their node leaves", cluster::attrd_updater, internal::ATTRD_UPDATER.described();
+    "crm_node", "show the node that runs here", cluster::crm_node, internal::CRM_NODE.described();
+    "stonith_admin", "show what was fenced, fence by hand", cluster::stonith_admin, internal::STONITH_ADMIN.described();
+    "crm_resource", "find, move, change, restart resources", resources::crm_resource, internal::CRM_RESOURCE.described();
+    "crm_shadow", "try changes on a copy of the CIB", resources::crm_shadow, internal::CRM_SHADOW.described();
+    "crm_ticket", "grant and revoke tickets of sites", resources::crm_ticket, internal::CRM_TICKET.described();
+    "crmadmin", "list nodes, ask controllers", resources::crmadmin, internal::CRMADMIN.described();
+    "cibsecret", "keep passwords out of the CIB", resources::cibsecret, internal::CIBSECRET.described();
+    "crm_error", "explain a result code", resources::crm_error, internal::CRM_ERROR.described();
+    "crm_diff", "compare two CIBs, or apply a patch", cib_tools::crm_diff, internal::CRM_DIFF.described();
+    "crm_verify", "check a configuration", cib_tools::crm_verify, internal::CRM_VERIFY.described();
+    "crm_rule", "evaluate rules of a CIB", cib_tools::crm_rule, internal::CRM_RULE.described();
+    "iso8601", "parse and show dates, durations and intervals", cib_tools::iso8601, internal::ISO8601.described();
     "fence_legacy", "fence with a plugin of cluster-glue", legacy::run, legacy::Arguments::command();
     "fence_watchdog", "describe the device for watchdog fencing", watchdog::run, watchdog::Arguments::command();
     "convert", "take over the configuration of an older cluster", convert::convert, convert::Args::command();
     "ra", "list and describe resource agents", resource_agents::ra, guide::described::agents();
     "setup", "make machines a cluster", setup::setup, setup::Arguments::command();
-    "certificates", "make certificates for an arbiter", setup::certificates, setup::CertificatesArguments::command();
-    "node", "run a whole cluster node", cluster::node, cluster::NodeArguments::command();
-    "metrics", "serve metrics of this node for Prometheus", history::metrics, history::MetricsArguments::command();
+    "certificates", "make certificates for an arbiter", setup::certificates, internal::CertificatesArguments::command();
+    "node", "run a whole cluster node", cluster::node, internal::NodeArguments::command();
+    "metrics", "serve metrics of this node for Prometheus", history::metrics, internal::MetricsArguments::command();
     #[cfg(feature = "console")]
     "console", "show the cluster in a browser", console::console, console::Arguments::command();
-    "remote", "run agents for a cluster, without being a member", cluster::remote, cluster::RemoteArguments::command();
-    "release", "show which release the node here runs", cluster::release, cluster::ReleaseArguments::command();
-    "backup", "save the state of a node in one file", state::backup, state::BackupArguments::command();
-    "restore", "restore a state that 'backup' saved", state::restore, state::RestoreArguments::command();
-    "upgrade", "see and confirm the upgrade of a cluster", state::upgrade, state::UpgradeArguments::command();
-    "ring", "run a ring member on real sockets", ring::ring, ring::RingArguments::command();
-    "corosync", "check corosync.conf, or run a ring member", ring::corosync, ring::COROSYNC.described();
-    "corosync-cfgtool", "show ring and link state", ring::corosync_cfgtool, ring::CFGTOOL.described();
-    "corosync-quorumtool", "show votes and quorum", ring::corosync_quorumtool, ring::QUORUMTOOL.described();
-    "corosync-cpgtool", "show process groups", ring::corosync_cpgtool, ring::CPGTOOL.described();
-    "corosync-cmapctl", "show configuration and run-time keys", ring::corosync_cmapctl, ring::CMAPCTL.described();
-    "corosync-keygen", "make an authentication key", ring::corosync_keygen, ring::KEYGEN.described();
-    "corosync-notifyd", "print cluster events", ring::corosync_notifyd, ring::NOTIFYD.described();
-    "corosync-qnetd", "run an arbiter for quorum devices", ring::corosync_qnetd, ring::QNETD.described();
+    "remote", "run agents for a cluster, without being a member", cluster::remote, internal::RemoteArguments::command();
+    "release", "show which release the node here runs", cluster::release, internal::ReleaseArguments::command();
+    "backup", "save the state of a node in one file", state::backup, internal::BackupArguments::command();
+    "restore", "restore a state that 'backup' saved", state::restore, internal::RestoreArguments::command();
+    "upgrade", "see and confirm the upgrade of a cluster", state::upgrade, internal::UpgradeArguments::command();
+    "ring", "run a ring member on real sockets", ring::ring, internal::RingArguments::command();
+    "corosync", "check corosync.conf, or run a ring member", ring::corosync, internal::COROSYNC.described();
+    "corosync-cfgtool", "show ring and link state", ring::corosync_cfgtool, internal::CFGTOOL.described();
+    "corosync-quorumtool", "show votes and quorum", ring::corosync_quorumtool, internal::QUORUMTOOL.described();
+    "corosync-cpgtool", "show process groups", ring::corosync_cpgtool, internal::CPGTOOL.described();
+    "corosync-cmapctl", "show configuration and run-time keys", ring::corosync_cmapctl, internal::CMAPCTL.described();
+    "corosync-keygen", "make an authentication key", ring::corosync_keygen, internal::KEYGEN.described();
+    "corosync-notifyd", "print cluster events", ring::corosync_notifyd, internal::NOTIFYD.described();
+    "corosync-qnetd", "run an arbiter for quorum devices", ring::corosync_qnetd, internal::QNETD.described();
     "completions", "let a shell complete commands", guide::completions, guide::completion::Arguments::command();
     "manual", "write the manual pages", guide::manual, guide::manual::Arguments::command();
     "bench", "compare with the peers", bench::bench, bench::described();
@@ -166,11 +167,11 @@ fn usage() -> String {
 }
 
 fn simulate(args: &[String]) -> ExitCode {
-    simulation::simulate_with(args, Some(harness_shell::simulated::LAUNCHER))
+    simulation::simulate_with(args, Some(internal::simulated::LAUNCHER))
 }
 
 fn sweep(args: &[String]) -> ExitCode {
-    simulation::sweep_with(args, Some(harness_shell::simulated::LAUNCHER))
+    simulation::sweep_with(args, Some(internal::simulated::LAUNCHER))
 }
 
 #[cfg(test)]
@@ -184,6 +185,6 @@ mod tests {
         };
         let tools: Vec<&str> =
             COMMANDS.iter().map(|command| command.name).filter(|name| is_tool(name)).chain(["pacemakerd"]).collect();
-        assert_eq!(tools, cluster::TOOLS);
+        assert_eq!(tools, internal::TOOLS);
     }
 }

@@ -1,6 +1,5 @@
 //! `metronome playground`, with a web console.
 
-#[doc(hidden)]
 pub use harness_shell::playground::Arguments;
 use harness_shell::playground::Page;
 use std::path::PathBuf;

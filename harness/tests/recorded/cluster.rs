@@ -95,7 +95,7 @@ impl Cluster {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", line]).stdin(Stdio::null()).current_dir(home).env_clear().env("HOME", home);
         command.env("PATH", format!("{}:/usr/bin:/bin", home.display())).env("OCF_ROOT", files::path("ocf"));
-        let output = harness_shell::simulated::run(&mut self.simulation, "n1", &mut command).unwrap();
+        let output = harness_shell::internal::simulated::run(&mut self.simulation, "n1", &mut command).unwrap();
         self.printed += &String::from_utf8_lossy(&[output.stdout, output.stderr].concat());
         match output.status.code() {
             Some(0) => "ok",

@@ -2,9 +2,6 @@
 //!
 //! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
 
-// What only other rooms need is public, but hidden, and its comments may name private items.
-#![allow(rustdoc::private_intra_doc_links)]
-
 pub mod file;
 pub mod options;
 pub mod packing;

@@ -4,7 +4,9 @@ use std::borrow::Cow;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind, Read};
 #[cfg(unix)]
-use std::os::{fd::IntoRawFd, unix::ffi::OsStrExt, unix::fs::MetadataExt};
+use std::os::fd::IntoRawFd;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
 
 use cib_core::encoding;
 

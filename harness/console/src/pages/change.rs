@@ -11,9 +11,9 @@ use crate::snapshot::Snapshot;
 use crate::tasks::Form;
 use crate::texts::{self, t};
 use cib_core::xml::Document;
+use harness_client::history::day_and_time;
 use harness_node::journal::Change;
 use harness_node::journal::sentence::Sentence;
-use harness_shell::history::day_and_time;
 use maud::{Markup, html};
 use policy_core::display::report::printable;
 use std::io::Write;
@@ -200,7 +200,7 @@ fn result(snapshot: &Snapshot, wish: &Wish, draft: &Draft) -> Markup {
             p { (t!("stops-first", resources = parts::list(stopped))) }
         }
         @match &foreseen {
-            Err(error) => p { (Mark::Bad.with(error)) },
+            Err(error) => p { (Mark::Bad.with(error.to_string())) },
             Ok(foreseen) if meanwhile.is_some() && foreseen.places.is_empty() => p { (t!("starts-again")) },
             Ok(foreseen) => (foresight(foreseen)),
         }

@@ -6,9 +6,9 @@ use crate::exchange::Asked;
 use crate::journal::Excerpt;
 use crate::snapshot::{Snapshot, State};
 use crate::texts::{self, t};
+use harness_client::history::{InvalidTime, Period, parse_time};
 use harness_node::journal::story::Story;
 use harness_node::journal::{Entry, Kind, Step};
-use harness_shell::history::{Period, parse_time};
 use maud::{Markup, html};
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ pub(super) struct Look {
 
 impl Look {
     /// `end`: how far the history goes; `begin`: where it begins, if it is over.
-    fn read(asked: &Asked, begin: Option<i64>, end: i64) -> Result<Look, String> {
+    fn read(asked: &Asked, begin: Option<i64>, end: i64) -> Result<Look, InvalidTime> {
         let now = jiff::Zoned::now();
         let time = |name: &str| match asked.value(name).filter(|text| !text.trim().is_empty()) {
             // Links have milliseconds.
@@ -82,7 +82,7 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Page {
     };
     let mut look = match Look::read(visit.asked, source.past().map(|(begin, _)| begin), visit.now()) {
         Ok(look) => look,
-        Err(error) => return page(false, html! { p role="alert" lang="en" { (Mark::Bad.with(error)) } }),
+        Err(error) => return page(false, html! { p role="alert" lang="en" { (Mark::Bad.with(error.to_string())) } }),
     };
     // What is still running at the beginning has begun before it.
     let journal = visit.journal(look.from - DAY);
@@ -158,7 +158,7 @@ fn details(visit: &Visit<'_>, look: &Look, state: &State) -> Markup {
     let period = Period { from: Some(look.from), to: Some(look.to + 1) };
     let history = match visit.site.watch.source.history(period) {
         Ok(history) => history,
-        Err(error) => return html! { p role="alert" lang="en" { (Mark::Bad.with(error)) } },
+        Err(error) => return html! { p role="alert" lang="en" { (Mark::Bad.with(error.to_string())) } },
     };
     let names = look.names(state);
     let is = |name: &str| names.contains(&name.split(':').next().unwrap_or(name));

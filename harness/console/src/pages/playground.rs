@@ -5,7 +5,7 @@ use super::{Visit, status};
 use crate::exchange::Reply;
 use crate::locked;
 use crate::texts::{self, t};
-use harness_shell::playground::{Controls, Machine, Sight};
+use harness_client::playground::{Controls, Machine, Status};
 use maud::{Markup, html};
 use std::sync::Mutex;
 use std::time::Instant;
@@ -39,14 +39,15 @@ pub(super) fn play(visit: &Visit<'_>) -> Reply {
     let Some(playground) = &visit.site.playground else { return visit.reply(None) };
     let (name, time) = (visit.word("name"), visit.now());
     let done = match visit.word("verb") {
-        "tour" => playground.controls.say("kill", name).map(|()| Some(Tour::Killed(name.to_owned(), time))),
+        "tour" => playground.controls.perform("kill", name).map(|()| Some(Tour::Killed(name.to_owned(), time))),
         "end-tour" => Ok(Some(Tour::Over)),
-        verb => playground.controls.say(verb, name).map(|()| None),
+        verb => playground.controls.perform(verb, name).map(|()| None),
     };
     if let Ok(Some(step)) = &done {
         *locked(&playground.tour) = step.clone();
     }
-    *locked(&visit.site.pressed) = Some((done.map(|_| String::new()), Instant::now()));
+    *locked(&visit.site.pressed) =
+        Some((done.map(|_| String::new()).map_err(|error| error.to_string()), Instant::now()));
     Reply::to("/")
 }
 
@@ -105,7 +106,7 @@ pub(super) fn panel(visit: &Visit<'_>) -> Markup {
     html! { (tour(visit, &step, &sight)) (section("playground", switches)) }
 }
 
-fn tour(visit: &Visit<'_>, step: &Tour, sight: &Sight) -> Markup {
+fn tour(visit: &Visit<'_>, step: &Tour, sight: &Status) -> Markup {
     let place = sight.services.iter().find(|service| service.name == WEB).map(|service| service.machine.as_str());
     let shop = html! { a href=(sight.web) target="_blank" rel="noopener" { (sight.web) } };
     let (number, text, action) = match (step, place) {

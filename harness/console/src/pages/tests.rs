@@ -1,15 +1,16 @@
 //! Pages without a server: names of a cluster are text wherever they stand.
 
 use super::Site;
+use crate::error::SourceError;
 use crate::exchange::{Asked, Reply};
 use crate::guard::{Guard, People};
 use crate::snapshot::Snapshot;
 use crate::source::Source;
 use cib_core::xml::Document;
+use harness_client::NodeClient;
+use harness_client::history::{History, Part, Period};
 use harness_drive::cluster::NodeReport;
 use harness_node::journal::{Entry, Kind, Severity};
-use harness_shell::cluster::Live;
-use harness_shell::history::{History, Part, Period};
 use std::sync::{Arc, Mutex};
 
 const TOKEN: &str = "0123456789abcdef";
@@ -32,15 +33,19 @@ struct Fixed {
 }
 
 impl Source for Fixed {
-    fn look(&self, _known: Option<&Snapshot>) -> Result<Snapshot, String> {
-        self.snapshot.lock().unwrap().clone().ok_or_else(|| "the node has gone".to_owned())
+    fn look(&self, _known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
+        self.snapshot
+            .lock()
+            .unwrap()
+            .clone()
+            .ok_or_else(|| harness_client::ClientError::Refused("the node has gone".to_owned()).into())
     }
 
-    fn history(&self, _period: Period) -> Result<History, String> {
+    fn history(&self, _period: Period) -> Result<History, SourceError> {
         Ok(self.history.clone())
     }
 
-    fn live(&self) -> Option<Live> {
+    fn live(&self) -> Option<NodeClient> {
         None
     }
 }

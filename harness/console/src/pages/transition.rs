@@ -9,8 +9,8 @@ use crate::foresight::foresee;
 use crate::snapshot::Snapshot;
 use crate::texts::t;
 use cib_core::xml::{Document, Limits};
+use harness_client::history::{History, Period, Transition, during, reasons, transitions, triggers};
 use harness_node::journal::story::stories;
-use harness_shell::history::{History, Period, Transition, during, reasons, transitions, triggers};
 use maud::{Markup, html};
 
 /// How far around a moment its decision is looked for.
@@ -28,7 +28,9 @@ pub(super) fn page(visit: &Visit<'_>) -> Option<Page> {
     let history = match visit.site.watch.source.history(period) {
         Ok(history) => history,
         Err(error) => {
-            return page(html! { h1 { (t!("decision")) } p role="alert" lang="en" { (Mark::Bad.with(error)) } });
+            return page(
+                html! { h1 { (t!("decision")) } p role="alert" lang="en" { (Mark::Bad.with(error.to_string())) } },
+            );
         }
     };
     let all = transitions(&history, period);
@@ -45,9 +47,8 @@ pub(super) fn page(visit: &Visit<'_>) -> Option<Page> {
 /// The state that a decision was made on.
 fn state(history: &History, one: &Transition) -> Result<Snapshot, Markup> {
     let input = one.input.as_ref().ok_or_else(|| t!("input-not-kept"))?;
-    let parsed = |text: String| Document::parse_with(&text, &Limits::file()).map_err(|error| error.to_string());
-    let snapshot = history.input(input).and_then(parsed).and_then(|cib| Snapshot::of(cib, None, None));
-    snapshot.map_err(|error| html! { span lang="en" { (error) } })
+    let snapshot = || Snapshot::of(Document::parse_with(&history.input(input)?, &Limits::file())?, None, None);
+    snapshot().map_err(|error| html! { span lang="en" { (error.to_string()) } })
 }
 
 fn content(history: &History, period: Period, all: &[Transition], at: usize) -> Markup {
@@ -71,7 +72,7 @@ fn content(history: &History, period: Period, all: &[Transition], at: usize) -> 
                 Err(error) => p.note { (error) },
                 Ok(snapshot) => @match foresee(&snapshot.state, &snapshot.cib) {
                     Ok(foreseen) => (foresight(&foreseen)),
-                    Err(error) => p.note lang="en" { (error) },
+                    Err(error) => p.note lang="en" { (error.to_string()) },
                 }
             }
         }))

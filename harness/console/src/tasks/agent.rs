@@ -8,8 +8,8 @@ use crate::texts::t;
 use agents::process::{Listing, Places};
 use agents::standard::metadata::Parameter;
 use agents::standard::{AgentName, Metadata, Standard};
-use harness_shell::history::is_secret;
-use harness_shell::resource_agents::metadata;
+use harness_client::history::is_secret;
+use harness_client::resource_agents::metadata;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 

@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use crate::session::Session;
+use harness_client::playground::current::ensure_outside;
 use harness_drive::control::errand::{Content, Round};
 use harness_drive::control::socket_path;
-use harness_shell::difference::unified;
-use harness_shell::playground::inside::keep_out;
-use harness_shell::ring::{Members, conf_text};
+use harness_shell::internal::difference::unified;
+use harness_shell::internal::{Members, conf_text};
 use harness_tool::reading;
 
 type Outcome = Result<(), Box<dyn std::error::Error>>;
@@ -19,7 +19,7 @@ fn with_members(session: &mut Session, act: impl FnOnce(&mut Members, bool) -> O
     let socket = session.socket.as_ref().map_or_else(socket_path, PathBuf::from);
     match Members::reach(&socket).map_err(Into::into).and_then(|mut members| act(&mut members, session.force())) {
         Ok(()) => true,
-        Err(error) => session.fail(&error.to_string()),
+        Err(error) => session.fail(&error),
     }
 }
 
@@ -61,7 +61,7 @@ pub(crate) fn pull(session: &mut Session, arguments: &[String]) -> bool {
 /// `copy FILE [NODE...]`.
 pub(crate) fn copy(session: &mut Session, arguments: &[String]) -> bool {
     with_members(session, |members, force| {
-        keep_out()?;
+        ensure_outside()?;
         println!("{}", members.copy(Path::new(&arguments[0]), &arguments[1..], force)?);
         Ok(())
     })

@@ -11,10 +11,10 @@ use regex::bytes::{Regex, RegexBuilder};
 use super::option_list;
 use super::places::{Node, Pair, Place, Trouble, node};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
-use crate::cluster::{Live, Silent};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use crate::output::Output;
 use crate::source::Source;
+use harness_client::{ClientError, NodeClient};
 use harness_node::agent_writes;
 use policy_core::coordinator::attributes::{SyncPoint, Update};
 
@@ -23,7 +23,7 @@ const BAD_DATA: u8 = 65;
 const NO_SUCH: u8 = 105;
 const MULTIPLE: u8 = 109;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_attribute",
     about: "Shows, sets and deletes attributes of nodes, promotion scores and options of the cluster",
@@ -436,7 +436,7 @@ impl<'a> Call<'a> {
     }
 
     /// The running node that takes changes of the status, and the node that the attribute belongs to.
-    fn manager(&self, place: &Place) -> Option<(Live, Node)> {
+    fn manager(&self, place: &Place) -> Option<(NodeClient, Node)> {
         match (self.source.node(), place) {
             (Some(live), Place::Transient(node) | Place::Capacity(node)) => Some((live.clone(), node.clone())),
             _ => None,
@@ -445,13 +445,13 @@ impl<'a> Call<'a> {
 
     fn tell_manager(
         &self,
-        live: &Live,
+        live: &NodeClient,
         place: &Place,
         node: &Node,
         pair: &Pair,
         value: Option<&str>,
     ) -> Result<(), Failure> {
-        let failed = |error: Silent| Failure(format!("Error performing operation: {error}"), error.code().exit());
+        let failed = |error: ClientError| Failure(format!("Error performing operation: {error}"), error.code().exit());
         let (set, wait) = (self.args.value("set-name").map(str::to_owned), self.args.value("wait"));
         let update = Update {
             set,

@@ -1,5 +1,6 @@
 //! `crm_standby`, `crm_master`, `crm_failcount`: short forms of `crm_attribute` for single attributes [TR-13].
 
+use crate::command_line::{Group, Opt, Takes, Tool, USAGE, UsageError};
 use std::process::ExitCode;
 
 use cib_core::cib::Code;
@@ -8,7 +9,6 @@ use cib_core::rules::{TimeError, parse_milliseconds};
 use super::crm_attribute::run;
 use super::places::{Place, Trouble, node};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
-use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use crate::source::Source;
 
 const NODE: Opt = Opt('N', "node", Takes::Value, "NODE", "of this node instead of the one that runs here");
@@ -27,7 +27,7 @@ const SYNONYMS: &[(char, &str, &str)] = &[
     (' ', "resource-id", "resource"),
 ];
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const STANDBY: Tool = Tool {
     name: "crm_standby",
     about: "Shows and sets whether a node is in standby: a member without resources",
@@ -50,7 +50,7 @@ pub const STANDBY: Tool = Tool {
     examples: "",
 };
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const MASTER: Tool = Tool {
     name: "crm_master",
     about: "Shows and sets the promotion score of a resource on a node. This tool is deprecated: use crm_attribute \
@@ -75,7 +75,7 @@ pub const MASTER: Tool = Tool {
     examples: "",
 };
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const FAILCOUNT: Tool = Tool {
     name: "crm_failcount",
     about: "Shows how often a resource failed on a node, and lets the cluster forget it",
@@ -122,7 +122,7 @@ fn serve(
     words: &[String],
     around: &Surroundings,
     code: u8,
-    act: impl FnOnce(&Arguments, &Surroundings) -> Result<Finished, String>,
+    act: impl FnOnce(&Arguments, &Surroundings) -> Result<Finished, UsageError>,
 ) -> Finished {
     let words = tool.unabbreviated(words);
     // These tools print errors before the help, so errors are handled here and everything else by the table.
@@ -149,7 +149,7 @@ fn passed(args: &Arguments, without: &[&str]) -> Vec<String> {
         .collect()
 }
 
-fn standby(args: &Arguments, around: &Surroundings) -> Result<Finished, String> {
+fn standby(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageError> {
     let attribute = |lifetime: &str, more: &[&str]| {
         let mut words = passed(args, &["lifetime"]);
         words.extend(["--name=standby".to_owned(), format!("--lifetime={lifetime}")]);
@@ -176,9 +176,8 @@ fn standby(args: &Arguments, around: &Surroundings) -> Result<Finished, String> 
     })
 }
 
-fn master(args: &Arguments, around: &Surroundings) -> Result<Finished, String> {
-    let resource =
-        args.value("resource").or(around.variable("OCF_RESOURCE_INSTANCE")).ok_or("No resource specified")?;
+fn master(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageError> {
+    let resource = args.value("resource").or(around.variable("OCF_RESOURCE_INSTANCE")).ok_or(UsageError::NoResource)?;
     let mut words = passed(args, &["resource"]);
     words.push(format!("--promotion={resource}"));
     if !args.has("lifetime") {
@@ -200,17 +199,17 @@ fn interval(args: &Arguments, warnings: &mut String) -> u64 {
     }
 }
 
-fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, String> {
+fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageError> {
     let mut warnings = String::new();
     if args.value("update").is_some_and(|value| value != "0") {
         warnings.push_str("warning: a fail count can only be deleted, or set to 0, which is the same\n");
     }
     let command = args.options.iter().rev().find(|(name, _)| matches!(*name, "query" | "delete" | "update"));
-    let command = command.map(|(name, _)| *name).ok_or("must specify a command")?;
-    let resource = args.value("resource").filter(|id| !id.is_empty()).ok_or("resource name required")?;
+    let command = command.map(|(name, _)| *name).ok_or(UsageError::MissingCommand)?;
+    let resource = args.value("resource").filter(|id| !id.is_empty()).ok_or(UsageError::MissingResource)?;
     let source = Source::of(around, args.value("socket"));
     let local = || source.node().and_then(|live| live.status().ok()).map(|report| report.name);
-    let of = args.value("node").map(str::to_owned).or_else(local).ok_or("node name required")?;
+    let of = args.value("node").map(str::to_owned).or_else(local).ok_or(UsageError::MissingNode)?;
     let operation = args.value("operation").map(|name| (name.to_owned(), interval(args, &mut warnings)));
     let failed = |warnings: &str, text: &str, code: u8| {
         Ok(Finished { stderr: format!("{warnings}crm_failcount: {text}\n"), code, ..Finished::default() })

@@ -1,8 +1,9 @@
 //! The places of attributes in the CIB, and the attributes there [TD-7.2].
 
-use crate::source::{Source, Unavailable, literal};
+use crate::source::{Source, Unavailable};
 use cib_core::cib::{CallOptions, Code, Operation, Request, pairs};
 use cib_core::xml::{Document, XmlNode};
+use harness_client::xpath_literal;
 use policy_core::scheduler::config::valid_id;
 
 /// A node as the CIB knows it.
@@ -113,9 +114,9 @@ impl Place {
         match self {
             Place::Cluster => "/cib/configuration/crm_config".to_owned(),
             Place::Defaults(name) => format!("/cib/configuration/{name}"),
-            Place::Permanent { node, .. } => format!("/cib/configuration/nodes/node[@id={}]", literal(&node.id)),
+            Place::Permanent { node, .. } => format!("/cib/configuration/nodes/node[@id={}]", xpath_literal(&node.id)),
             Place::Transient(node) | Place::Capacity(node) => {
-                format!("/cib/status/node_state[@id={}]/transient_attributes", literal(&node.id))
+                format!("/cib/status/node_state[@id={}]/transient_attributes", xpath_literal(&node.id))
             }
             Place::Tickets => "/cib/status/tickets".to_owned(),
         }
@@ -160,7 +161,7 @@ impl Place {
 
     /// The change that removes an attribute.
     pub(super) fn delete(&self, id: &str) -> Request {
-        Request::new(Operation::Delete).xpath(format!("{}//nvpair[@id={}]", self.xpath(), literal(id)))
+        Request::new(Operation::Delete).xpath(format!("{}//nvpair[@id={}]", self.xpath(), xpath_literal(id)))
     }
 }
 

@@ -1,7 +1,7 @@
 //! `metronome bench all`: all comparisons with the released programs that are in the documentation, in one table.
 
+use super::inputs::cluster::{Cluster, State};
 use super::{ring, schedule};
-use benches::cluster::{Cluster, State};
 use std::process::ExitCode;
 
 /// A comparison. The figure of a side that could not be measured is `None`.

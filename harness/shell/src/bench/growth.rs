@@ -1,8 +1,9 @@
 //! `metronome bench growth`: how the work of a whole cluster grows with its size, in the simulator.
 
+use super::BenchError;
+use super::inputs::cluster::{Cluster, State};
 use super::schedule::{processor_time, slope};
 use crate::texts::status_text;
-use benches::cluster::{Cluster, State};
 use cib_core::xml::{Document, Limits};
 use harness_sim::{Builder, Simulation};
 use std::process::ExitCode;
@@ -25,7 +26,7 @@ struct Row {
     /// Its first size; the others are twice and four times as large.
     least: usize,
     /// The processor time at a size.
-    measure: fn(usize) -> Result<Duration, String>,
+    measure: fn(usize) -> Result<Duration, BenchError>,
 }
 
 /// `bench growth`.
@@ -65,7 +66,7 @@ pub(super) fn growth(args: &[String]) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn line(row: &Row) -> Result<String, String> {
+fn line(row: &Row) -> Result<String, BenchError> {
     let (mut line, mut points) = (format!("{:<43}", row.what), Vec::new());
     for size in [1, 2, 4].map(|factor| factor * row.least) {
         let seconds = (row.measure)(size)?.as_secs_f64();
@@ -99,22 +100,22 @@ fn service(n: usize) -> String {
 }
 
 /// The time for a cluster's first minutes. It counts only if everything has started by then.
-fn settle(cluster: Builder) -> Result<Duration, String> {
+fn settle(cluster: Builder) -> Result<Duration, BenchError> {
     let start = processor_time();
-    let mut simulation = cluster.build().map_err(|error| error.to_string())?;
+    let mut simulation = cluster.build()?;
     simulation.run_until(SPAN);
     let broken = simulation.violations().first().map(|violation| violation.text.clone());
     match broken.or_else(|| simulation.unsettled().map(|(_, why)| why)) {
-        Some(why) => Err(why),
+        Some(reason) => Err(BenchError::Unsettled { reason }),
         None => Ok(processor_time().saturating_sub(start)),
     }
 }
 
 /// The time for reading a CIB and showing its status.
-fn display(instances: usize) -> Result<Duration, String> {
+fn display(instances: usize) -> Result<Duration, BenchError> {
     let text = Cluster { nodes: 8, instances, state: State::Steady }.write();
     let start = processor_time();
-    status_text(&Document::parse_with(&text, &Limits::file()).map_err(|error| error.to_string())?)?;
+    status_text(&Document::parse_with(&text, &Limits::file())?)?;
     Ok(processor_time().saturating_sub(start))
 }
 

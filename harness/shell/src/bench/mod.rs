@@ -3,11 +3,27 @@
 mod all;
 mod cib;
 mod growth;
+mod inputs;
 mod ring;
 mod schedule;
 
 use clap::{Arg, ArgAction, Command, CommandFactory};
 use std::process::ExitCode;
+
+/// Why a measurement has no result.
+#[derive(Debug, thiserror::Error)]
+enum BenchError {
+    #[error(transparent)]
+    Xml(#[from] cib_core::xml::XmlError),
+    #[error(transparent)]
+    Scheduler(#[from] policy_core::Error),
+    #[error(transparent)]
+    Build(#[from] harness_sim::BuildError),
+    #[error(transparent)]
+    Usage(#[from] crate::command_line::UsageError),
+    #[error("{reason}")]
+    Unsettled { reason: String },
+}
 
 const USAGE: &str = "Usage: metronome bench COMMAND [OPTIONS]
 
@@ -20,7 +36,6 @@ const USAGE: &str = "Usage: metronome bench COMMAND [OPTIONS]
 'metronome bench COMMAND --help' tells more.";
 
 /// The measurements for manual pages and for completion.
-#[doc(hidden)]
 pub fn described() -> Command {
     let value = |name: &'static str, value: &'static str, about: &'static str| {
         Arg::new(name).long(name).value_name(value).help(about)

@@ -1,7 +1,8 @@
 //! `metronome bench schedule`: how long a schedule takes, compared with Pacemaker's scheduler if that is installed.
 
-use benches::cluster::{Cluster, State};
-use benches::shapes::Shape;
+use super::BenchError;
+use super::inputs::cluster::{Cluster, State};
+use super::inputs::shapes::Shape;
 use cib_core::xml::{Document, Limits};
 use policy_core::scheduler::model::Model;
 use std::io::Write;
@@ -40,12 +41,9 @@ struct Times {
 
 /// `bench schedule`.
 pub(super) fn schedule(args: &[String]) -> ExitCode {
-    let wanted = match parse(args) {
-        Ok(wanted) => wanted,
-        Err(text) => {
-            eprint!("{text}");
-            return ExitCode::from(64);
-        }
+    let Some(wanted) = parse(args) else {
+        eprint!("{USAGE}");
+        return ExitCode::from(64);
     };
     let states: Vec<(&str, State)> =
         State::ALL.into_iter().filter(|(_, s)| wanted.state.is_none_or(|w| w == *s)).collect();
@@ -95,35 +93,35 @@ pub(super) fn schedule(args: &[String]) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn parse(args: &[String]) -> Result<Wanted, String> {
+fn parse(args: &[String]) -> Option<Wanted> {
     let mut wanted = Wanted { nodes: None, instances: None, state: None, growth: false, write: None, peer: false };
     let mut args = args.iter();
     while let Some(arg) = args.next() {
-        let mut value = || args.next().cloned().ok_or_else(|| USAGE.to_owned());
+        let mut value = || args.next().cloned();
         match arg.as_str() {
-            "--nodes" => wanted.nodes = Some(value()?.parse().map_err(|_| USAGE.to_owned())?),
-            "--instances" => wanted.instances = Some(value()?.parse().map_err(|_| USAGE.to_owned())?),
+            "--nodes" => wanted.nodes = Some(value()?.parse().ok()?),
+            "--instances" => wanted.instances = Some(value()?.parse().ok()?),
             "--state" => {
                 let name = value()?;
-                let state = State::ALL.into_iter().find(|(n, _)| *n == name).ok_or_else(|| USAGE.to_owned())?;
+                let state = State::ALL.into_iter().find(|(n, _)| *n == name)?;
                 wanted.state = Some(state.1);
             }
             "--growth" => wanted.growth = true,
             "--write" => wanted.write = Some(value()?),
             "--peer" => wanted.peer = true,
-            _ => return Err(USAGE.to_owned()),
+            _ => return None,
         }
     }
-    Ok(wanted)
+    Some(wanted)
 }
 
 /// Parses and schedules once.
-fn run(text: &str) -> Result<Times, String> {
+fn run(text: &str) -> Result<Times, BenchError> {
     let start = Instant::now();
-    let cib = Document::parse_with(text, &Limits::file()).map_err(|e| e.to_string())?;
+    let cib = Document::parse_with(text, &Limits::file())?;
     let parse = start.elapsed();
     let start = Instant::now();
-    let mut model = Model::read(&cib, &policy_core::Options::default()).map_err(|e| e.to_string())?;
+    let mut model = Model::read(&cib, &policy_core::Options::default())?;
     let read = start.elapsed();
     let start = Instant::now();
     let graph = model.decide();

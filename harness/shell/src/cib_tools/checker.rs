@@ -8,7 +8,6 @@ use policy_core::scheduler::model::{Level, Message};
 
 /// The result of a check.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[doc(hidden)]
 pub enum Verdict {
     /// Nothing is wrong.
     Fine,
@@ -20,7 +19,6 @@ pub enum Verdict {
 
 impl Verdict {
     /// The last line of `crm_verify`, if there is one.
-    #[doc(hidden)]
     pub fn text(self) -> Option<&'static str> {
         match self {
             Verdict::Fine => None,
@@ -32,7 +30,6 @@ impl Verdict {
 
 /// The findings of a check.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct Findings {
     /// Lines about the schema.
     pub schema: Vec<String>,
@@ -42,7 +39,6 @@ pub struct Findings {
 
 impl Findings {
     /// The verdict. Only messages about the configuration itself count.
-    #[doc(hidden)]
     pub fn verdict(&self) -> Verdict {
         let has = |level| self.messages.iter().any(|message| message.level == level);
         match (has(Level::ConfigError), has(Level::ConfigWarning)) {
@@ -54,7 +50,6 @@ impl Findings {
 }
 
 /// Whether a message is about something outdated that still works, such as an old name.
-#[doc(hidden)]
 pub fn is_about_age(message: &Message) -> bool {
     message.text.contains("deprecated and will be removed in a future release")
 }
@@ -64,7 +59,6 @@ const NO_SCHEMA: &str = "Schema validation of configuration is disabled (support
                          deprecated and will be removed in a future release)";
 
 /// Checks a document from `name`, which has a status section, for the time `now`.
-#[doc(hidden)]
 pub fn check(doc: &mut Document, name: &str, now: DateTime) -> Findings {
     let wrong = |schema, text: String| Findings { schema, messages: vec![Message { level: Level::ConfigError, text }] };
     if let Err(invalid) = schema::validate(doc) {
@@ -85,7 +79,6 @@ pub fn check(doc: &mut Document, name: &str, now: DateTime) -> Findings {
 }
 
 /// The word for a level at the beginning of a line.
-#[doc(hidden)]
 pub fn word(level: Level) -> &'static str {
     match level {
         Level::ConfigError | Level::Error => "error",
@@ -96,7 +89,6 @@ pub fn word(level: Level) -> &'static str {
 }
 
 /// How many `--verbose` it takes to show messages of a level.
-#[doc(hidden)]
 pub fn verbosity(level: Level) -> usize {
     match word(level) {
         "error" => 1,

@@ -1,21 +1,21 @@
 //! `cibadmin`: query and change a CIB.
 
+use crate::command_line::{Group, Opt, Takes, Tool, UsageError};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use super::older_words::OlderWords;
 use super::tool::{Arguments, Finished, Report, Surroundings, Unreadable};
-use crate::cluster::{Ended, Silent};
-use crate::command_line::{Group, Opt, Takes, Tool};
 use crate::daemons::FEATURES;
 use crate::source::{Source, Unavailable};
 use cib_core::acl::{self, Marking};
 use cib_core::cib::{self, CallOptions, Cib, Code, Holder, Operation, Request, presence, settings};
 use cib_core::patch::digest;
 use cib_core::xml::{Document, XPath, XPathError};
+use harness_client::{CibResponse, ClientError};
 use harness_drive::users::groups_of;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "cibadmin",
     about: "Queries and changes the configuration and the status of a cluster: the shadow copy that CIB_shadow names, \
@@ -153,7 +153,7 @@ impl Call<'_> {
         }
         let show = match self.show_access() {
             Ok(show) => show,
-            Err(text) => return report.refuse(&text, 64),
+            Err(error) => return report.refuse(&error.to_string(), 64),
         };
         let scope = self.scope();
         let unknown = |name: &str| !cib::is_section(name) || matches!(name, "cib" | "all");
@@ -186,7 +186,7 @@ impl Call<'_> {
         last.and_then(|(name, value)| Some((*name, value.as_deref()?)))
     }
 
-    fn show_access(&self) -> Result<Option<Marking>, String> {
+    fn show_access(&self) -> Result<Option<Marking>, UsageError> {
         if !self.args.has("show-access") {
             return Ok(None);
         }
@@ -195,10 +195,10 @@ impl Call<'_> {
             "auto" | "text" => Marking::Text,
             "color" => Marking::Color,
             "namespace" => Marking::Namespace,
-            other => return Err(format!("Invalid value '{other}' for option '--show-access'")),
+            other => return Err(UsageError::InvalidAccessMode { other: other.to_owned() }),
         };
         if self.args.value("user").is_none() {
-            return Err("-U/--user is required with -S/--show-access".into());
+            return Err(UsageError::MissingUser);
         }
         Ok(Some(marking))
     }
@@ -299,7 +299,7 @@ impl Call<'_> {
             around.environment.insert("CIB_user".to_owned(), user.to_owned());
         }
         let source = match (Source::of(&around, self.args.value("socket")), seconds) {
-            (Source::Node(live), Some(seconds @ 1..)) => Source::Node(live.with_patience(Duration::from_secs(seconds))),
+            (Source::Node(live), Some(seconds @ 1..)) => Source::Node(live.with_timeout(Duration::from_secs(seconds))),
             (source, _) => source,
         };
         if let Some(marking) = show {
@@ -357,7 +357,7 @@ impl Call<'_> {
 }
 
 /// Carries out a request. A query in older words is answered from a copy that has them.
-fn perform(source: &Source, request: &Request) -> Result<Ended, Unavailable> {
+fn perform(source: &Source, request: &Request) -> Result<CibResponse, Unavailable> {
     let is_search = request.operation == Operation::Query && request.options.has(CallOptions::XPATH);
     let Some(words) = request.section.as_deref().filter(|_| is_search).and_then(OlderWords::of) else {
         return source.perform(request);
@@ -366,7 +366,7 @@ fn perform(source: &Source, request: &Request) -> Result<Ended, Unavailable> {
     words.put_into(&mut copy);
     // The copy has only what the user may read.
     let outcome = Cib::from_document(copy).perform(&Request { user: None, ..request.clone() }, Holder::File);
-    Ok(Ended { result: outcome.result, output: outcome.output })
+    Ok(CibResponse::new(outcome.result, outcome.output))
 }
 
 /// Lets the section around new elements say where they belong. It is made if need be [CB-15.7].
@@ -409,7 +409,7 @@ fn settled(mut report: Report, source: &Source, before: Option<Document>) -> Fin
 fn unavailable(mut report: Report, error: &Unavailable) -> Finished {
     match error {
         Unavailable::Unwritten { .. } => return report.refuse(&error.to_string(), error.code().exit()),
-        Unavailable::Silent(Silent::Refused(reason)) => {
+        Unavailable::Node(ClientError::Refused(reason)) => {
             return report.refuse(&format!("CIB API call failed: {reason}"), error.code().exit());
         }
         _ => {}

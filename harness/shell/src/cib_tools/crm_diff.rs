@@ -7,7 +7,7 @@ use crate::command_line::{Group, Opt, Takes, Tool};
 use cib_core::patch::{Ordered, Patch, diff, diff_without_version};
 use cib_core::xml::Document;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_diff",
     about: "Compares two configurations and prints a patch that turns one into the other, or applies such a patch",

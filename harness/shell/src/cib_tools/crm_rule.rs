@@ -5,16 +5,16 @@ use std::process::ExitCode;
 use cib_core::rules::{CheckError, DateTime, Effect, Rules};
 use cib_core::xml::{Document, Limits};
 
-use super::clock::local_now;
 use super::tool::{Arguments, Finished, Surroundings};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use crate::output::Output;
 use crate::source::Source;
+use harness_client::clock::local_now;
 
 /// An argument is wrong.
 const BAD_DATA: u8 = 65;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_rule",
     about: "Tells whether rules of a configuration are in effect",

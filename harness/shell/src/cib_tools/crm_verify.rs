@@ -3,17 +3,17 @@
 use std::process::ExitCode;
 
 use super::checker::{self, Verdict};
-use super::clock::local_now;
 use super::tool::{Arguments, Finished, Surroundings, Unreadable};
 use crate::command_line::{Group, Opt, Takes, Tool};
 use crate::output::Output;
 use crate::source::{Source, Unavailable};
 use cib_core::cib::Code;
 use cib_core::xml::{Document, Limits};
+use harness_client::clock::local_now;
 use harness_tool::file::write_configuration;
 use policy_core::scheduler::model::Level;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_verify",
     about: "Checks a configuration: whether it is well-formed XML, follows its schema, and what the scheduler says of \

@@ -1,15 +1,15 @@
 //! `iso8601`: parse and show dates, durations and intervals [TD-10.2].
 
+use crate::command_line::{Group, Opt, Takes, Tool, UsageError};
 use std::process::ExitCode;
 
 use cib_core::rules::{DateStyle, DateTime, IsoDuration, Period};
 
-use super::clock::local_now;
 use super::tool::{Arguments, Finished, Surroundings};
-use crate::command_line::{Group, Opt, Takes, Tool};
 use crate::output::Output;
+use harness_client::clock::local_now;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "iso8601",
     about: "Shows the meaning of dates, durations and intervals in ISO 8601 format",
@@ -64,7 +64,7 @@ fn run(words: &[String], around: &Surroundings, now: &DateTime) -> Finished {
     // Results before an error are still shown.
     TOOL.run(words, around, |args, mut output| match results(args, now, &mut output) {
         Ok(code) => output.finish(code),
-        Err(text) => output.refuse(&text, 2),
+        Err(error) => output.refuse(&error.to_string(), 2),
     })
 }
 
@@ -99,7 +99,7 @@ impl Shape {
 }
 
 /// Prints the results that the arguments ask for. Returns the exit code.
-fn results(args: &Arguments, now: &DateTime, output: &mut Output) -> Result<u8, String> {
+fn results(args: &Arguments, now: &DateTime, output: &mut Output) -> Result<u8, UsageError> {
     let shape = Shape::of(args);
     let mut show = |label: &str, element: &str, text: &str| {
         output.line(&format!("{label}: {text}"));
@@ -112,21 +112,21 @@ fn results(args: &Arguments, now: &DateTime, output: &mut Output) -> Result<u8, 
             ("Current date/time", *now)
         } else {
             let text = value.as_deref().unwrap_or_default();
-            ("Date", DateTime::parse(text, now).map_err(|_| format!("Invalid date/time specified: {text}"))?)
+            ("Date", DateTime::parse(text, now).map_err(|_| UsageError::InvalidDate { text: text.to_owned() })?)
         };
         show(label, "date", &shape.show(&found));
         date = Some(found);
     }
     let mut duration = None;
     if let Some(text) = args.value("duration") {
-        let found = IsoDuration::parse(text).map_err(|_| format!("Invalid duration specified: {text}"))?;
+        let found = IsoDuration::parse(text).map_err(|_| UsageError::InvalidDuration { text: text.to_owned() })?;
         show("Duration", "duration", &duration_text(&found));
         duration = Some(found);
     }
     let mut result = date;
     let ends = date.zip(duration).map(|(date, duration)| duration.after(date));
     if let Some(text) = args.value("period") {
-        let period = Period::parse(text, now).map_err(|_| format!("Invalid interval specified: {text}"))?;
+        let period = Period::parse(text, now).map_err(|_| UsageError::InvalidInterval { text: text.to_owned() })?;
         let (start, end) = (shape.show(&period.start), shape.show(&period.end));
         output.line(&format!("Period: {start} to {end}"));
         let element = output.element("period", &[]);

@@ -134,7 +134,7 @@ pub struct Arguments {
 impl Arguments {
     /// Reads arguments; an error is the message to print.
     pub fn parse(args: &[String], known: &[OptionSpec]) -> Result<Arguments, String> {
-        command_line::read(&Listed(known), args, &mut String::new())
+        command_line::read(&Listed(known), args, &mut String::new()).map_err(|error| error.to_string())
     }
 
     /// Whether an option was given.
@@ -199,7 +199,6 @@ impl Report {
     }
 
     /// A report that continues an output.
-    #[doc(hidden)]
     pub fn on(tool: &'static str, output: Output) -> Report {
         Report { tool, output }
     }
@@ -284,5 +283,6 @@ impl Report {
 
 /// Escapes text for XML and HTML.
 pub fn escape(text: &str) -> String {
+    // Not `escape_attribute` or `quick_xml`: they also escape line ends, which multi-line agent output must keep.
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }

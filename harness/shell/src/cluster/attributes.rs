@@ -1,10 +1,10 @@
 //! `attrd_updater`: transient attributes of nodes, on a running node. Agents use it to report their state [RA-2.10].
 
-use super::live::{Live, Silent};
 use crate::cib_tools::tool::{Arguments, Surroundings};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use crate::output::Output;
 use cib_core::xml::check_text;
+use harness_client::{ClientError, NodeClient};
 use harness_drive::cluster::{Answer, AttributeRow, Request};
 use harness_drive::control::Question;
 use policy_core::coordinator::attributes::{Request as Change, SyncPoint, Update};
@@ -17,7 +17,7 @@ const BAD_DATA: u8 = 65;
 /// No cluster.
 const NO_CLUSTER: u8 = 102;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "attrd_updater",
     about: "Shows, sets and unsets attributes that last until their node leaves, on the node that runs here",
@@ -73,9 +73,9 @@ pub const TOOL: Tool = Tool {
 /// An error message, and the exit status.
 struct Failed(String, u8);
 
-impl From<Silent> for Failed {
-    fn from(silent: Silent) -> Failed {
-        let code = if matches!(silent, Silent::Refused(_)) { NO_SUCH } else { NO_CLUSTER };
+impl From<ClientError> for Failed {
+    fn from(silent: ClientError) -> Failed {
+        let code = if matches!(silent, ClientError::Refused(_)) { NO_SUCH } else { NO_CLUSTER };
         Failed(silent.to_string(), code)
     }
 }
@@ -84,7 +84,7 @@ impl From<Silent> for Failed {
 pub fn attrd_updater(args: &[String]) -> ExitCode {
     let around = Surroundings::of_process();
     TOOL.run(args, &around, |args, mut output| {
-        let live = Live::at(args.value("socket"));
+        let live = NodeClient::at(args.value("socket"));
         match serve(args, &around, &live, &mut output) {
             Ok(()) => output.finish(0),
             Err(Failed(text, code)) => output.refuse(&text, code),
@@ -93,7 +93,7 @@ pub fn attrd_updater(args: &[String]) -> ExitCode {
     .exit()
 }
 
-fn serve(args: &Arguments, around: &Surroundings, live: &Live, output: &mut Output) -> Result<(), Failed> {
+fn serve(args: &Arguments, around: &Surroundings, live: &NodeClient, output: &mut Output) -> Result<(), Failed> {
     for (option, value) in &args.options {
         check_text(&format!("--{option}"), value.as_deref().unwrap_or_default())
             .map_err(|error| Failed(error.to_string(), BAD_DATA))?;
@@ -145,7 +145,7 @@ fn serve(args: &Arguments, around: &Surroundings, live: &Live, output: &mut Outp
 }
 
 /// Shows the value of one node, or those of all.
-fn show(live: &Live, name: &str, of: Option<String>, output: &mut Output) -> Result<(), Failed> {
+fn show(live: &NodeClient, name: &str, of: Option<String>, output: &mut Output) -> Result<(), Failed> {
     let rows: Vec<_> = values(live, name, of)?.into_iter().filter_map(|row| Some((row.node, row.value?))).collect();
     if rows.is_empty() {
         return Err(Failed(format!("Could not query value of {name}: attribute does not exist"), NO_SUCH));
@@ -158,7 +158,7 @@ fn show(live: &Live, name: &str, of: Option<String>, output: &mut Output) -> Res
 }
 
 /// The node that is meant: from the command line, else from the agent's environment, else the one that is asked.
-fn node(args: &Arguments, around: &Surroundings, live: &Live) -> Result<String, Failed> {
+fn node(args: &Arguments, around: &Surroundings, live: &NodeClient) -> Result<String, Failed> {
     let given = args.value("node").filter(|name| !matches!(*name, "" | "localhost"));
     let meta = |name: &str| around.variable(&format!("OCF_RESKEY_CRM_meta_{name}"));
     let host = meta("container_attribute_target").filter(|target| target.eq_ignore_ascii_case("host"));
@@ -169,10 +169,10 @@ fn node(args: &Arguments, around: &Surroundings, live: &Live) -> Result<String, 
     }
 }
 
-fn values(live: &Live, name: &str, node: Option<String>) -> Result<Vec<AttributeRow>, Failed> {
+fn values(live: &NodeClient, name: &str, node: Option<String>) -> Result<Vec<AttributeRow>, Failed> {
     match live.ask(Request::Attributes { name: Some(name.to_owned()), node })? {
         Answer::Attributes(rows) => Ok(rows),
-        _ => Err(super::live::unexpected().into()),
+        _ => Err(ClientError::unexpected_reply().into()),
     }
 }
 

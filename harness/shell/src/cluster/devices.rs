@@ -3,9 +3,9 @@
 
 use super::fencing::{Failure, NO_DEVICE, TOO_LATE};
 use crate::cib_tools::tool::{Arguments, Report as Output, escape};
-use crate::resource_agents::places;
 use agents::process::{Listing, run_once};
 use agents::standard::{AgentName, Call, Exit, Metadata, RunId, Standard};
+use harness_client::resource_agents::places;
 use harness_node::FencingReply;
 use std::collections::BTreeMap;
 use std::future::Future;

@@ -1,15 +1,15 @@
 //! `stonith_admin` on a running node: fence devices, the history of fencing, and fencing by hand.
 
 use super::devices;
-use super::live::{Live, Silent, unexpected};
-use crate::cib_tools::local_now;
 use crate::cib_tools::tool::{Arguments, Report as Output, STATUS_API, Surroundings, escape};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use agents::fencer::FenceResult;
 use agents::standard::ExecutionStatus;
 use cib_core::crmsh::node_name;
 use cib_core::xml::Document;
-use harness_drive::cluster::{Answer, FencingRow, Request};
+use harness_client::clock::local_now;
+use harness_client::{ClientError, NodeClient, fencing_history};
+use harness_drive::cluster::{Answer, Request};
 use harness_drive::control::{Question, Reply};
 use harness_node::{FencingOrder, FencingQuestion, FencingReply};
 use policy_core::display::report::{Fencing, FencingState, Report, Wording, latest_fencing, sort_fencing};
@@ -27,7 +27,7 @@ pub(super) const TOO_LATE: u8 = 124;
 /// The default of how long fencing may take, in seconds.
 const TIMEOUT: u64 = 120;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "stonith_admin",
     about: "Fences nodes and shows fence devices, through the node that runs here",
@@ -195,8 +195,8 @@ fn with_reason(what: &str, kind: &str, reason: Option<&str>) -> String {
     reason.map_or_else(|| format!("{what}: {kind}"), |reason| format!("{what}: {kind} ({reason})"))
 }
 
-impl From<Silent> for Failure {
-    fn from(error: Silent) -> Self {
+impl From<ClientError> for Failure {
+    fn from(error: ClientError) -> Self {
         Self { code: NO_CLUSTER, text: error.to_string() }
     }
 }
@@ -206,7 +206,7 @@ fn carry_out(args: &Arguments, output: &mut Output) -> Result<(), Failure> {
         return Err(Failure::usage("no command given: `stonith_admin --help` lists them"));
     };
     let value = value.clone().unwrap_or_default();
-    let live = Live::at(args.value("socket"));
+    let live = NodeClient::at(args.value("socket"));
     let timeout_s = number(args, "timeout")?.unwrap_or(TIMEOUT);
     let ask = |question| ask(&live, question, timeout_s);
     match *action {
@@ -253,7 +253,7 @@ fn carry_out(args: &Arguments, output: &mut Output) -> Result<(), Failure> {
     Ok(())
 }
 
-fn deregister(live: &Live, device: &str) -> Result<(), Failure> {
+fn deregister(live: &NodeClient, device: &str) -> Result<(), Failure> {
     ask(live, FencingQuestion::Deregister { device: device.to_owned() }, TIMEOUT)?;
     match ask(live, FencingQuestion::Devices, TIMEOUT)? {
         FencingReply::Devices(left) if left.iter().any(|id| id == device) => {
@@ -264,7 +264,7 @@ fn deregister(live: &Live, device: &str) -> Result<(), Failure> {
 }
 
 /// Confirms that a node is down. Warns of a name that may be mistyped; it may also be of a node that never joined.
-fn confirm(live: &Live, target: String, output: &mut Output) -> Result<(), Failure> {
+fn confirm(live: &NodeClient, target: String, output: &mut Output) -> Result<(), Failure> {
     let is_unknown = |cib: Document| {
         let is_name = |text: Option<&str>| text.is_some_and(|text| text.eq_ignore_ascii_case(&target));
         let is_meant = |node| cib.attr(node, "uname").is_some_and(|name| is_name(Some(name)) || is_name(cib.id(node)));
@@ -282,16 +282,16 @@ fn confirm(live: &Live, target: String, output: &mut Output) -> Result<(), Failu
 }
 
 /// Asks the node, and waits for everything that the question starts.
-fn ask(live: &Live, question: FencingQuestion, timeout_s: u64) -> Result<FencingReply, Failure> {
+fn ask(live: &NodeClient, question: FencingQuestion, timeout_s: u64) -> Result<FencingReply, Failure> {
     // Several devices may be tried one after another, each with its own delay and a second attempt.
     let patience = Duration::from_secs(timeout_s.saturating_mul(10).clamp(120, 3600));
     match live.inquire_for(patience, Question::Fencing(question))? {
         Reply::Fencing(reply) => Ok(reply),
-        _ => Err(unexpected().into()),
+        _ => Err(ClientError::unexpected_reply().into()),
     }
 }
 
-fn fence(live: &Live, args: &Arguments, option: &str, target: &str, timeout_s: u64) -> Result<(), Failure> {
+fn fence(live: &NodeClient, args: &Arguments, option: &str, target: &str, timeout_s: u64) -> Result<(), Failure> {
     let action = match option {
         "fence" => "off",
         "unfence" => "on",
@@ -309,7 +309,7 @@ fn fence(live: &Live, args: &Arguments, option: &str, target: &str, timeout_s: u
     };
     let result = match ask(live, FencingQuestion::Fence(order), timeout_s)? {
         FencingReply::Ended(result) => result,
-        _ => return Err(unexpected().into()),
+        _ => return Err(ClientError::unexpected_reply().into()),
     };
     let verb = if option == "unfence" { "unfence" } else { "fence" };
     if result.is_ok() { Ok(()) } else { Err(Failure::of(&format!("Couldn't {verb} {target}"), &result)) }
@@ -332,13 +332,13 @@ fn duration(args: &Arguments, option: &str) -> Result<u64, Failure> {
     args.value(option).map_or(Ok(0), parse)
 }
 
-fn history_of(live: &Live, args: &Arguments, target: &str, output: &mut Output) -> Result<(), Failure> {
+fn history_of(live: &NodeClient, args: &Arguments, target: &str, output: &mut Output) -> Result<(), Failure> {
     let target = Some(target).filter(|target| !matches!(*target, "*" | ""));
     if args.has("cleanup") {
         let target = target.map(str::to_owned);
         return Ok(live.order(Request::ForgetFencing { target })?);
     }
-    let history = history(live, target)?;
+    let history = fencing_history(live, target)?;
     if args.has("quiet") && !output.is_xml() {
         let shown = if args.has("verbose") { history } else { latest_fencing(&history) };
         let ends = shown.iter().filter_map(|fencing| fencing.completed);
@@ -350,10 +350,10 @@ fn history_of(live: &Live, args: &Arguments, target: &str, output: &mut Output) 
 }
 
 /// Prints when a node was last fenced.
-fn last(live: &Live, args: &Arguments, target: &str, output: &mut Output) -> Result<(), Failure> {
+fn last(live: &NodeClient, args: &Arguments, target: &str, output: &mut Output) -> Result<(), Failure> {
     let name = if args.has("as-node-id") { name_of(live, target)? } else { target.to_owned() };
     let done = |fencing: &&Fencing| fencing.state == FencingState::Successful && fencing.action != "on";
-    let ends = history(live, Some(&name))?;
+    let ends = fencing_history(live, Some(&name))?;
     let latest = ends.iter().filter(done).filter_map(|fencing| fencing.completed).max();
     let moment = latest.and_then(|(seconds, _)| jiff::Timestamp::from_second(seconds).ok());
     match (moment, output.is_xml()) {
@@ -372,37 +372,11 @@ fn last(live: &Live, args: &Arguments, target: &str, output: &mut Output) -> Res
 }
 
 /// The name of the node with this number.
-fn name_of(live: &Live, id: &str) -> Result<String, Failure> {
+fn name_of(live: &NodeClient, id: &str) -> Result<String, Failure> {
     let cib = live.read()?;
     let nodes = cib.path(cib.root(), &["configuration", "nodes"]);
     let node = nodes.and_then(|nodes| cib.children_named(nodes, "node").find(|&node| cib.id(node) == Some(id)));
     Ok(node.and_then(|node| cib.attr(node, "uname")).unwrap_or(id).to_owned())
-}
-
-/// The fencing history that the cluster remembers, of one target or of all; the latest first.
-#[doc(hidden)]
-pub fn history(live: &Live, target: Option<&str>) -> Result<Vec<Fencing>, Silent> {
-    match live.ask(Request::FencingHistory { target: target.map(str::to_owned) })? {
-        Answer::Fencing(rows) => Ok(rows.into_iter().map(fencing).collect()),
-        _ => Err(Silent::Refused("an answer to another question".to_owned())),
-    }
-}
-
-fn fencing(row: FencingRow) -> Fencing {
-    Fencing {
-        target: row.target,
-        action: row.action,
-        origin: row.origin,
-        delegate: row.delegate,
-        client: row.client,
-        state: match row.state.as_str() {
-            "completed" => FencingState::Successful,
-            "failed" => FencingState::Failed,
-            _ => FencingState::Pending,
-        },
-        completed: row.completed.map(|seconds| (i64::try_from(seconds).unwrap_or(i64::MAX), row.nanoseconds)),
-        reason: row.reason,
-    }
 }
 
 fn tell(mut history: Vec<Fencing>, full: bool, utc_offset: i32, output: &mut Output) {
@@ -423,6 +397,7 @@ fn tell(mut history: Vec<Fencing>, full: bool, utc_offset: i32, output: &mut Out
 #[cfg(test)]
 mod tests {
     use super::*;
+    use harness_drive::cluster::FencingRow;
 
     #[test]
     fn rows_become_lines() {
@@ -438,7 +413,7 @@ mod tests {
             reason: None,
         };
         let rows = [row("completed", Some(60)), row("completed", Some(30)), row("executing", None)];
-        let history: Vec<Fencing> = rows.into_iter().map(fencing).collect();
+        let history: Vec<Fencing> = rows.into_iter().map(harness_client::fencing_event).collect();
         let told = |full, form| {
             let mut output = Output::new("stonith_admin", &[], Some(form)).of_api(STATUS_API);
             tell(history.clone(), full, 0, &mut output);

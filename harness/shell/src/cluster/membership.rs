@@ -1,10 +1,10 @@
 //! `crm_node` on a running node: its name and id, the nodes of its cluster, and removing a node that is gone for good.
 
-use super::live::{Live, Silent};
 use crate::cib_tools::tool::{Arguments, Report, STATUS_API, Surroundings, escape};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use cib_core::cib::{Operation, Request as CibRequest};
 use cib_core::xml::{Document, XmlNode};
+use harness_client::{ClientError, NodeClient};
 use std::process::ExitCode;
 
 /// No cluster.
@@ -14,7 +14,7 @@ const NO_SUCH: u8 = 105;
 /// The node still runs.
 const UNSAFE: u8 = 107;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_node",
     about: "Shows the node that runs here, and its cluster",
@@ -70,29 +70,29 @@ pub fn crm_node(args: &[String]) -> ExitCode {
         let mut output = Report::on(TOOL.name, output).of_api(STATUS_API);
         match carry_out(args, &mut output) {
             Ok(()) => output.finish(0),
-            Err((text, code)) => output.refuse(&text, code),
+            Err(Failure(text, code)) => output.refuse(&text, code),
         }
     })
     .exit()
 }
 
 /// An error message, and the exit code.
-type Failure = (String, u8);
+struct Failure(String, u8);
 
-impl From<Silent> for Failure {
-    fn from(silent: Silent) -> Failure {
-        (silent.to_string(), NO_CLUSTER)
+impl From<ClientError> for Failure {
+    fn from(silent: ClientError) -> Failure {
+        Failure(silent.to_string(), NO_CLUSTER)
     }
 }
 
 fn carry_out(args: &Arguments, output: &mut Report) -> Result<(), Failure> {
     let Some((command, value)) = args.options.iter().rev().find(|(name, _)| COMMANDS.contains(name)) else {
-        return Err(("no command given: `crm_node --help` lists them".to_owned(), USAGE));
+        return Err(Failure("no command given: `crm_node --help` lists them".to_owned(), USAGE));
     };
     let value = value.as_deref().unwrap_or_default();
-    let live = Live::at(args.value("socket"));
+    let live = NodeClient::at(args.value("socket"));
     let report = live.status()?;
-    let members = || Ok::<_, Silent>(members(&live.read()?, &report.online));
+    let members = || Ok::<_, ClientError>(members(&live.read()?, &report.online));
     match *command {
         "list" => list(&members()?, output),
         "partition" if output.is_xml() => {
@@ -106,7 +106,7 @@ fn carry_out(args: &Arguments, output: &mut Report) -> Result<(), Failure> {
         "name-for-id" => {
             let members = members()?;
             let found = members.iter().find(|member| member.id == value);
-            let name = &found.ok_or_else(|| (format!("no node has the id {value}"), NO_SUCH))?.name;
+            let name = &found.ok_or_else(|| Failure(format!("no node has the id {value}"), NO_SUCH))?.name;
             output.line(name, "node-info", "uname");
         }
         "remove" => remove(&live, value, &report.online, args.has("force"))?,
@@ -158,7 +158,7 @@ fn list(members: &[Member], output: &mut Report) {
 }
 
 /// Removes a cluster or remote node from the configuration and the status. One that is gone already is no error.
-fn remove(live: &Live, name: &str, online: &[String], force: bool) -> Result<(), Failure> {
+fn remove(live: &NodeClient, name: &str, online: &[String], force: bool) -> Result<(), Failure> {
     let cib = live.read()?;
     let is_named = |entry, name: &str| cib.attr(entry, "uname").is_some_and(|own| own.eq_ignore_ascii_case(name));
     let is_meant = |&entry: &XmlNode| {
@@ -166,12 +166,12 @@ fn remove(live: &Live, name: &str, online: &[String], force: bool) -> Result<(),
     };
     let entries: Vec<XmlNode> = cib.descendants(cib.root()).filter(is_meant).collect();
     if entries.iter().any(|&entry| has_joined(&cib, entry) || online.iter().any(|name| is_named(entry, name))) {
-        return Err((format!("'{name}' is still a member of the cluster: stop it there first"), UNSAFE));
+        return Err(Failure(format!("'{name}' is still a member of the cluster: stop it there first"), UNSAFE));
     }
     if !force {
         let text = "The supplied command is considered dangerous.  To prevent accidental destruction of the cluster, \
                     the --force flag is required in order to proceed.";
-        return Err((text.to_owned(), USAGE));
+        return Err(Failure(text.to_owned(), USAGE));
     }
     if entries.is_empty() {
         eprintln!("crm_node: no node is called '{name}', so there is nothing to remove");
@@ -184,7 +184,7 @@ fn remove(live: &Live, name: &str, online: &[String], force: bool) -> Result<(),
         input.set_attr(root, "id", cib.id(entry).unwrap_or_default());
         let mut request = CibRequest::new(Operation::Delete).section(section).input(input);
         request.client = Some("crm_node".to_owned());
-        live.perform(&request)?.result.map_err(|code| (format!("'{name}': {}", code.text()), code.exit()))?;
+        live.perform(&request)?.result.map_err(|code| Failure(format!("'{name}': {}", code.text()), code.exit()))?;
     }
     Ok(())
 }

@@ -1,8 +1,7 @@
 //! `metronome node`: a whole cluster node on this machine.
 
-use super::keeper;
 use super::printer::Printer;
-use super::tools;
+use super::{keeper, tools};
 use crate::ring::conf;
 use crate::ring::logbook::{Logbook, Terminal};
 use crate::signals;
@@ -54,7 +53,6 @@ const DESCRIPTORS: u64 = 16_384;
 /// as `corosync-cfgtool -R`: all nodes read corosync.conf again, and the log says whether this one can use it.
 #[derive(Parser)]
 #[command(name = "metronome node")]
-#[doc(hidden)]
 pub struct Arguments {
     /// The cluster's configuration.
     #[arg(long, value_name = "FILE", default_value = "/etc/corosync/corosync.conf")]

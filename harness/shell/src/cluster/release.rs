@@ -1,7 +1,7 @@
 //! `metronome release`: shows the release that runs here, and the formats that it knows.
 
-use super::live::{Live, Silent};
 use clap::Parser;
+use harness_client::{ClientError, NodeClient};
 use harness_drive::control::{About, Question, Reply};
 use std::fmt::Display;
 use std::process::ExitCode;
@@ -10,7 +10,6 @@ use std::process::ExitCode;
 /// packages were installed, a node runs the old release until it is started again.
 #[derive(Parser)]
 #[command(name = "metronome release")]
-#[doc(hidden)]
 pub struct Arguments {
     /// The node's socket; the default is `$METRONOME_SOCKET`.
     #[arg(long)]
@@ -23,9 +22,9 @@ pub fn release(args: &[String]) -> ExitCode {
         Ok(arguments) => arguments,
         Err(code) => return code,
     };
-    match Live::at(arguments.socket.as_deref()).inquire(Question::About) {
+    match NodeClient::at(arguments.socket.as_deref()).inquire(Question::About) {
         // The first release does not name itself, which is how the client recognises it.
-        Ok(Reply::About(about)) | Err(Silent::Older(about)) => {
+        Ok(Reply::About(about)) | Err(ClientError::OlderRelease(about)) => {
             println!("{}", line(&about));
             about.hosts.iter().for_each(|(host, release)| println!("remote host {host} runs Metronome {release}"));
             ExitCode::SUCCESS

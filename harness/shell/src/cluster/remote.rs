@@ -20,7 +20,6 @@ use std::process::ExitCode;
 /// or SIGINT, its resources move away before it ends. A second signal ends it at once.
 #[derive(Parser)]
 #[command(name = "metronome remote")]
-#[doc(hidden)]
 pub struct Arguments {
     /// The address that nodes connect to; the default is all addresses of the machine.
     #[arg(long, value_name = "ADDRESS")]

@@ -1,5 +1,7 @@
 //! Normal forms of the outputs, and readable differences between them [OR-12] [SM-14].
 
+use similar::{Algorithm, ChangeTag, capture_diff_slices};
+
 /// Without the attributes that differ between versions.
 pub(super) fn normal_graph(text: &str) -> String {
     let without_set = remove_attribute(text, "crm_feature_set", |_| true);
@@ -43,8 +45,6 @@ pub(super) fn normal_scores(text: &str) -> String {
 
 /// How many lines are shown around a difference.
 const CONTEXT: usize = 2;
-/// The limit for looking for the shortest difference, as the product of both texts' numbers of lines.
-const LIMIT: usize = 4_000_000;
 
 /// Prints how two texts differ, line by line.
 pub(super) fn print_diff(expected: &str, actual: &str) {
@@ -67,47 +67,13 @@ pub(super) fn print_diff(expected: &str, actual: &str) {
 
 /// The lines of both texts, marked: `-` only in `a`, `+` only in `b`.
 fn difference<'t>(a: &[&'t str], b: &[&'t str]) -> Vec<(char, &'t str)> {
-    let head = a.iter().zip(b).take_while(|(x, y)| x == y).count();
-    let tail = a[head..].iter().rev().zip(b[head..].iter().rev()).take_while(|(x, y)| x == y).count();
-    let (am, bm) = (&a[head..a.len() - tail], &b[head..b.len() - tail]);
-    let mut lines: Vec<(char, &str)> = a[..head].iter().map(|l| (' ', *l)).collect();
-    if am.len() * bm.len() > LIMIT {
-        lines.extend(am.iter().map(|l| ('-', *l)));
-        lines.extend(bm.iter().map(|l| ('+', *l)));
-    } else {
-        lines.extend(shortest(am, bm));
-    }
-    lines.extend(a[a.len() - tail..].iter().map(|l| (' ', *l)));
-    lines
-}
-
-/// The shortest difference, by the longest common subsequence.
-fn shortest<'t>(a: &[&'t str], b: &[&'t str]) -> Vec<(char, &'t str)> {
-    let width = b.len() + 1;
-    let mut length = vec![0u32; (a.len() + 1) * width];
-    for i in (0..a.len()).rev() {
-        for j in (0..b.len()).rev() {
-            length[i * width + j] = if a[i] == b[j] {
-                length[(i + 1) * width + j + 1] + 1
-            } else {
-                length[(i + 1) * width + j].max(length[i * width + j + 1])
-            };
-        }
-    }
-    let (mut i, mut j, mut lines) = (0, 0, Vec::new());
-    while i < a.len() || j < b.len() {
-        if i < a.len() && j < b.len() && a[i] == b[j] {
-            lines.push((' ', a[i]));
-            (i, j) = (i + 1, j + 1);
-        } else if j == b.len() || (i < a.len() && length[(i + 1) * width + j] >= length[i * width + j + 1]) {
-            lines.push(('-', a[i]));
-            i += 1;
-        } else {
-            lines.push(('+', b[j]));
-            j += 1;
-        }
-    }
-    lines
+    let mark = |tag| match tag {
+        ChangeTag::Equal => ' ',
+        ChangeTag::Delete => '-',
+        ChangeTag::Insert => '+',
+    };
+    let ops = capture_diff_slices(Algorithm::Myers, a, b);
+    ops.iter().flat_map(|op| op.iter_changes(a, b)).map(|change| (mark(change.tag()), change.value())).collect()
 }
 
 #[cfg(test)]

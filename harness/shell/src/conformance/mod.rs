@@ -15,6 +15,17 @@ use rayon::prelude::*;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+/// What is wrong with the command line.
+#[derive(Debug, thiserror::Error)]
+enum UsageError {
+    #[error("missing value for {name}")]
+    MissingValue { name: String },
+    #[error("--floor takes a number")]
+    InvalidFloor,
+    #[error("unknown option {arg}")]
+    UnknownOption { arg: String },
+}
+
 /// The outputs that are compared.
 pub const OUTPUTS: [&str; 4] = ["graph", "dot", "scores", "summary"];
 
@@ -123,18 +134,19 @@ struct Wanted {
     output: Option<String>,
 }
 
-fn parse(args: &[String]) -> Result<Wanted, String> {
+fn parse(args: &[String]) -> Result<Wanted, UsageError> {
     let mut wanted = Wanted::default();
     let mut args = args.iter();
     while let Some(arg) = args.next() {
-        let mut value = |name: &str| args.next().cloned().ok_or_else(|| format!("missing value for {name}"));
+        let mut value =
+            |name: &str| args.next().cloned().ok_or_else(|| UsageError::MissingValue { name: name.to_owned() });
         match arg.as_str() {
             "--list" => wanted.list = true,
             "--diff" => wanted.diff = true,
-            "--floor" => wanted.floor = value(arg)?.parse().map_err(|_| "--floor takes a number".to_owned())?,
+            "--floor" => wanted.floor = value(arg)?.parse().map_err(|_| UsageError::InvalidFloor)?,
             "--only" => wanted.names.extend(value(arg)?.split(',').map(str::to_owned)),
             "--output" => wanted.output = Some(value(arg)?),
-            _ if arg.starts_with('-') => return Err(format!("unknown option {arg}")),
+            _ if arg.starts_with('-') => return Err(UsageError::UnknownOption { arg: arg.to_owned() }),
             _ => wanted.corpus = Some(PathBuf::from(arg)),
         }
     }

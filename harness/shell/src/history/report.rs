@@ -1,14 +1,16 @@
 //! `crm_report`: collects everything that is needed to examine a problem, from all nodes, in one archive without
 //! secrets [HC-5].
 
-use super::secrets::Secrets;
-use super::{History, Part, Period, day_and_time, gather, nodes, parse_time, regex, transitions};
-use crate::cluster::Live;
 use crate::texts::{configuration_text, status_text};
 use bzip2::Compression;
 use bzip2::write::BzEncoder;
 use cib_core::xml::Document;
 use clap::Parser;
+use harness_client::history::{
+    History, HistoryError, InvalidTime, Part, PatternError, Period, Secrets, day_and_time, gather, line, parse_time,
+    read_record, regex, transitions,
+};
+use harness_client::{ClientError, NodeClient};
 use harness_node::journal::{Entry, Kind, Severity, Step};
 use harness_tool::reading;
 use jiff::tz::TimeZone;
@@ -20,13 +22,35 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+/// Why no report was written.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum ReportError {
+    #[error(transparent)]
+    Client(#[from] ClientError),
+    #[error(transparent)]
+    History(#[from] HistoryError),
+    #[error(transparent)]
+    Time(#[from] InvalidTime),
+    #[error(transparent)]
+    Pattern(#[from] PatternError),
+    #[error("The start time must be before the finish time")]
+    EmptyPeriod,
+    #[error("{path} exists: name another one, or replace it with -Z")]
+    Exists { path: PathBuf },
+    #[error("'{path}' is not a valid name for a report")]
+    InvalidName { path: PathBuf },
+    #[error("{path}: {error}")]
+    Write { path: PathBuf, error: io::Error },
+}
+
 /// Collect the history of all nodes in one archive, to find out what went wrong or to ask others for help.
 ///
 /// The nodes send their data over the cluster's own connections, so no SSH is needed. Passwords and other secrets are
 /// replaced by ****. `crm -H ARCHIVE history` reads the result, here and with other releases of the shell.
 #[derive(Parser)]
 #[command(name = "crm_report", version, disable_version_flag = true)]
-#[doc(hidden)]
 pub struct Arguments {
     /// A time before the problem began: "2025-06-15 16:00", 16:00, "2 hours ago"; the default is a day ago.
     #[arg(short, long, value_name = "TIME")]
@@ -95,13 +119,18 @@ pub struct Arguments {
 
 /// The options of a report.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
-pub struct Wish {
+pub struct ReportOptions {
+    /// The period to cover.
     pub period: Period,
+    /// More patterns for the names of secrets.
     pub patterns: Vec<String>,
+    /// Patterns whose matches go into `analysis.txt`.
     pub look_for: Vec<String>,
+    /// Log files to add.
     pub logs: Vec<PathBuf>,
+    /// Whether to write a folder instead of an archive.
     pub as_directory: bool,
+    /// Whether to replace an existing report.
     pub replace: bool,
     /// The command, to be named in `description.txt`.
     pub by: String,
@@ -127,20 +156,20 @@ pub fn crm_report(args: &[String]) -> ExitCode {
     }
 }
 
-fn collected(arguments: &Arguments, args: &[String]) -> Result<String, String> {
+fn collected(arguments: &Arguments, args: &[String]) -> Result<String, ReportError> {
     let now = Zoned::now();
     let time = |text: &Option<String>| text.as_ref().map(|text| parse_time(text, &now)).transpose();
     let (from, to) = (time(&arguments.from)?, time(&arguments.to)?);
     let from = from.unwrap_or(now.timestamp().as_millisecond() - 24 * 60 * 60 * 1000);
     if to.is_some_and(|to| to <= from) {
-        return Err("The start time must be before the finish time".to_owned());
+        return Err(ReportError::EmptyPeriod);
     }
     let period = Period { from: Some(from), to };
-    let live = Live::at(arguments.socket.as_deref());
+    let live = NodeClient::at(arguments.socket.as_deref());
     let mut only: Vec<String> =
         arguments.nodes.iter().flat_map(|names| names.split_whitespace()).map(str::to_owned).collect();
     if arguments.single_node || arguments.sos_mode {
-        only = vec![live.status().map_err(|error| error.to_string())?.name];
+        only = vec![live.status()?.name];
     }
     let mut history = gather(&live, period, &only)?;
     if let Some(unknown) = only.iter().find(|name| !history.parts.iter().any(|part| part.node == **name))
@@ -150,7 +179,7 @@ fn collected(arguments: &Arguments, args: &[String]) -> Result<String, String> {
     }
     let name = now.strftime("crm_report-%a-%d-%b-%Y").to_string();
     let dest = arguments.dest.clone().or(arguments.named_dest.clone()).unwrap_or(name);
-    let wish = Wish {
+    let options = ReportOptions {
         period,
         patterns: arguments.patterns.clone(),
         look_for: arguments.look_for.clone(),
@@ -160,7 +189,7 @@ fn collected(arguments: &Arguments, args: &[String]) -> Result<String, String> {
         by: format!("crm_report {}", args.join(" ")),
         dest: PathBuf::from(dest.strip_suffix(".tar.bz2").unwrap_or(&dest)),
     };
-    write(&history, &wish)
+    write(&history, &options)
 }
 
 /// The files of a report, by their path in it.
@@ -177,18 +206,16 @@ impl Files {
 ///
 /// # Errors
 /// Why there is no report.
-#[doc(hidden)]
-pub fn write(history: &History, wish: &Wish) -> Result<String, String> {
-    let place = if wish.as_directory { wish.dest.clone() } else { with_ending(&wish.dest) };
-    if place.exists() && !wish.replace {
-        return Err(format!("{} exists: name another one, or replace it with -Z", place.display()));
+pub fn write(history: &History, options: &ReportOptions) -> Result<String, ReportError> {
+    let place = if options.as_directory { options.dest.clone() } else { with_ending(&options.dest) };
+    if place.exists() && !options.replace {
+        return Err(ReportError::Exists { path: place });
     }
-    let top =
-        wish.dest.file_name().ok_or_else(|| format!("'{}' is not a valid name for a report", wish.dest.display()))?;
-    let mut secrets = Secrets::new(&wish.patterns)?;
-    let files = files(history, wish, &mut secrets);
-    let failed = |error: io::Error| format!("{}: {error}", place.display());
-    if wish.as_directory {
+    let top = options.dest.file_name().ok_or_else(|| ReportError::InvalidName { path: options.dest.clone() })?;
+    let mut secrets = Secrets::new(&options.patterns)?;
+    let files = files(history, options, &mut secrets);
+    let failed = |error: io::Error| ReportError::Write { path: place.clone(), error };
+    if options.as_directory {
         if place.exists() {
             fs::remove_dir_all(&place).map_err(failed)?;
         }
@@ -242,13 +269,13 @@ fn archive(files: &Files, top: &Path, to: &mut fs::File) -> io::Result<()> {
     archive.into_inner()?.finish()?.flush()
 }
 
-fn files(history: &History, wish: &Wish, secrets: &mut Secrets) -> Files {
+fn files(history: &History, options: &ReportOptions, secrets: &mut Secrets) -> Files {
     let mut files = Files::default();
     // Configurations come first, because secrets in them have to be hidden everywhere else, too.
     let cib = history.cib.as_ref().map(|cib| secrets.hide_in_xml(cib));
     for part in &history.parts {
         let folder = PathBuf::from(&part.node);
-        for input in part.inputs.iter().filter(|input| wish.period.has(input.time)) {
+        for input in part.inputs.iter().filter(|input| options.period.has(input.time)) {
             let Ok(text) = history.input(input) else { continue };
             let mut packed = BzEncoder::new(Vec::new(), Compression::best());
             let text = secrets.hide_in_xml(&text);
@@ -260,7 +287,7 @@ fn files(history: &History, wish: &Wish, secrets: &mut Secrets) -> Files {
         }
     }
     let parsed = cib.as_ref().and_then(|cib| Document::parse(cib).ok());
-    let status = parsed.as_ref().map(|cib| status_text(cib).unwrap_or_else(|error| error + "\n"));
+    let status = parsed.as_ref().map(|cib| status_text(cib).unwrap_or_else(|error| format!("{error}\n")));
     let configuration = parsed.as_ref().map(configuration_text);
     let mut confs = BTreeMap::new();
     for part in &history.parts {
@@ -271,7 +298,7 @@ fn files(history: &History, wish: &Wish, secrets: &mut Secrets) -> Files {
         add("cib.xml", cib.as_ref());
         add("cib.txt", configuration.as_ref());
         add("crm_mon.txt", status.as_ref());
-        let entries = part.entries.iter().filter(|entry| wish.period.has(entry.time)).cloned();
+        let entries = part.entries.iter().filter(|entry| options.period.has(entry.time)).cloned();
         let entries: Vec<Entry> = entries.map(|entry| without_secrets(entry, secrets)).collect();
         let journal: String = entries.iter().map(Entry::line).collect();
         let first = entries.first().map_or(1, |entry| entry.number);
@@ -279,9 +306,10 @@ fn files(history: &History, wish: &Wish, secrets: &mut Secrets) -> Files {
         add("ha-log.txt", Some(&log(part, &entries)));
         if let Some(live) = &history.live {
             let mut read = |name: &str| {
-                let content = nodes::read(live, &part.node, name, Period::default());
+                let content = read_record(live, &part.node, name, Period::default());
                 secrets.hide(
-                    &content.map_or_else(|error| error + "\n", |text| String::from_utf8_lossy(&text).into_owned()),
+                    &content
+                        .map_or_else(|error| format!("{error}\n"), |text| String::from_utf8_lossy(&text).into_owned()),
                 )
             };
             let conf = read("corosync.conf");
@@ -294,16 +322,16 @@ fn files(history: &History, wish: &Wish, secrets: &mut Secrets) -> Files {
             add("DC", Some(&String::new()));
         }
     }
-    for path in &wish.logs {
+    for path in &options.logs {
         let name = path.file_name().map_or_else(|| "log".into(), |name| name.to_string_lossy().into_owned());
         let text = reading::bytes(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         let text = text.unwrap_or_else(|error| format!("{}: {error}\n", path.display()));
         files.add(name, secrets.hide(&text));
     }
-    files.add("description.txt", description(history, wish));
-    let story: String = history.entries(wish.period).into_iter().map(super::line).collect();
+    files.add("description.txt", description(history, options));
+    let story: String = history.entries(options.period).into_iter().map(line).collect();
     files.add("events.txt", secrets.hide(&story));
-    files.add("analysis.txt", secrets.hide(&analysis(history, wish, &confs)));
+    files.add("analysis.txt", secrets.hide(&analysis(history, options, &confs)));
     files.add("members.txt", history.parts.iter().map(|part| format!("{}\n", part.node)).collect::<String>());
     files.add("report.summary", history.missing.iter().map(|line| format!("{line}\n")).collect::<String>());
     files
@@ -319,7 +347,7 @@ fn without_secrets(mut entry: Entry, secrets: &mut Secrets) -> Entry {
     entry
 }
 
-fn description(history: &History, wish: &Wish) -> String {
+fn description(history: &History, options: &ReportOptions) -> String {
     let nodes: Vec<&str> = history.parts.iter().map(|part| part.node.as_str()).collect();
     let time = |time: Option<i64>| time.map_or_else(|| "now".to_owned(), day_and_time);
     format!(
@@ -327,15 +355,15 @@ fn description(history: &History, wish: &Wish) -> String {
          Date: {}\nBy: {}\nPeriod: {} - {}\n\
          Nodes: {}\nProgram: {}\n",
         Zoned::now().strftime("%a %b %e %H:%M:%S %Z %Y"),
-        wish.by,
-        time(wish.period.from),
-        time(wish.period.to),
+        options.by,
+        time(options.period.from),
+        time(options.period.to),
         nodes.join(" "),
         concat!("Metronome ", env!("CARGO_PKG_VERSION")),
     )
 }
 
-fn analysis(history: &History, wish: &Wish, confs: &BTreeMap<String, String>) -> String {
+fn analysis(history: &History, options: &ReportOptions, confs: &BTreeMap<String, String>) -> String {
     let mut text = String::new();
     let mut others = confs.iter();
     if let Some((first, conf)) = others.next() {
@@ -345,17 +373,17 @@ fn analysis(history: &History, wish: &Wish, confs: &BTreeMap<String, String>) ->
             _ => format!("Diff corosync.conf... {} differs from that of {first}\n", differing.join(", ")),
         };
     }
-    let all = transitions(history, wish.period);
+    let all = transitions(history, options.period);
     let open = all.iter().filter(|one| one.end.is_none() && !one.replaced).count();
     text += &format!("{} transitions, {open} without an end\n\nErrors:\n", all.len());
-    let look_for: Vec<regex::Regex> = wish.look_for.iter().filter_map(|one| regex(one).ok()).collect();
-    for entry in history.entries(wish.period) {
+    let look_for: Vec<regex::Regex> = options.look_for.iter().filter_map(|one| regex(one).ok()).collect();
+    for entry in history.entries(options.period) {
         let is_wanted = |text: &str| look_for.iter().any(|one| one.is_match(text));
         if entry.severity == Severity::Error
             || entry.is_failed_run()
             || entry.details().chain([&*entry.text]).any(is_wanted)
         {
-            text += &super::line(entry);
+            text += &line(entry);
         }
     }
     text
@@ -402,7 +430,6 @@ fn log(part: &Part, entries: &[Entry]) -> String {
 }
 
 /// Translates the options of `crm report`, whose letters have other meanings, to those of `crm_report`.
-#[doc(hidden)]
 pub fn translated(words: &[String]) -> Vec<String> {
     let mut translated = Vec::new();
     let mut words = words.iter();
@@ -433,7 +460,7 @@ pub fn translated(words: &[String]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::read_report;
+    use harness_client::history::read_report;
     use harness_node::journal::{Moment, Recorder};
     use harness_node::timeline::Kind as LineKind;
 
@@ -446,19 +473,20 @@ mod tests {
         part.entries = vec![remark("boots"), remark("called with hunter22")];
         let cib = r#"<cib><configuration><crm_config/><nodes/><resources><primitive id="db" class="ocf" provider="heartbeat" type="pgsql"><instance_attributes id="i"><nvpair id="p" name="passwd" value="hunter22"/></instance_attributes></primitive></resources><constraints/></configuration><status/></cib>"#;
         let history = History { parts: vec![part], cib: Some(cib.to_owned()), ..History::default() };
-        let mut wish = Wish { dest: folder.path().join("outage"), by: "a test".to_owned(), ..Wish::default() };
-        let said = write(&history, &wish).unwrap();
+        let mut options =
+            ReportOptions { dest: folder.path().join("outage"), by: "a test".to_owned(), ..ReportOptions::default() };
+        let said = write(&history, &options).unwrap();
         assert!(said.contains("outage.tar.bz2") && said.contains("passwd (1)"), "{said}");
-        assert!(write(&history, &wish).unwrap_err().contains("-Z"));
-        let read = read_report(&wish.dest.with_extension("tar.bz2").display().to_string()).unwrap();
+        assert!(write(&history, &options).unwrap_err().to_string().contains("-Z"));
+        let read = read_report(&options.dest.with_extension("tar.bz2").display().to_string()).unwrap();
         assert_eq!(read.by, "a test");
         let texts: Vec<&str> = read.parts[0].entries.iter().map(|entry| entry.text.as_str()).collect();
         assert_eq!(texts, ["boots", "called with ****"]);
         assert!(!read.cib.unwrap().contains("hunter22"));
         // The same as a folder.
-        (wish.as_directory, wish.replace) = (true, true);
-        write(&history, &wish).unwrap();
-        assert_eq!(read_report(&wish.dest.display().to_string()).unwrap().parts.len(), 1);
+        (options.as_directory, options.replace) = (true, true);
+        write(&history, &options).unwrap();
+        assert_eq!(read_report(&options.dest.display().to_string()).unwrap().parts.len(), 1);
     }
 
     #[test]

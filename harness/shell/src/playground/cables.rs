@@ -1,7 +1,7 @@
 //! The network between the machines: each reaches each other one through a socket here, so that a cable can be cut
 //! without any rights.
 
-use super::place::{MACHINES, Plan, pairs};
+use super::plan::{MACHINES, Plan, pairs};
 use std::io;
 use std::net::UdpSocket;
 use std::sync::Arc;

@@ -1,9 +1,10 @@
 //! What a person sees of a playground, and types.
 
-use super::place::{MACHINES, Place};
-use super::words::{self, Sight, Word};
+use super::error::Error;
+use super::plan::{MACHINES, populate};
 use super::{OpenConsole, Page};
-use crate::cluster::Live;
+use harness_client::NodeClient;
+use harness_client::playground::{Action, Folder, Machine, Status, protocol};
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::process::{Child, Command, ExitCode, Stdio};
@@ -38,18 +39,18 @@ enum End {
     /// The process beneath it has ended.
     Lost,
     /// It does not get ready, for this reason.
-    Failed(String),
+    Failed(Error),
 }
 
 /// Runs a playground until somebody ends it.
-pub(super) fn run(seconds: Option<u64>, open: OpenConsole) -> Result<ExitCode, String> {
+pub(super) fn run(seconds: Option<u64>, open: OpenConsole) -> Result<ExitCode, Error> {
     let begin = Instant::now();
-    let place = Place::create().map_err(|error| format!("cannot make a folder for it: {error}"))?;
+    let place = Folder::create(populate).map_err(|error| Error::Folder { error })?;
     let mut site = match launch(&place) {
         Ok(site) => site,
         Err(error) => {
             place.remove();
-            return Err(error.to_string());
+            return Err(error.into());
         }
     };
     let (ends, end) = channel();
@@ -70,23 +71,25 @@ pub(super) fn run(seconds: Option<u64>, open: OpenConsole) -> Result<ExitCode, S
         Ok(End::Failed(text)) => (false, Some(text)),
         _ => (false, None),
     };
-    words::end(&place);
+    protocol::end(&place);
     // Its standard input is closed with this.
     let ended = site.wait();
     place.remove();
+    if let Some(error) = failed {
+        return Err(error);
+    }
     match ended {
-        _ if failed.is_some() => Err(failed.unwrap_or_default()),
         Ok(status) if wanted || status.success() => {
             // The terminal may have gone.
             let _ = writeln!(io::stdout(), "Everything has ended, and nothing is left.");
             Ok(ExitCode::SUCCESS)
         }
-        Ok(status) => Err(format!("the process beneath it has ended ({status}), and everything with it")),
-        Err(error) => Err(error.to_string()),
+        Ok(status) => Err(Error::SiteExited { status }),
+        Err(error) => Err(error.into()),
     }
 }
 
-fn launch(place: &Place) -> io::Result<Child> {
+fn launch(place: &Folder) -> io::Result<Child> {
     let mut command = Command::new(harness_tool::program::path()?);
     command.args(["playground", "--at"]).arg(place.path()).args(["--as", "site"]);
     command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()
@@ -96,7 +99,7 @@ fn launch(place: &Place) -> io::Result<Child> {
 fn spawn<T>(ends: &Sender<End>, work: impl FnOnce(Sender<End>) -> T + Send + 'static) {
     let own = ends.clone();
     if let Err(error) = harness_drive::threads::spawn("playground", move || drop(work(own))) {
-        let _ = ends.send(End::Failed(format!("no thread can be started: {error}")));
+        let _ = ends.send(End::Failed(Error::Thread { error }));
     }
 }
 
@@ -118,18 +121,23 @@ fn watch_signals(ends: Sender<End>) -> io::Result<()> {
 }
 
 /// Gets the cluster ready, says what there is, and then what happens, to the end.
-fn present(place: &Place, begin: Instant, ends: &Sender<End>, open: OpenConsole) -> Result<(), String> {
+fn present(place: &Folder, begin: Instant, ends: &Sender<End>, open: OpenConsole) -> Result<(), Error> {
     println!("Three nodes start on this machine...");
-    until("the machines", || words::look(place).ok())?;
-    let first = Live::at(place.socket(MACHINES[0]).to_str());
+    until("the machines", || protocol::look(place).ok())?;
+    let first = NodeClient::at(place.socket(MACHINES[0]).to_str());
     until("a cluster of three nodes", || {
         first.status().ok().filter(|report| report.online.len() == MACHINES.len() && report.synchronized)
     })?;
     // The coordinator writes options of its own at the same time.
-    let mut refused = String::new();
-    let configured = until("the services' configuration", || configure(&first).map_err(|text| refused = text).ok());
-    configured.map_err(|text| format!("{text}: {refused}"))?;
-    let sight = until("the services", || words::look(place).ok().filter(|sight| sight.services.len() == SHOP.len()))?;
+    let mut refused = None;
+    let configured =
+        until("the services' configuration", || configure(&first).map_err(|error| refused = Some(error)).ok());
+    configured.map_err(|timeout| match refused {
+        Some(cause) => Error::NotConfigured { timeout: Box::new(timeout), cause: Box::new(cause) },
+        None => timeout,
+    })?;
+    let sight =
+        until("the services", || protocol::look(place).ok().filter(|sight| sight.services.len() == SHOP.len()))?;
     let seconds = begin.elapsed().as_secs_f64();
     let console = open(MACHINES.map(|name| place.socket(name)).into());
     println!("{}", welcome(place, &sight, console.as_ref(), seconds));
@@ -137,33 +145,33 @@ fn present(place: &Place, begin: Instant, ends: &Sender<End>, open: OpenConsole)
         let place = place.clone();
         spawn(ends, move |ends| converse(&place, &ends));
     }
-    let story = words::follow(place).map_err(|error| error.to_string())?;
+    let story = protocol::follow(place)?;
     story.for_each(|line| println!("{line}"));
     Ok(())
 }
 
-fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> Result<T, String> {
+fn until<T>(what: &'static str, mut look: impl FnMut() -> Option<T>) -> Result<T, Error> {
     let begin = Instant::now();
     loop {
         match look() {
             Some(found) => return Ok(found),
             None if begin.elapsed() > FORMED => {
-                return Err(format!("{what}: not there after {} s", FORMED.as_secs()));
+                return Err(Error::Timeout { what, seconds: FORMED.as_secs() });
             }
             None => std::thread::sleep(LOOK),
         }
     }
 }
 
-fn configure(node: &Live) -> Result<(), String> {
-    let before = node.read().map_err(|error| error.to_string())?;
+fn configure(node: &NodeClient) -> Result<(), Error> {
+    let before = node.read()?;
     let mut after = before.clone();
-    cib_core::crmsh::configure(&mut after, SERVICES).map_err(|error| error.to_string())?;
-    let written = node.write(&before, &after, "playground").map_err(|error| error.to_string())?;
-    written.map_err(|code| code.text().to_owned())
+    cib_core::crmsh::configure(&mut after, SERVICES)?;
+    let written = node.write(&before, &after, "playground")?;
+    written.map_err(Error::Cib)
 }
 
-fn welcome(place: &Place, sight: &Sight, console: Option<&Page>, seconds: f64) -> String {
+fn welcome(place: &Folder, sight: &Status, console: Option<&Page>, seconds: f64) -> String {
     let socket = place.socket(MACHINES[0]);
     let console = console.map_or_else(String::new, |page| format!("  the web console:  {}\n", page.address));
     format!(
@@ -180,7 +188,7 @@ fn welcome(place: &Place, sight: &Sight, console: Option<&Page>, seconds: f64) -
 }
 
 /// Takes what is typed.
-fn converse(place: &Place, ends: &Sender<End>) {
+fn converse(place: &Folder, ends: &Sender<End>) {
     for line in io::stdin().lines().map_while(Result::ok) {
         let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
         match words.first().map(String::as_str) {
@@ -197,7 +205,7 @@ fn converse(place: &Place, ends: &Sender<End>) {
 }
 
 /// One thing for a playground that runs already.
-pub(super) fn one(at: Option<&Path>, words: &[String]) -> Result<ExitCode, String> {
+pub(super) fn one(at: Option<&Path>, words: &[String]) -> Result<ExitCode, Error> {
     if words == ["help"] {
         println!("{WORDS}");
         return Ok(ExitCode::SUCCESS);
@@ -206,47 +214,47 @@ pub(super) fn one(at: Option<&Path>, words: &[String]) -> Result<ExitCode, Strin
 }
 
 /// The playground that somebody means.
-fn find(at: Option<&Path>) -> Result<Place, String> {
+fn find(at: Option<&Path>) -> Result<Folder, Error> {
     if let Some(path) = at {
-        let there = Place::at(path).filter(|place| words::look(place).is_ok());
-        return there.ok_or_else(|| format!("{}: no playground runs there", path.display()));
+        let there = Folder::at(path).filter(|place| protocol::look(place).is_ok());
+        return there.ok_or_else(|| Error::NotRunning { path: path.to_owned() });
     }
-    if let Some(place) = super::inside::here() {
+    if let Some(place) = harness_client::playground::current::here() {
         return Ok(place);
     }
-    let mut running: Vec<Place> = Place::all().into_iter().filter(|place| words::look(place).is_ok()).collect();
+    let mut running: Vec<Folder> = Folder::all().into_iter().filter(|place| protocol::look(place).is_ok()).collect();
     match running.len() {
-        0 => Err("none runs: `metronome playground` starts one".to_owned()),
+        0 => Err(Error::NoneRunning),
         1 => Ok(running.remove(0)),
         _ => {
             let paths: Vec<String> = running.iter().map(|place| format!("--at {}", place.path().display())).collect();
-            Err(format!("several run; say which: {}", paths.join(", ")))
+            Err(Error::Ambiguous { choices: paths.join(", ") })
         }
     }
 }
 
-fn perform(place: &Place, words: &[String]) -> Result<ExitCode, String> {
+fn perform(place: &Folder, words: &[String]) -> Result<ExitCode, Error> {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let word = match words[..] {
-        [verb, name] if verb != "shell" => Word::of(verb, name),
+        [verb, name] if verb != "shell" => Action::of(verb, name),
         ["status"] => return status(place),
         ["shell"] => return shell(place, None),
         ["shell", name] => return shell(place, Some(name)),
         ["quit"] => {
-            words::end(place);
+            protocol::end(place);
             return Ok(ExitCode::SUCCESS);
         }
         ["help" | "?"] => {
             println!("{WORDS}");
             return Ok(ExitCode::SUCCESS);
         }
-        [verb] if Word::VERBS.contains(&verb) => {
-            return Err(format!("{verb} what? For instance: {verb} n2"));
+        [verb] if Action::VERBS.contains(&verb) => {
+            return Err(Error::MissingName { verb: verb.to_owned() });
         }
         _ => None,
     };
-    let word = word.ok_or_else(|| format!("'{}' means nothing here; `help` lists the words", words.join(" ")))?;
-    let said = words::say(place, &word)?;
+    let word = word.ok_or_else(|| Error::UnknownCommand { line: words.join(" ") })?;
+    let said = protocol::perform(place, &word)?;
     if !said.is_empty() {
         println!("{said}");
     }
@@ -254,28 +262,28 @@ fn perform(place: &Place, words: &[String]) -> Result<ExitCode, String> {
 }
 
 /// For the fence device: 2 is the status of a machine that is off, as fence agents have it [RA-6.4].
-pub(super) fn switch(place: &Place, action: &str, machine: &str) -> Result<ExitCode, String> {
-    let word = Word::Switch { action: action.to_owned(), machine: machine.to_owned() };
-    Ok(if words::say(place, &word)? == "off" { ExitCode::from(2) } else { ExitCode::SUCCESS })
+pub(super) fn switch(place: &Folder, action: &str, machine: &str) -> Result<ExitCode, Error> {
+    let word = Action::Switch { action: action.to_owned(), machine: machine.to_owned() };
+    Ok(if protocol::perform(place, &word)? == "off" { ExitCode::from(2) } else { ExitCode::SUCCESS })
 }
 
 /// A machine whose node answers; those of the larger part come first.
-fn speaker(sight: &Sight) -> Result<&words::Machine, String> {
-    let mut there: Vec<&words::Machine> = sight.machines.iter().filter(|machine| machine.node.is_some()).collect();
+fn speaker(sight: &Status) -> Result<&Machine, Error> {
+    let mut there: Vec<&Machine> = sight.machines.iter().filter(|machine| machine.node.is_some()).collect();
     there.sort_by_key(|machine| (machine.paused, !machine.connected));
-    there.first().copied().ok_or_else(|| "no node runs: `start n1` starts one".to_owned())
+    there.first().copied().ok_or(Error::NoNode)
 }
 
-fn status(place: &Place) -> Result<ExitCode, String> {
-    let sight = words::look(place).map_err(|error| error.to_string())?;
+fn status(place: &Folder) -> Result<ExitCode, Error> {
+    let sight = protocol::look(place)?;
     for machine in &sight.machines {
         let state = match machine {
-            words::Machine { power: false, .. } => "off",
-            words::Machine { node: None, .. } => "on, without a node",
-            words::Machine { connected: false, .. } => "on, cut off from the others",
-            words::Machine { paused: true, .. } => "on, paused",
-            words::Machine { slow: true, .. } => "on, slow",
-            words::Machine { full: true, .. } => "on, with a full disk",
+            Machine { power: false, .. } => "off",
+            Machine { node: None, .. } => "on, without a node",
+            Machine { connected: false, .. } => "on, cut off from the others",
+            Machine { paused: true, .. } => "on, paused",
+            Machine { slow: true, .. } => "on, slow",
+            Machine { full: true, .. } => "on, with a full disk",
             _ => "on",
         };
         let services = sight.services.iter().filter(|service| service.machine == machine.name);
@@ -287,8 +295,8 @@ fn status(place: &Place) -> Result<ExitCode, String> {
 }
 
 /// Runs a part of this program, or a shell, as if on that machine.
-fn tool(place: &Place, machine: &words::Machine, words: &[&str]) -> Result<ExitCode, String> {
-    let program = harness_tool::program::path().map_err(|error| error.to_string())?;
+fn tool(place: &Folder, machine: &Machine, words: &[&str]) -> Result<ExitCode, Error> {
+    let program = harness_tool::program::path()?;
     let mut command = match words {
         [] => Command::new(std::env::var_os("SHELL").unwrap_or_else(|| "/bin/sh".into())),
         _ => Command::new(program),
@@ -296,22 +304,22 @@ fn tool(place: &Place, machine: &words::Machine, words: &[&str]) -> Result<ExitC
     let tools = place.machine(&machine.name).join("state/tools");
     let path = std::env::var_os("PATH").unwrap_or_default();
     let path = std::env::join_paths(std::iter::once(tools).chain(std::env::split_paths(&path)));
-    command.args(words).env("METRONOME_SOCKET", &machine.socket).env("PATH", path.map_err(|error| error.to_string())?);
+    command.args(words).env("METRONOME_SOCKET", &machine.socket).env("PATH", path?);
     command.env("COROSYNC_MAIN_CONFIG_FILE", place.machine(&machine.name).join("corosync.conf"));
     command.env_remove("CIB_file").env_remove("CIB_shadow");
-    let status = command.status().map_err(|error| format!("{}: {error}", command.get_program().to_string_lossy()))?;
+    let status = command.status().map_err(|error| Error::Spawn { program: command.get_program().into(), error })?;
     Ok(status.code().and_then(|code| u8::try_from(code).ok()).map_or(ExitCode::FAILURE, ExitCode::from))
 }
 
-fn shell(place: &Place, name: Option<&str>) -> Result<ExitCode, String> {
-    let sight = words::look(place).map_err(|error| error.to_string())?;
+fn shell(place: &Folder, name: Option<&str>) -> Result<ExitCode, Error> {
+    let sight = protocol::look(place)?;
     let machine = match name {
         None => speaker(&sight)?,
         Some(name) => sight
             .machines
             .iter()
             .find(|machine| machine.name == name)
-            .ok_or_else(|| format!("there is no machine {name}"))?,
+            .ok_or_else(|| Error::UnknownMachine { name: name.to_owned() })?,
     };
     println!(
         "Tools speak to {} here: try `crm status`, `crm_mon`, `crm node standby {}`. `exit` leaves.",

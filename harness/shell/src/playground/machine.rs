@@ -1,7 +1,7 @@
 //! A machine of the playground: a process below which everything runs that runs on it, as on a real one.
 
-use super::place::Place;
 use super::processes;
+use harness_client::playground::Folder;
 use rustix::io::Errno;
 use rustix::process::{WaitOptions, set_child_subreaper, wait};
 use std::fs::{self, File};
@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 ///
 /// # Errors
 /// The node cannot be started.
-pub(super) fn boot(place: &Place, name: &str) -> io::Result<()> {
+pub(super) fn boot(place: &Folder, name: &str) -> io::Result<()> {
     set_child_subreaper(Some(rustix::process::getpid()))?;
     let folder = place.machine(name);
     let _ = fs::remove_dir_all(place.run(name));

@@ -13,25 +13,17 @@
 //! site, and the site has one from the front.
 
 mod cables;
-mod controls;
+mod error;
 mod front;
-#[doc(hidden)]
-pub mod inside;
 mod machine;
-mod place;
+mod plan;
 mod processes;
 mod service;
 mod site;
-mod words;
-
-#[doc(hidden)]
-pub use {
-    controls::Controls,
-    words::{Machine, Service, Sight},
-};
 
 use clap::{Parser, ValueEnum};
-use place::Place;
+use error::Error;
+use harness_client::playground::Folder;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -42,7 +34,6 @@ use std::process::ExitCode;
 /// With words it speaks to the playground that runs: `metronome playground kill n2`.
 #[derive(Parser)]
 #[command(name = "metronome playground", after_help = front::WORDS)]
-#[doc(hidden)]
 pub struct Arguments {
     /// What to do in the playground that runs.
     #[arg(value_name = "WORD")]
@@ -94,16 +85,16 @@ pub fn playground(args: &[String], open: OpenConsole) -> ExitCode {
     })
 }
 
-fn play(part: Part, arguments: &Arguments) -> Result<ExitCode, String> {
+fn play(part: Part, arguments: &Arguments) -> Result<ExitCode, Error> {
     let folder = arguments.at.as_deref().unwrap_or(Path::new(""));
-    let place = Place::at(folder).ok_or_else(|| format!("{}: no playground is there", folder.display()))?;
+    let place = Folder::at(folder).ok_or_else(|| Error::NotFound { path: folder.to_owned() })?;
     let words: Vec<&str> = arguments.words.iter().map(String::as_str).collect();
     let done = match (part, &words[..]) {
         (Part::Site, []) => site::run(place),
         (Part::Machine, [name]) => machine::boot(&place, name),
         (Part::Service, [name, machine]) => service::run(&place, name, machine),
         (Part::Switch, [action, machine]) => return front::switch(&place, action, machine),
-        _ => return Err("these are no words for a part of a playground".to_owned()),
+        _ => return Err(Error::InvalidPart),
     };
-    done.map(|()| ExitCode::SUCCESS).map_err(|error| error.to_string())
+    done.map(|()| ExitCode::SUCCESS).map_err(Error::from)
 }

@@ -1,6 +1,7 @@
 //! The example services: an address, a web server behind it, and the database that it asks.
 
-use super::place::{MACHINES, Place, Plan};
+use super::plan::{MACHINES, Plan};
+use harness_client::playground::Folder;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -21,8 +22,8 @@ type Serve = Box<dyn Fn(TcpStream) -> io::Result<()> + Send + Sync>;
 ///
 /// # Errors
 /// There is no such service, or its address is taken.
-pub(super) fn run(place: &Place, name: &str, machine: &str) -> io::Result<()> {
-    let plan = place.plan()?;
+pub(super) fn run(place: &Folder, name: &str, machine: &str) -> io::Result<()> {
+    let plan = Plan::read(place)?;
     let unknown = |what: &str| io::Error::new(io::ErrorKind::InvalidInput, format!("the playground has no {what}"));
     let number = MACHINES.iter().position(|known| *known == machine).ok_or_else(|| unknown(machine))?;
     let (own, serve): (SocketAddr, Serve) = match name {

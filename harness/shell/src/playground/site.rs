@@ -2,10 +2,11 @@
 //! and leaves nothing.
 
 use super::cables::Cables;
-use super::place::{MACHINES, Place};
+use super::error::Refusal;
+use super::plan::{MACHINES, Plan};
 use super::processes;
-use super::words::{Machine, Pace, Service, Sight, Word};
-use crate::cluster::Live;
+use harness_client::NodeClient;
+use harness_client::playground::{Action, Folder, Machine, Pace, Service, Status};
 use harness_drive::cluster::Request;
 use rustix::process::{Signal, set_child_subreaper};
 use std::collections::BTreeMap;
@@ -46,7 +47,7 @@ struct Switch {
 }
 
 struct Site {
-    place: Place,
+    place: Folder,
     cables: Arc<Cables>,
     switches: [Mutex<Switch>; MACHINES.len()],
     /// What has happened, and how much was forgotten.
@@ -62,7 +63,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 ///
 /// # Errors
 /// They cannot be run.
-pub(super) fn run(place: Place) -> io::Result<()> {
+pub(super) fn run(place: Folder) -> io::Result<()> {
     // Neither a terminal's keys nor its end are for the machines.
     let _ = rustix::process::setsid();
     set_child_subreaper(Some(rustix::process::getpid()))?;
@@ -89,8 +90,8 @@ pub(super) fn run(place: Place) -> io::Result<()> {
     Ok(())
 }
 
-fn open(place: Place) -> io::Result<(Arc<Site>, UnixListener)> {
-    let plan = place.plan()?;
+fn open(place: Folder) -> io::Result<(Arc<Site>, UnixListener)> {
+    let plan = Plan::read(&place)?;
     let listener = UnixListener::bind(place.power())?;
     let (cables, web) = (Cables::lay(&plan)?, format!("http://{}/", plan.shop()));
     let site = Site { place, cables, switches: Default::default(), story: Mutex::default(), web };
@@ -142,7 +143,7 @@ impl Site {
         root.into_iter().flat_map(processes::below).for_each(|pid| processes::signal(pid, signal));
     }
 
-    fn pace(&self, machine: usize, pace: Pace) -> Result<String, String> {
+    fn pace(&self, machine: usize, pace: Pace) -> Result<String, Refusal> {
         let (name, mut switch) = (MACHINES[machine], lock(&self.switches[machine]));
         let what = match pace {
             Pace::Full => "runs at full speed",
@@ -150,10 +151,10 @@ impl Site {
             Pace::Paused => "is paused",
         };
         if switch.running.is_none() {
-            return Err(format!("{name} has no power: `start {name}` gives it some"));
+            return Err(Refusal::PoweredOff { name: name.to_owned() });
         }
         if std::mem::replace(&mut switch.pace, pace) == pace {
-            return Err(format!("{name} {what} already"));
+            return Err(Refusal::Unchanged { name: name.to_owned(), what });
         }
         Site::signal(&switch, if pace == Pace::Paused { Signal::STOP } else { Signal::CONT });
         self.tell(&format!("{name} {what}"));
@@ -175,20 +176,20 @@ impl Site {
 
     /// A real disk cannot be filled without rights, but the file that the node writes next can lead to a device that is
     /// always full.
-    fn fill(&self, machine: usize) -> Result<String, String> {
+    fn fill(&self, machine: usize) -> Result<String, Refusal> {
         let name = MACHINES[machine];
         let switch = lock(&self.switches[machine]);
         if switch.running.is_none() || self.is_full(name) {
-            return Err(format!("{name} has no power, or its disk is full already"));
+            return Err(Refusal::CannotFill { name: name.to_owned() });
         }
         let linked = std::os::unix::fs::symlink(FULL, self.place.next_configuration(name));
-        linked.map_err(|error| format!("the disk of {name} is in use, try again: {error}"))?;
+        linked.map_err(|error| Refusal::DiskBusy { name: name.to_owned(), error })?;
         drop(switch);
         self.tell(&format!("the disk of {name} is full"));
         // A node notices it when it has something to store.
         let (node, value) = (Some(name.to_owned()), Some(jiff::Zoned::now().strftime("%T%.3f").to_string()));
         let note = Request::SetAttribute { node, name: "filled-at".to_owned(), value, delay_ms: None, permanent: true };
-        let live = Live::at(self.place.socket(name).to_str());
+        let live = NodeClient::at(self.place.socket(name).to_str());
         harness_drive::threads::spawn_or_run("order", move || _ = live.order(note));
         Ok(String::new())
     }
@@ -235,10 +236,13 @@ impl Site {
         let read = BufReader::new((&client).take(1000)).read_line(&mut line);
         // Whoever asked has gone if it cannot be written.
         let _ = match read.map(|_| serde_json::from_str(&line)) {
-            Ok(Ok(Word::Follow)) => self.follow(&mut client),
-            Ok(Ok(Word::Look)) => serde_json::to_writer(&client, &self.sight()).map_err(io::Error::from),
-            Ok(Ok(Word::End)) => self.end(),
-            Ok(Ok(word)) => serde_json::to_writer(&client, &self.act(&word)).map_err(io::Error::from),
+            Ok(Ok(Action::Follow)) => self.follow(&mut client),
+            Ok(Ok(Action::Look)) => serde_json::to_writer(&client, &self.sight()).map_err(io::Error::from),
+            Ok(Ok(Action::End)) => self.end(),
+            Ok(Ok(word)) => {
+                let reply = self.act(&word).map_err(|refusal| refusal.to_string());
+                serde_json::to_writer(&client, &reply).map_err(io::Error::from)
+            }
             _ => Ok(()),
         };
     }
@@ -262,52 +266,55 @@ impl Site {
     }
 
     /// Does what somebody or the cluster wants; the answer is what to say to him, or why not.
-    fn act(self: &Arc<Site>, word: &Word) -> Result<String, String> {
+    fn act(self: &Arc<Site>, word: &Action) -> Result<String, Refusal> {
         let number = |name: &str| {
             let known = MACHINES.iter().position(|known| *known == name);
-            known.ok_or_else(|| format!("there is no machine {name}: {} are here", MACHINES.join(", ")))
+            known.ok_or_else(|| Refusal::UnknownMachine { name: name.to_owned(), machines: MACHINES.join(", ") })
         };
         match word {
-            Word::Kill(name) if !MACHINES.contains(&name.as_str()) => self.kill_service(name),
-            Word::Kill(name) => {
+            Action::Kill(name) if !MACHINES.contains(&name.as_str()) => self.kill_service(name),
+            Action::Kill(name) => {
                 let machine = number(name)?;
                 let mut switch = lock(&self.switches[machine]);
                 if switch.running.is_none() {
-                    return Err(format!("{name} has no power: `start {name}` gives it some"));
+                    return Err(Refusal::PoweredOff { name: name.to_owned() });
                 }
                 self.tell(&format!("{name} loses its power"));
                 self.power_off(machine, &mut switch);
                 Ok(String::new())
             }
-            Word::Start(name) => {
+            Action::Start(name) => {
                 let machine = number(name)?;
                 let mut switch = lock(&self.switches[machine]);
                 if self.node(&switch).is_some() {
-                    return Err(format!("{name} runs"));
+                    return Err(Refusal::Running { name: name.to_owned() });
                 }
                 self.power_off(machine, &mut switch);
                 self.boot(machine, &mut switch);
                 Ok(String::new())
             }
-            Word::Stop(name) => self.stop(number(name)?),
-            Word::Pace(name, pace) => self.pace(number(name)?, *pace),
-            Word::Fill(name) => self.fill(number(name)?),
-            Word::Free(name) if self.free(MACHINES[number(name)?]) => {
+            Action::Stop(name) => self.stop(number(name)?),
+            Action::Pace(name, pace) => self.pace(number(name)?, *pace),
+            Action::Fill(name) => self.fill(number(name)?),
+            Action::Free(name) if self.free(MACHINES[number(name)?]) => {
                 self.tell(&format!("the disk of {name} has room again"));
                 Ok(String::new())
             }
-            Word::Free(name) => Err(format!("the disk of {name} is not full")),
-            Word::Cut(name) | Word::Mend(name) => {
-                let (machine, cut) = (number(name)?, matches!(word, Word::Cut(_)));
+            Action::Free(name) => Err(Refusal::NotFull { name: name.to_owned() }),
+            Action::Cut(name) | Action::Mend(name) => {
+                let (machine, cut) = (number(name)?, matches!(word, Action::Cut(_)));
                 if self.cables.is_cut(machine) == cut {
-                    return Err(format!("{name} {} connected", if cut { "is not" } else { "is" }));
+                    return Err(Refusal::NetworkUnchanged {
+                        name: name.to_owned(),
+                        state: if cut { "is not" } else { "is" },
+                    });
                 }
                 self.cables.cut(machine, cut);
                 let what = if cut { "is cut off from the others" } else { "is connected again" };
                 self.tell(&format!("{name} {what}"));
                 Ok(String::new())
             }
-            Word::Switch { action, machine: name } => {
+            Action::Switch { action, machine: name } => {
                 let machine = number(name)?;
                 let mut switch = lock(&self.switches[machine]);
                 match action.as_str() {
@@ -325,11 +332,11 @@ impl Site {
                     "on" if switch.running.is_none() => self.boot(machine, &mut switch),
                     "on" => {}
                     "status" => return Ok(if switch.running.is_some() { "on" } else { "off" }.to_owned()),
-                    _ => return Err(format!("a power switch knows no {action}")),
+                    _ => return Err(Refusal::UnknownAction { action: action.to_owned() }),
                 }
                 Ok(String::new())
             }
-            Word::Look | Word::Follow | Word::End => Ok(String::new()),
+            Action::Look | Action::Follow | Action::End => Ok(String::new()),
         }
     }
 
@@ -343,11 +350,11 @@ impl Site {
     }
 
     /// A node leaves in order, and its machine is switched off.
-    fn stop(self: &Arc<Site>, machine: usize) -> Result<String, String> {
+    fn stop(self: &Arc<Site>, machine: usize) -> Result<String, Refusal> {
         let name = MACHINES[machine];
         let (node, switched) = {
             let switch = lock(&self.switches[machine]);
-            (self.node(&switch).ok_or_else(|| format!("no node runs on {name}"))?, switch.switched)
+            (self.node(&switch).ok_or_else(|| Refusal::NoNode { name: name.to_owned() })?, switch.switched)
         };
         self.tell(&format!("{name} shuts down: its services move away first"));
         processes::signal(node, Signal::TERM);
@@ -363,12 +370,12 @@ impl Site {
         Ok(String::new())
     }
 
-    fn kill_service(&self, name: &str) -> Result<String, String> {
+    fn kill_service(&self, name: &str) -> Result<String, Refusal> {
         let services = self.services();
         let Some((machine, pid)) = services.get(name) else {
             let known: Vec<&str> = services.keys().map(String::as_str).collect();
             let running = if known.is_empty() { "nothing runs".to_owned() } else { known.join(", ") };
-            return Err(format!("no machine or running service is called {name}: {}, {running}", MACHINES.join(", ")));
+            return Err(Refusal::UnknownTarget { name: name.to_owned(), machines: MACHINES.join(", "), running });
         };
         self.tell(&format!("{name} is killed on {machine}"));
         processes::signal(*pid, Signal::KILL);
@@ -391,7 +398,7 @@ impl Site {
         found
     }
 
-    fn sight(&self) -> Sight {
+    fn sight(&self) -> Status {
         let services = self.services();
         let machines = MACHINES.iter().enumerate().map(|(machine, name)| {
             let switch = lock(&self.switches[machine]);
@@ -408,7 +415,7 @@ impl Site {
         });
         let service =
             |(name, (machine, process)): (String, (&str, i32))| Service { name, machine: machine.to_owned(), process };
-        Sight {
+        Status {
             machines: machines.collect(),
             services: services.into_iter().map(service).collect(),
             web: self.web.clone(),
@@ -467,7 +474,7 @@ impl Site {
             let reports = MACHINES.iter().filter_map(|name| {
                 let socket = self.place.socket(name);
                 // A paused node does not answer.
-                let live = Live::at(Some(socket.to_str()?)).with_patience(2 * HALT);
+                let live = NodeClient::at(Some(socket.to_str()?)).with_timeout(2 * HALT);
                 live.status().ok().filter(|report| report.quorate && report.dc.is_some())
             });
             let Some(mut now) = reports.map(|report| report.online).next() else { continue };

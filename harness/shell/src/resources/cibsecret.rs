@@ -7,10 +7,10 @@ use super::crmadmin::configured;
 use super::output::Output;
 use super::state::{Failure, NO_SUCH};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
-use crate::playground::inside;
 use crate::source::Source;
 use agents::process::Places;
 use cib_core::patch::digest::md5_hex;
+use harness_client::playground::current;
 use harness_tool::file;
 use std::fs::{self, DirBuilder};
 use std::io::{self, Write};
@@ -28,7 +28,7 @@ const NOT_CONFIGURED: u8 = 78;
 const MISMATCH: u8 = 104;
 const EXISTS: u8 = 108;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "cibsecret",
     about: "Keeps values of resources' parameters, such as passwords, out of the configuration: in files that only \
@@ -108,7 +108,7 @@ impl Secrets<'_> {
                 return Err(Failure::new(format!("Invalid subcommand given; valid subcommands: {all}"), USAGE));
             }
         };
-        inside::keep_out().map_err(|reason| Failure::new(reason, FAILED))?;
+        current::ensure_outside().map_err(|reason| Failure::new(reason.to_string(), FAILED))?;
         if !["pssh", "pdsh", "ssh"].iter().any(|program| self.has_program(program)) {
             return Err(Failure::new("Please install one of pssh, pdsh, or ssh", NOT_INSTALLED));
         }

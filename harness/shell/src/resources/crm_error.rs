@@ -6,7 +6,7 @@ use super::output::Output;
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use std::process::ExitCode;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_error",
     about: "Explains a result code from a message, or with -X the exit status of a tool",

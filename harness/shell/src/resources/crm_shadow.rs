@@ -25,7 +25,7 @@ const DIFFERENT: u8 = 1;
 /// The longest name in a prompt, in bytes.
 const PROMPT: usize = 40;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_shadow",
     about: "Makes copies of the cluster's configuration to try changes on, and brings them back",

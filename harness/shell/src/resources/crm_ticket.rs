@@ -3,12 +3,12 @@
 use super::command_line::{Group, Opt, Takes, Tool, USAGE};
 use super::output::Output;
 use super::state::{Failure, NO_SUCH, Reading, change, date};
-use crate::cib_tools::local_now;
 use crate::cib_tools::tool::{Arguments, Surroundings};
 use crate::source::Source;
 use cib_core::cib::{CallOptions, Code, Operation, Request};
 use cib_core::rules::parse_boolean;
 use cib_core::xml::{Document, Style, XmlNode};
+use harness_client::clock::local_now;
 use policy_core::scheduler::config::constraints;
 use policy_core::scheduler::model::{Model, Ticket};
 use policy_core::scheduler::placement::hashing::table_order;
@@ -18,7 +18,7 @@ use std::process::ExitCode;
 const FORBIDDEN: u8 = 4;
 const UNSAFE: u8 = 107;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_ticket",
     about: "Shows the tickets that sites hand to each other, grants and revokes them",

@@ -13,7 +13,7 @@ const NO_DC: u8 = 114;
 /// There was no answer.
 const UNSATISFIED: u8 = 113;
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crmadmin",
     about: "Shows the configured nodes, and the state of the running ones",
@@ -187,7 +187,7 @@ fn ask(args: &Arguments, source: &Source, command: &str, value: &str, output: &m
                 "S_STOPPING" | "S_TERMINATE" => ("shutting_down", "Pacemaker daemons are shutting down"),
                 _ => ("running", "Pacemaker is running"),
             };
-            let now = date(crate::cib_tools::local_now().epoch_seconds());
+            let now = date(harness_client::clock::local_now().epoch_seconds());
             output.line(&if quiet {
                 word.to_owned()
             } else {

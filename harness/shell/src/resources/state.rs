@@ -1,10 +1,10 @@
 //! Reads the CIB for these tools [TR-1.7]. Also has their error type.
 
 use super::output::Output;
-use crate::cib_tools::local_now;
 use crate::source::{Source, Unavailable};
 use cib_core::cib::{Code, Request};
 use cib_core::xml::Document;
+use harness_client::clock::local_now;
 use policy_core::scheduler::model::Model;
 use policy_core::{Options, prepare};
 

@@ -11,7 +11,7 @@ use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, Client, LinkReport, MapName, NodeRow, Request, TypedValue, socket_path};
 
 const TOOL: &str = "corosync-cfgtool";
-#[doc(hidden)]
+/// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
     about: "Shows the links of the ring, and controls the cluster's messaging layer",

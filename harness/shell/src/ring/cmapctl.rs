@@ -10,8 +10,19 @@ use super::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, Client, Event, MapName, Request, TypedValue, from_hex, socket_path, to_hex};
 
+/// Why a text is not a value of the given type.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum InvalidValue {
+    #[error("Unknown type {kind}")]
+    UnknownType { kind: String },
+    #[error("{text} is not valid {kind} type value")]
+    Malformed { text: String, kind: String },
+    #[error("{text} is not valid {kind} integer")]
+    OutOfRange { text: String, kind: String },
+}
+
 const TOOL: &str = "corosync-cmapctl";
-#[doc(hidden)]
+/// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
     about: "Shows and changes the keys of a running node: its configuration, what it counts, and its state.\n\
@@ -69,15 +80,15 @@ pub(super) fn key_line(key: &str, value: &TypedValue, binary: bool) -> String {
 }
 
 /// Reads a value from the command line, with the same checks as the node.
-pub(super) fn typed(kind: &str, text: &str) -> Result<TypedValue, String> {
+pub(super) fn typed(kind: &str, text: &str) -> Result<TypedValue, InvalidValue> {
     match Value::parse(kind, text) {
         Ok(value) => {
             let value = if kind == "bin" { to_hex(text.as_bytes()) } else { value.to_string() };
             Ok(TypedValue { kind: kind.to_owned(), value })
         }
-        Err(ValueError::UnknownType) => Err(format!("Unknown type {kind}")),
-        Err(ValueError::NotA) => Err(format!("{text} is not valid {kind} type value")),
-        Err(ValueError::OutOfRange) => Err(format!("{text} is not valid {kind} integer")),
+        Err(ValueError::UnknownType) => Err(InvalidValue::UnknownType { kind: kind.to_owned() }),
+        Err(ValueError::NotA) => Err(InvalidValue::Malformed { text: text.to_owned(), kind: kind.to_owned() }),
+        Err(ValueError::OutOfRange) => Err(InvalidValue::OutOfRange { text: text.to_owned(), kind: kind.to_owned() }),
     }
 }
 
@@ -154,7 +165,7 @@ pub fn corosync_cmapctl(args: &[String]) -> ExitCode {
     }
     let mut client = match super::access::connect(|error| format!("Failed to initialize the cmap API. Error {error}")) {
         Ok(client) => client,
-        Err(text) => return fail(text),
+        Err(error) => return fail(error.to_string()),
     };
     run(&mut client, &asked).unwrap_or_else(|error| fail(format!("{TOOL}: {error}")))
 }
@@ -236,7 +247,7 @@ fn set(client: &mut Client, key: &str, kind: &str, text: &str) -> std::io::Resul
     } else {
         match typed(kind, text) {
             Ok(value) => value,
-            Err(wrong) => return Ok(fail(wrong)),
+            Err(wrong) => return Ok(fail(wrong.to_string())),
         }
     };
     Ok(match client.ask(Request::Set { key: key.to_owned(), value })? {
@@ -341,8 +352,8 @@ mod tests {
 
     #[test]
     fn wrong_values_are_named() {
-        assert_eq!(typed("foo", "1"), Err("Unknown type foo".into()));
-        assert_eq!(typed("u8", "300"), Err("300 is not valid u8 integer".into()));
-        assert_eq!(typed("u8", "abc"), Err("abc is not valid u8 type value".into()));
+        assert_eq!(typed("foo", "1").unwrap_err().to_string(), "Unknown type foo");
+        assert_eq!(typed("u8", "300").unwrap_err().to_string(), "300 is not valid u8 integer");
+        assert_eq!(typed("u8", "abc").unwrap_err().to_string(), "abc is not valid u8 type value");
     }
 }

@@ -14,6 +14,17 @@ use totem_core::config::{
 };
 use totem_core::quorum::{Options, Roster};
 
+/// Why a configuration that parses cannot be used.
+#[derive(Debug, thiserror::Error)]
+enum CheckError {
+    #[error(transparent)]
+    Votes(#[from] totem_core::quorum::Refusal),
+    #[error("Quorum provider: {other} failed to initialize. The only one is corosync_votequorum")]
+    UnknownProvider { other: String },
+    #[error("nodes {other} and {node} have the same ring{link}_addr, {address}")]
+    DuplicateAddress { other: u32, node: u32, link: u8, address: std::net::IpAddr },
+}
+
 /// A file that cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
@@ -60,9 +71,9 @@ fn check(path: &Path, parsed: Parsed, bytes: Vec<u8>, host: &Host) -> Result<Con
         .ring
         .validate()
         .map_err(|error| wrong(error.to_string().replace("net_mtu", "netmtu")))?;
-    let votes = check_votes(&config).map_err(wrong)?;
+    let votes = check_votes(&config).map_err(|error| wrong(error.to_string()))?;
     DeviceSettings::read(&config).map_err(|error| refused(path, error.into()))?;
-    check_addresses(&config).map_err(wrong)?;
+    check_addresses(&config).map_err(|error| wrong(error.to_string()))?;
     let found = parsed.remarks_in(&config);
     let placed = |remark: &Remark| format!("{}, {remark}", path.display());
     let risks = found.iter().filter(|remark| matches!(remark, Remark::Unsafe { .. })).map(placed).collect();
@@ -73,26 +84,25 @@ fn check(path: &Path, parsed: Parsed, bytes: Vec<u8>, host: &Host) -> Result<Con
 }
 
 /// Evaluates `quorum {}` as a start does. Returns what there is to say about it.
-fn check_votes(config: &Config) -> Result<Option<String>, String> {
+fn check_votes(config: &Config) -> Result<Option<String>, CheckError> {
     let mut log = Vec::new();
     match config.quorum.provider.as_deref() {
         None => return Ok(Some("quorum {} has no `provider: corosync_votequorum`, so nobody counts votes".to_owned())),
         Some("corosync_votequorum") => Options::at_start(&config.quorum, Roster::of(config), 0, &mut log),
         Some(other) => {
-            return Err(format!("Quorum provider: {other} failed to initialize. The only one is corosync_votequorum"));
+            return Err(CheckError::UnknownProvider { other: other.to_owned() });
         }
-    }
-    .map_err(|refusal| refusal.to_string())?;
+    }?;
     Ok(log.into_iter().map(|line| line.text).reduce(|all, line| format!("{all} {line}")))
 }
 
 /// Refuses two nodes at one address, as after a section was copied and only half changed.
-fn check_addresses(config: &Config) -> Result<(), String> {
+fn check_addresses(config: &Config) -> Result<(), CheckError> {
     let mut owners = BTreeMap::new();
     for node in &config.nodes {
         for (link, address) in &node.addresses {
             if let Some(other) = owners.insert((link, address), node.id) {
-                return Err(format!("nodes {other} and {} have the same ring{link}_addr, {address}", node.id));
+                return Err(CheckError::DuplicateAddress { other, node: node.id, link: *link, address: *address });
             }
         }
     }

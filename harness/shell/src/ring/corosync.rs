@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use totem_core::quorum::Level;
 
 const TOOL: &str = "corosync";
-#[doc(hidden)]
+/// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
     about: "Runs a member of the ring for Pacemaker and other programs that use Corosync's libraries, or checks the \

@@ -10,7 +10,7 @@ use harness_drive::control::{Answer, GroupRow, Request, from_hex};
 use totem_core::config::CsError;
 
 const TOOL: &str = "corosync-cpgtool";
-#[doc(hidden)]
+/// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
     about: "Shows the process groups of the cluster and their members",
@@ -97,7 +97,7 @@ pub fn corosync_cpgtool(args: &[String]) -> ExitCode {
     let words = |error: CsError| format!("Could not initialize corosync cpg API error {}", error.code());
     let answer = super::access::connect(words).map(|mut client| client.ask(Request::Groups));
     let Ok(Ok(Answer::Groups(rows))) = answer else {
-        eprintln!("{}", answer.err().unwrap_or_else(|| words(CsError::Library)));
+        eprintln!("{}", answer.err().map_or_else(|| words(CsError::Library), |error| error.to_string()));
         return ExitCode::from(1);
     };
     use std::io::Write as _;

@@ -15,16 +15,12 @@ pub(super) enum Word {
 pub(super) struct Wrong(pub(super) String);
 
 /// A tool whose options all have a letter.
-#[doc(hidden)]
 pub struct Tool {
     /// The command.
-    #[doc(hidden)]
     pub name: &'static str,
     /// What it does.
-    #[doc(hidden)]
     pub about: &'static str,
     /// The words after the options in the help.
-    #[doc(hidden)]
     pub parameters: &'static str,
     /// The options. The name is empty if there is only a letter.
     pub(super) options: &'static [Opt],
@@ -44,7 +40,6 @@ impl Tool {
     }
 
     /// Describes the tool for manual pages and completion.
-    #[doc(hidden)]
     pub fn described(&self) -> clap::Command {
         clap::Command::new(self.name)
             .long_about(self.about)

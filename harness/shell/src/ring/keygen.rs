@@ -6,14 +6,14 @@ use std::process::ExitCode;
 
 use super::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
-use crate::playground::inside;
+use harness_client::playground::current;
 use harness_drive::control::socket_path;
 
 const TOOL: &str = "corosync-keygen";
 /// The key of this machine's node.
 const KEY: &str = "/etc/corosync/authkey";
 const SIZES: std::ops::RangeInclusive<usize> = 128..=4096;
-#[doc(hidden)]
+/// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
     about: "Makes the key that all nodes of a cluster share. Copy the file to the other nodes",
@@ -81,7 +81,7 @@ pub fn corosync_keygen(args: &[String]) -> ExitCode {
         return renew_key(&source, size, force).unwrap_or_else(|(status, text)| fail(status, text));
     }
     if file == KEY
-        && let Err(reason) = inside::keep_out()
+        && let Err(reason) = current::ensure_outside()
     {
         return fail(2, format!("Could not create {file}: {reason}"));
     }

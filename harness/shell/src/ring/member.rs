@@ -41,7 +41,6 @@ const LAST_WORDS: Duration = Duration::from_secs(1);
 /// each line. SIGTERM and SIGINT make it leave, SIGHUP does the same as `corosync-cfgtool -R`.
 #[derive(Parser)]
 #[command(name = "metronome ring")]
-#[doc(hidden)]
 pub struct Arguments {
     /// The cluster's configuration.
     #[arg(long, default_value = "/etc/corosync/corosync.conf")]

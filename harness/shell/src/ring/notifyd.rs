@@ -8,7 +8,7 @@ use crate::signals;
 use harness_drive::control::{Answer, Event, MapName, QuorumReport, Request};
 
 const TOOL: &str = "corosync-notifyd";
-#[doc(hidden)]
+/// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
     about: "Prints a line whenever a node comes or goes, a link is lost or back, or quorum changes",

@@ -10,8 +10,25 @@ use crate::signals;
 use crate::startup::Cause;
 use harness_drive::device::{ArbiterServer, ArbiterServerOptions, ArbiterTls};
 
+/// What is wrong with the command line.
+#[derive(Debug, thiserror::Error)]
+enum UsageError {
+    #[error("{message}\n{usage}")]
+    Syntax { message: String, usage: String },
+    #[error("{TOOL}: host port must be in range 1-65535\n")]
+    Port,
+    #[error("{TOOL}: tls must be one of on, off, req\n")]
+    Tls,
+    #[error("{TOOL}: client_cert_required should be on/yes/1, off/no/0\n")]
+    ClientCertificates,
+    #[error("{TOOL}: max clients value {text} is invalid\n")]
+    MaxClients { text: String },
+    #[error("{TOOL}: Unknown option '{text}'\n")]
+    UnknownSetting { text: String },
+}
+
 const TOOL: &str = "corosync-qnetd";
-#[doc(hidden)]
+/// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
     about: "Runs an arbiter, which gives its vote to one side when a cluster is split. It stays in the foreground",
@@ -48,8 +65,9 @@ enum Asked {
 }
 
 /// Reads the options. An error is the text for standard error.
-fn read(args: &[String]) -> Result<Asked, String> {
-    let words = getopt::words(&OPTIONS, args).map_err(|w| format!("{}\n{}", w.0, OPTIONS.usage()))?;
+fn read(args: &[String]) -> Result<Asked, UsageError> {
+    let words =
+        getopt::words(&OPTIONS, args).map_err(|w| UsageError::Syntax { message: w.0, usage: OPTIONS.usage() })?;
     let (mut v4, mut v6, mut host, mut port, mut max_clients) = (true, true, None, 5403u16, 0);
     let (mut offered, mut tls) = (true, ArbiterTls::default());
     for word in words {
@@ -60,28 +78,26 @@ fn read(args: &[String]) -> Result<Asked, String> {
             Word::Option('v') => return Ok(Asked::Say(VERSION.to_owned())),
             Word::Valued('l', text) => host = Some(text),
             Word::Valued('p', text) => {
-                port = text
-                    .parse()
-                    .ok()
-                    .filter(|p| *p != 0)
-                    .ok_or(format!("{TOOL}: host port must be in range 1-65535\n"))?;
+                port = text.parse().ok().filter(|p| *p != 0).ok_or(UsageError::Port)?;
             }
             Word::Valued('s', text) => match text.as_str() {
                 "on" | "off" => (offered, tls.required) = (text == "on", false),
                 "req" | "required" => (offered, tls.required) = (true, true),
-                _ => return Err(format!("{TOOL}: tls must be one of on, off, req\n")),
+                _ => return Err(UsageError::Tls),
             },
             Word::Valued('c', text) => match text.as_str() {
                 "on" | "yes" | "1" => tls.client_certificates = true,
                 "off" | "no" | "0" => tls.client_certificates = false,
-                _ => return Err(format!("{TOOL}: client_cert_required should be on/yes/1, off/no/0\n")),
+                _ => return Err(UsageError::ClientCertificates),
             },
             Word::Valued('m', text) => {
-                max_clients = text.parse().map_err(|_| format!("{TOOL}: max clients value {text} is invalid\n"))?;
+                max_clients = text.parse().map_err(|_| UsageError::MaxClients { text: text.to_owned() })?;
             }
             Word::Valued('S', text) => {
-                tls.folder =
-                    text.strip_prefix("nss_db_dir=").ok_or(format!("{TOOL}: Unknown option '{text}'\n"))?.into();
+                tls.folder = text
+                    .strip_prefix("nss_db_dir=")
+                    .ok_or(UsageError::UnknownSetting { text: text.to_owned() })?
+                    .into();
             }
             _ => {}
         }
@@ -149,7 +165,7 @@ pub fn corosync_qnetd(args: &[String]) -> ExitCode {
 mod tests {
     use super::*;
 
-    fn ask(line: &str) -> Result<Asked, String> {
+    fn ask(line: &str) -> Result<Asked, UsageError> {
         read(&line.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
     }
 
@@ -168,11 +184,14 @@ mod tests {
             ("-c x", "corosync-qnetd: client_cert_required should be on/yes/1, off/no/0\n"),
             ("-S a", "corosync-qnetd: Unknown option 'a'\n"),
         ] {
-            assert_eq!(ask(line), Err(text.to_owned()));
+            assert_eq!(ask(line).unwrap_err().to_string(), text);
         }
         assert!(
-            ask("-x").unwrap_err().starts_with("corosync-qnetd: invalid option -- 'x'\nusage: corosync-qnetd [OPTION]")
+            ask("-x")
+                .unwrap_err()
+                .to_string()
+                .starts_with("corosync-qnetd: invalid option -- 'x'\nusage: corosync-qnetd [OPTION]")
         );
-        assert_eq!(ask("-h"), Ok(Asked::Say(OPTIONS.usage())));
+        assert_eq!(ask("-h").unwrap(), Asked::Say(OPTIONS.usage()));
     }
 }

@@ -1,5 +1,6 @@
 //! `corosync-quorumtool`: votes, quorum and membership [QG-15.2].
 
+use jiff::Timestamp;
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
@@ -10,7 +11,7 @@ use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, Client, Event, QuorumReport, QuorumRow, Request, socket_path};
 
 const TOOL: &str = "corosync-quorumtool";
-#[doc(hidden)]
+/// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
     about: "Shows who has a vote and whether the cluster has quorum, and changes votes.\n\
@@ -157,31 +158,9 @@ pub(super) fn status(report: &QuorumReport, display: Display, date: &str) -> Str
     out
 }
 
-/// The present time as `ctime` writes it, in UTC: local time would need a time zone database.
-fn date() -> String {
-    let seconds = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(0, |d| d.as_secs());
-    let days = seconds / 86_400;
-    let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
-    const WEEKDAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
-    const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    let (year, month, day) = civil(days);
-    format!(
-        "{} {} {day:2} {hour:02}:{minute:02}:{second:02} {year}",
-        WEEKDAYS[(days % 7) as usize],
-        MONTHS[month as usize - 1]
-    )
-}
-
-/// Year, month and day of a day since 1970-01-01, by counting 400-year cycles from a March.
-fn civil(days: u64) -> (u64, u64, u64) {
-    let shifted = days + 719_468;
-    let (era, of_era) = (shifted / 146_097, shifted % 146_097);
-    let year_of_era = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
-    let of_year = of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let from_march = (5 * of_year + 2) / 153;
-    let day = of_year - (153 * from_march + 2) / 5 + 1;
-    let month = if from_march < 10 { from_march + 3 } else { from_march - 9 };
-    (era * 400 + year_of_era + u64::from(month <= 2), month, day)
+/// A time as `ctime` writes it, in UTC.
+fn date(time: Timestamp) -> String {
+    time.strftime("%a %b %e %H:%M:%S %Y").to_string()
 }
 
 fn fail(text: &str) -> ExitCode {
@@ -245,7 +224,7 @@ pub fn corosync_quorumtool(args: &[String]) -> ExitCode {
     }
     let mut client = match super::access::connect(|_| "Cannot initialize CMAP service".to_owned()) {
         Ok(client) => client,
-        Err(text) => return fail(&text),
+        Err(error) => return fail(&error.to_string()),
     };
     run(&mut client, action, node, display).unwrap_or_else(|error| fail(&format!("{TOOL}: {error}")))
 }
@@ -266,7 +245,7 @@ fn run(client: &mut Client, action: Action, node: u32, display: Display) -> std:
             if now.votes.is_none() {
                 return Ok(fail("Unable to start votequorum status tracking: CS_ERR_BAD_HANDLE"));
             }
-            print!("{}", status(&now, display, &date()));
+            print!("{}", status(&now, display, &date(Timestamp::now())));
             Ok(ExitCode::from(if now.quorate { 0 } else { 2 }))
         }
         Action::List => {
@@ -305,10 +284,10 @@ fn monitor(client: &mut Client, display: Display) -> std::io::Result<ExitCode> {
     }
     let mut watch = Client::reach(&socket_path())?;
     watch.ask(Request::Watch)?;
-    println!("{}", status(&first, display, &date()));
+    println!("{}", status(&first, display, &date(Timestamp::now())));
     loop {
         if let Answer::Event(Event::Quorum { .. }) = watch.next_answer()? {
-            println!("{}", status(&report(client)?, display, &date()));
+            println!("{}", status(&report(client)?, display, &date(Timestamp::now())));
         }
     }
 }
@@ -346,8 +325,7 @@ mod tests {
 
     #[test]
     fn calendar() {
-        assert_eq!(civil(0), (1970, 1, 1));
-        assert_eq!(civil(19_782), (2024, 2, 29));
-        assert_eq!(civil(20_778), (2026, 11, 21));
+        assert_eq!(date(Timestamp::UNIX_EPOCH), "Thu Jan  1 00:00:00 1970");
+        assert_eq!(date("2024-02-29T23:04:05Z".parse().unwrap()), "Thu Feb 29 23:04:05 2024");
     }
 }

@@ -1,7 +1,7 @@
 //! The options of `crm_simulate` [SM-2.1].
 
 use crate::cib_tools::tool;
-use crate::command_line::{Group, Opt, Takes, Tool, read};
+use crate::command_line::{Group, Opt, Takes, Tool, UsageError, read};
 use policy_core::display::simulate::Injections;
 
 /// The command line of `crm_simulate`.
@@ -60,7 +60,7 @@ pub struct Arguments {
     pub answer: Option<String>,
 }
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_simulate",
     about: "Shows what the scheduler would do with a configuration and its status, and the result",
@@ -133,11 +133,16 @@ pub const TOOL: Tool = Tool {
 /// # Errors
 /// What is wrong with the command line.
 pub fn parse(args: &[String]) -> Result<Arguments, String> {
+    try_parse(args).map_err(|error| error.to_string())
+}
+
+/// [`parse`] with a typed error.
+pub(crate) fn try_parse(args: &[String]) -> Result<Arguments, UsageError> {
     taken(&read(&TOOL, args, &mut String::new())?)
 }
 
 /// Makes the arguments from options that were already read.
-pub(super) fn taken(found: &tool::Arguments) -> Result<Arguments, String> {
+pub(super) fn taken(found: &tool::Arguments) -> Result<Arguments, UsageError> {
     let mut arguments = Arguments { repeat: 1, ..Arguments::default() };
     for (option, value) in &found.options {
         arguments.set(option, value.clone())?;
@@ -146,7 +151,7 @@ pub(super) fn taken(found: &tool::Arguments) -> Result<Arguments, String> {
 }
 
 impl Arguments {
-    fn set(&mut self, option: &str, value: Option<String>) -> Result<(), String> {
+    fn set(&mut self, option: &str, value: Option<String>) -> Result<(), UsageError> {
         let text = value.clone().unwrap_or_default();
         let injections = &mut self.injections;
         match option {
@@ -164,8 +169,7 @@ impl Arguments {
             "show-utilization" => self.utilization = true,
             "profile" => self.profile = value,
             "repeat" => {
-                self.repeat =
-                    text.parse().map_err(|_| format!("Cannot parse integer value \u{2018}{text}\u{2019} for -N"))?;
+                self.repeat = text.parse().map_err(|_| UsageError::InvalidRepeat { text })?;
             }
             "node-up" => injections.node_up.push(text),
             "node-down" => injections.node_down.push(text),
@@ -191,7 +195,7 @@ impl Arguments {
                 self.xml = match text.as_str() {
                     "text" => false,
                     "xml" => true,
-                    _ => return Err(format!("Error creating output format {text}: Unknown output format")),
+                    _ => return Err(UsageError::UnknownFormat { text }),
                 }
             }
             "output-to" => self.output_to = value,

@@ -2,21 +2,17 @@
 
 pub mod arguments;
 pub mod run;
-mod why;
+pub(crate) mod why;
 
-use crate::cib_tools::local_now;
 use crate::cib_tools::tool::{Finished, Report as Output, STATUS_API, Surroundings};
 use crate::command_line;
 use crate::source::Source;
+use harness_client::clock::local_now;
 use harness_drive::calendar::utc_offset;
 use policy_core::display::report::Chunk;
 use run::exit;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
-#[doc(hidden)]
-pub use why::Arguments as Why;
-#[doc(hidden)]
-pub use why::sentences;
 pub use why::why;
 
 /// The real time in seconds since the epoch.

@@ -78,7 +78,6 @@ fn parsed(stored: Result<Document, XmlError>, report: &mut Report) -> Result<Doc
 ///
 /// # Errors
 /// The exit status. The report says why.
-#[doc(hidden)]
 pub fn ready(stored: Document, report: &mut Report) -> Result<Document, u8> {
     let cib = prepare(stored).map_err(|error| {
         // The released program prints nothing about an unknown schema.

@@ -2,13 +2,13 @@
 //! the past.
 
 use super::run::exit;
-use crate::cib_tools::local_now;
 use crate::cib_tools::tool::Surroundings;
-use crate::history::lately;
 use crate::source::Source;
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use clap::Parser;
+use harness_client::clock::local_now;
+use harness_client::history::recent;
 use harness_tool::packing::Packing;
 use policy_core::display::report::printable;
 use policy_core::scheduler::model::Wants;
@@ -20,7 +20,6 @@ use std::time::{Duration, SystemTime};
 /// Tell why a resource runs where it does and not elsewhere, or why it is stopped.
 #[derive(Parser)]
 #[command(name = "metronome why")]
-#[doc(hidden)]
 pub struct Arguments {
     /// The resource. For a group, clone or bundle, each member is explained.
     resource: String,
@@ -47,7 +46,7 @@ pub fn why(args: &[String]) -> ExitCode {
     let answer = state(&arguments).and_then(|(said, cib)| {
         let is_present = arguments.at.is_none() && arguments.file.is_none();
         let lately = match is_present.then(|| Source::of(&Surroundings::of_process(), None)) {
-            Some(Source::Node(live)) => lately::of_resource(&live, &cib, &arguments.resource),
+            Some(Source::Node(live)) => recent::of_resource(&live, &cib, &arguments.resource),
             _ => String::new(),
         };
         Ok(said + &sentences(cib, &arguments.resource, arguments.node.as_deref(), local_now())? + &lately)
@@ -117,7 +116,6 @@ fn decided(folder: &Path, at: &str) -> Result<(String, String), (u8, String)> {
 }
 
 /// The explanation. For a saved state, the document has the time.
-#[doc(hidden)]
 pub fn sentences(cib: Document, resource: &str, node: Option<&str>, local: DateTime) -> Result<String, (u8, String)> {
     let cib = prepare(cib).map_err(|error| (exit::DATA, error.to_string()))?;
     let options = Options {

@@ -16,7 +16,6 @@ use std::process::ExitCode;
 /// for you.
 #[derive(Parser)]
 #[command(name = "metronome certificates")]
-#[doc(hidden)]
 pub struct Arguments {
     /// The clusters, as in totem.cluster_name. The files for their nodes go to clusters/CLUSTER in the folder.
     #[arg(value_name = "CLUSTER")]

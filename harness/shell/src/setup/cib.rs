@@ -1,8 +1,8 @@
 //! What set-ups look up in the CIB of the running cluster.
 
 use super::Problem;
-use crate::cluster::Live;
 use cib_core::xml::{Document, XmlNode};
+use harness_client::NodeClient;
 
 /// All elements of a kind.
 pub(super) fn all<'d>(cib: &'d Document, kind: &'d str) -> impl Iterator<Item = XmlNode> {
@@ -30,12 +30,12 @@ pub(super) fn is_online(cib: &Document, name: &str) -> bool {
 
 /// The same, as it is at this moment.
 pub(super) fn is_online_now(name: &str) -> bool {
-    Live::at(None).read().is_ok_and(|cib| is_online(&cib, name))
+    NodeClient::at(None).read().is_ok_and(|cib| is_online(&cib, name))
 }
 
 /// Makes a change.
 pub(super) fn edit(change: impl FnOnce(&mut Document) -> Result<(), Problem>) -> Result<(), Problem> {
-    let live = Live::at(None);
+    let live = NodeClient::at(None);
     let before = live.read()?;
     let mut after = before.clone();
     change(&mut after)?;

@@ -2,8 +2,8 @@
 
 use super::present::{crm, within};
 use super::{Problem, cib};
-use crate::cluster::Live;
 use cib_core::rules::is_true;
+use harness_client::NodeClient;
 use harness_drive::cluster::{Answer, Request};
 use harness_drive::control::{self, Client, Question, Reply, socket_path};
 use harness_node::{FencingOrder, FencingQuestion, FencingReply};
@@ -22,7 +22,8 @@ const BOOTED: Duration = Duration::from_secs(15 * 60);
 
 /// Whether this node can fence that machine.
 pub(super) fn has_device(target: &str) -> bool {
-    let reply = Live::at(None).inquire(Question::Fencing(FencingQuestion::DevicesFor { target: target.to_owned() }));
+    let reply =
+        NodeClient::at(None).inquire(Question::Fencing(FencingQuestion::DevicesFor { target: target.to_owned() }));
     matches!(reply, Ok(Reply::Fencing(FencingReply::Devices(devices))) if !devices.is_empty())
 }
 
@@ -30,9 +31,8 @@ pub(super) fn has_device(target: &str) -> bool {
 ///
 /// # Errors
 /// Why the test would do harm, or what it has shown to be wrong.
-#[doc(hidden)]
 pub fn test_fencing(node: &str) -> Result<(), Problem> {
-    let live = Live::at(None);
+    let live = NodeClient::at(None);
     let (report, before) = (live.status()?, live.read()?);
     if node == report.name {
         return Err(format!("{node} is this machine: test it from another node").into());
@@ -79,7 +79,7 @@ fn can_spare(id: Option<&str>) -> Result<bool, Problem> {
 }
 
 /// The nodes that have the mark.
-fn marked(live: &Live) -> Result<Vec<String>, Problem> {
+fn marked(live: &NodeClient) -> Result<Vec<String>, Problem> {
     match live.ask(Request::Attributes { name: Some(MARK.to_owned()), node: None })? {
         Answer::Attributes(rows) => {
             Ok(rows.into_iter().filter(|row| row.value.is_some()).map(|row| row.node).collect())
@@ -88,7 +88,7 @@ fn marked(live: &Live) -> Result<Vec<String>, Problem> {
     }
 }
 
-fn reboot(live: &Live, node: &str, online: &[String]) -> Result<(), Problem> {
+fn reboot(live: &NodeClient, node: &str, online: &[String]) -> Result<(), Problem> {
     for name in online {
         live.inquire(Question::SetPrivateAttribute {
             node: Some(name.clone()),
@@ -121,7 +121,7 @@ fn reboot(live: &Live, node: &str, online: &[String]) -> Result<(), Problem> {
     }
 }
 
-fn fence(live: &Live, node: &str) -> Result<(), Problem> {
+fn fence(live: &NodeClient, node: &str) -> Result<(), Problem> {
     let mut order = FencingOrder::new(node, "reboot", DEVICE_S);
     "test-fencing".clone_into(&mut order.client);
     match live.inquire_for(BOOTED, Question::Fencing(FencingQuestion::Fence(order)))? {

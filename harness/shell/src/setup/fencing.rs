@@ -4,11 +4,11 @@ use super::drill::TESTED;
 use super::present::{Cluster, crm, within};
 use super::questions::{ask, ask_password};
 use super::{Problem, cib, hosts};
-use crate::cluster::Live;
-use crate::resource_agents::places;
 use agents::process::run_once;
 use agents::standard::{AgentName, Call, Exit, Parameters, RunId, Standard};
 use cib_core::xml::{Document, XmlNode};
+use harness_client::NodeClient;
+use harness_client::resource_agents::places;
 use std::process::Command;
 use std::time::Duration;
 
@@ -183,7 +183,7 @@ fn slots(machines: &[String]) -> Result<Vec<Device>, Problem> {
 /// Sets fencing up for the named machines, or for all nodes and remote hosts, and turns it on.
 pub(super) fn set_up(cluster: &Cluster, kind: Kind, named: &[String]) -> Result<(), Problem> {
     cluster.all_online()?;
-    let cib = Live::at(None).read()?;
+    let cib = NodeClient::at(None).read()?;
     let remote = hosts::all(&cib).into_iter().filter(|host| hosts::connection(&cib, &host.name).is_some());
     let mut all: Vec<String> = cluster.nodes.iter().cloned().chain(remote).map(|machine| machine.name).collect();
     all.sort();

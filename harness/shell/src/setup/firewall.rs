@@ -4,7 +4,7 @@ use super::machines::Located;
 use super::present::{Cluster, within};
 use super::task::Task;
 use super::ways::Way;
-use super::{Problem, name_of};
+use super::{Problem, SetupError, name_of};
 use harness_drive::control::{Answer, Client, LinkReport, Request, socket_path};
 use std::io;
 use std::net::{SocketAddr, TcpStream};
@@ -22,16 +22,14 @@ fn knock(address: SocketAddr) -> io::Result<TcpStream> {
 }
 
 /// Connects to a service that has just been started.
-pub(super) fn reach(name: &str, address: SocketAddr) -> Result<TcpStream, String> {
+pub(super) fn reach(name: &str, address: SocketAddr) -> Result<TcpStream, SetupError> {
     let mut reached = Err(io::ErrorKind::TimedOut.into());
     within(STARTED, || {
         reached = knock(address);
         reached.is_ok()
     });
     let (port, ip) = (address.port(), address.ip());
-    reached.map_err(|error| {
-        format!("TCP port {port} of {name} ({ip}) is closed: {error}. Open it for all nodes, and run this again")
-    })
+    reached.map_err(|error| SetupError::PortClosed { port, name: name.to_owned(), ip, error })
 }
 
 /// One link from this node to another one.

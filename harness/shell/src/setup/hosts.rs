@@ -6,16 +6,17 @@ use super::present::{Cluster, crm, within};
 use super::secrets::{self, Secrets};
 use super::service::REMOTE;
 use super::task::Task;
-use super::{Problem, cib, firewall, look_up};
-use crate::cluster::{Live, REMOTE_KEY};
+use super::{Problem, SetupError, cib, firewall, look_up};
+use crate::cluster::REMOTE_KEY;
 use cib_core::xml::{Document, XmlNode};
+use harness_client::NodeClient;
 use harness_drive::remote::PORT;
 use harness_drive::transport::host;
 use std::path::Path;
 use std::time::Duration;
 
 /// The key that is about to replace it. Hosts accept both; on a node it lets an interrupted renewal go on.
-const NEXT_KEY: &str = "/etc/pacemaker/authkey.next";
+pub(super) const NEXT_KEY: &str = "/etc/pacemaker/authkey.next";
 /// How long the cluster may take to connect.
 const CONNECTED: Duration = Duration::from_secs(90);
 
@@ -44,7 +45,7 @@ pub(super) fn all(cib: &Document) -> Vec<Located> {
 /// Sets a host up and connects it. One that the cluster knows keeps its settings.
 pub(super) fn add(cluster: &Cluster, machine: &Machine, replace: bool) -> Result<(), Problem> {
     cluster.all_online()?;
-    let (cib, name) = (Live::at(None).read()?, &machine.name);
+    let (cib, name) = (NodeClient::at(None).read()?, &machine.name);
     let (hosts, resource) = (all(&cib), connection(&cib, name));
     let known = hosts.iter().find(|host| host.name == *name && !host.addresses.is_empty());
     let located = match known.filter(|_| machine.given.is_empty()) {
@@ -86,7 +87,7 @@ pub(super) fn add(cluster: &Cluster, machine: &Machine, replace: bool) -> Result
 
 /// Moves the services of a host away, and takes it out of the cluster.
 pub(super) fn remove(cluster: &Cluster, name: &str) -> Result<(), Problem> {
-    let cib = Live::at(None).read()?;
+    let cib = NodeClient::at(None).read()?;
     let known = all(&cib).into_iter().find(|host| host.name == name && connection(&cib, name).is_some());
     let host = known.ok_or_else(|| format!("{name} is not a remote host of this cluster"))?;
     crm(&format!("--wait resource stop {name}"))?;
@@ -110,7 +111,7 @@ fn has_bundles(cib: &Document) -> bool {
 /// Replaces the key everywhere. At every step each node can connect to each host.
 pub(super) fn renew(cluster: &Cluster) -> Result<(), Problem> {
     cluster.all_online()?;
-    let cib = Live::at(None).read()?;
+    let cib = NodeClient::at(None).read()?;
     let hosts = all(&cib);
     let remotes = cib::all(&cib, "node_state").filter(|&state| cib.attr(state, "remote_node").is_some());
     let unlisted = |name: &&str| cib::is_online(&cib, name) && hosts.iter().all(|host| host.name != *name);
@@ -129,13 +130,13 @@ pub(super) fn renew(cluster: &Cluster) -> Result<(), Problem> {
 
 // --- on the host -----------------------------------------------------------------------------------------------------
 
-pub(super) fn become_host(key: &[u8], replace: bool) -> Result<String, String> {
+pub(super) fn become_host(key: &[u8], replace: bool) -> Result<String, SetupError> {
     if super::service::is_active(super::service::UNIT) {
-        return Err("this machine is a node of a cluster, and cannot be a remote host, too".to_owned());
+        return Err(SetupError::IsNode);
     }
     if secrets::read(REMOTE_KEY)?.is_some_and(|old| old != key) {
         if !replace {
-            return Err(format!("{REMOTE_KEY} is another key. It stays as it is; --replace puts it aside"));
+            return Err(SetupError::OtherKey);
         }
         put_aside([REMOTE_KEY, NEXT_KEY])?;
     }
@@ -143,22 +144,20 @@ pub(super) fn become_host(key: &[u8], replace: bool) -> Result<String, String> {
     Ok(format!("the key is there; {}", REMOTE.start()?))
 }
 
-pub(super) fn expect_key(key: &[u8]) -> Result<&'static str, String> {
+pub(super) fn expect_key(key: &[u8]) -> Result<&'static str, SetupError> {
     // A renewal that another node began may have given the nodes that key already.
     if secrets::read(NEXT_KEY)?.is_some_and(|next| next != key) {
-        return Err(format!(
-            "another node has begun a renewal: run the command there, or else delete {NEXT_KEY} on this host"
-        ));
+        return Err(SetupError::RenewalInProgress);
     }
     secrets::write(NEXT_KEY, key).map(|()| "accepts the old key and the new one")
 }
 
-pub(super) fn switch_key(key: &[u8]) -> Result<&'static str, String> {
+pub(super) fn switch_key(key: &[u8]) -> Result<&'static str, SetupError> {
     secrets::write(REMOTE_KEY, key)?;
     there(std::fs::remove_file(NEXT_KEY), Path::new(NEXT_KEY)).map(|_| "accepts only the new key")
 }
 
-pub(super) fn leave() -> Result<&'static str, String> {
+pub(super) fn leave() -> Result<&'static str, SetupError> {
     REMOTE.disable()?;
     put_aside([REMOTE_KEY, NEXT_KEY]).map(|()| "its service is off, and its key is put aside")
 }

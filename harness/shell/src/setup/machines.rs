@@ -1,5 +1,6 @@
 //! Reads the machines on the command line, and finds the addresses at which they reach each other.
 
+use super::SetupError;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::str::FromStr;
@@ -23,18 +24,18 @@ pub(super) fn is_name(word: &str) -> bool {
 }
 
 impl FromStr for Machine {
-    type Err = String;
+    type Err = SetupError;
 
-    fn from_str(word: &str) -> Result<Machine, String> {
+    fn from_str(word: &str) -> Result<Machine, SetupError> {
         let (name, addresses) = word.split_once('=').map_or((word, None), |(name, rest)| (name, Some(rest)));
         if !is_name(name) {
-            return Err("a name has letters, digits, '.', '_' and '-', and begins with a letter or digit".to_owned());
+            return Err(SetupError::InvalidName);
         }
         let given: Vec<String> = addresses.into_iter().flat_map(|all| all.split(',')).map(str::to_owned).collect();
         let wrong = |address: &String| address.parse::<IpAddr>().is_err() && !is_name(address);
         match given.iter().find(|address| wrong(address)) {
-            Some(wrong) => Err(format!("'{wrong}' is neither an address nor a host name")),
-            None if given.len() > LINKS => Err(format!("a cluster has {LINKS} links at most")),
+            Some(wrong) => Err(SetupError::InvalidAddress { wrong: wrong.to_owned() }),
+            None if given.len() > LINKS => Err(SetupError::TooManyLinks),
             None => Ok(Machine { name: name.to_owned(), given }),
         }
     }
@@ -75,7 +76,7 @@ pub(super) fn locate(
     machines: &[Machine],
     host: &Host,
     look_up: &dyn Fn(&str) -> Vec<IpAddr>,
-) -> Result<Vec<Located>, String> {
+) -> Result<Vec<Located>, SetupError> {
     let links = machines.iter().map(|machine| machine.given.len().max(1)).max().unwrap_or(1);
     let mut found: Vec<Located> =
         machines.iter().map(|machine| Located { name: machine.name.clone(), addresses: Vec::new() }).collect();
@@ -89,14 +90,14 @@ pub(super) fn locate(
         let other = choices.iter().flatten().copied().find(|address| !address.is_loopback());
         for (choice, machine) in choices.iter_mut().zip(machines).filter(|(choice, _)| choice.is_empty()) {
             let own = other.map_or_else(|| first_of(host), own_address_towards);
-            choice.push(own.ok_or_else(|| format!("the address of {} is not known: write {0}=ADDRESS", machine.name))?);
+            choice.push(own.ok_or_else(|| SetupError::OwnAddressUnknown { name: machine.name.clone() })?);
         }
         let of_family = |v4: bool| -> Option<Vec<IpAddr>> {
             choices.iter().map(|all| all.iter().copied().find(|address| address.is_ipv4() == v4)).collect()
         };
         let chosen = of_family(true).or_else(|| of_family(false)).ok_or_else(|| {
             let all: Vec<String> = choices.iter().flatten().map(ToString::to_string).collect();
-            format!("on one link all addresses are IPv4 or all are IPv6, not {}", all.join(", "))
+            SetupError::MixedFamilies { addresses: all.join(", ") }
         })?;
         found.iter_mut().zip(chosen).for_each(|(machine, address)| machine.addresses.push(address));
     }
@@ -104,7 +105,11 @@ pub(super) fn locate(
         if let Some(twin) =
             found[..at].iter().find(|other| other.addresses.iter().any(|a| machine.addresses.contains(a)))
         {
-            return Err(format!("{} and {} have the same address: {machine}", twin.name, machine.name));
+            return Err(SetupError::DuplicateAddress {
+                first: twin.name.clone(),
+                second: machine.name.clone(),
+                machine: machine.to_string(),
+            });
         }
     }
     Ok(found)
@@ -116,12 +121,12 @@ fn choice(
     link: usize,
     host: &Host,
     look_up: &dyn Fn(&str) -> Vec<IpAddr>,
-) -> Result<Vec<IpAddr>, String> {
+) -> Result<Vec<IpAddr>, SetupError> {
     let name = &machine.name;
     let word = match machine.given.get(link) {
         Some(word) => word,
         None if link == 0 => name,
-        None => return Err(format!("{name} has no address for link {link}: every machine has one on every link")),
+        None => return Err(SetupError::MissingLink { name: name.to_owned(), link }),
     };
     if let Ok(address) = word.parse() {
         return Ok(vec![address]);
@@ -130,10 +135,10 @@ fn choice(
     let outside: Vec<IpAddr> = all.iter().copied().filter(|address| !address.is_loopback()).collect();
     match all.first() {
         _ if !outside.is_empty() || is_called(host, name) => Ok(outside),
-        Some(loopback) => Err(format!(
-            "{word} means {loopback} here, where no other machine is: see /etc/hosts, or write {name}=ADDRESS"
-        )),
-        None => Err(format!("the address of {word} is not known: write {name}=ADDRESS, or add it to /etc/hosts")),
+        Some(loopback) => {
+            Err(SetupError::Loopback { word: word.to_owned(), loopback: *loopback, name: name.to_owned() })
+        }
+        None => Err(SetupError::Unresolved { word: word.to_owned(), name: name.to_owned() }),
     }
 }
 
@@ -177,7 +182,7 @@ mod tests {
         text.iter().map(|address| address.parse().unwrap()).collect()
     }
 
-    fn found(words: &[&str]) -> Result<Vec<String>, String> {
+    fn found(words: &[&str]) -> Result<Vec<String>, SetupError> {
         let host = Host::new("n1.example", ["127.0.0.1".parse().unwrap(), "192.0.2.1".parse().unwrap()]);
         locate(&machines(words), &host, &known).map(|all| all.iter().map(ToString::to_string).collect())
     }
@@ -199,7 +204,7 @@ mod tests {
             (&["a=10.0.0.1,10.1.0.1", "b=10.0.0.2"], "b has no address for link 1"),
             (&["a=10.0.0.1", "b=10.0.0.1"], "a and b have the same address"),
         ] {
-            let error = found(words).unwrap_err();
+            let error = found(words).unwrap_err().to_string();
             assert!(error.contains(says), "{error}");
         }
         for word in ["", "-x", "a b", "a=1 2", "a=", "a{", "ä"] {

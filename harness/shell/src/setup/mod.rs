@@ -1,9 +1,10 @@
 //! `metronome setup`: makes a cluster of machines, and changes its nodes, remote hosts, arbiter and fencing.
 
 mod arbiter;
-mod certificates;
+pub(crate) mod certificates;
 mod cib;
-mod drill;
+pub(crate) mod drill;
+pub(crate) mod error;
 mod fencing;
 mod firewall;
 mod hosts;
@@ -12,16 +13,17 @@ mod nodes;
 mod place;
 mod present;
 mod questions;
-mod reminders;
+pub(crate) mod reminders;
 mod secrets;
-mod service;
+pub(crate) mod service;
 mod task;
 mod text;
 mod ways;
 
-use crate::cluster::Live;
-use crate::playground::inside;
 use clap::Parser;
+use error::SetupError;
+use harness_client::NodeClient;
+use harness_client::playground::current;
 use harness_drive::transport::{addresses, host};
 use machines::{Located, Machine, is_name, locate, own_address_towards};
 use place::{Bundle, Place, check, new_key};
@@ -34,10 +36,6 @@ use totem_core::config::{Config, HostAddress};
 use ways::Way;
 
 pub use certificates::certificates;
-#[doc(hidden)]
-pub use {
-    certificates::Arguments as CertificatesArguments, drill::test_fencing, reminders::reminders, service::Service,
-};
 
 type Problem = Box<dyn std::error::Error>;
 
@@ -50,7 +48,6 @@ const FORMED: Duration = Duration::from_secs(30);
 /// type there. If something fails, run it again to do the rest. Files of another cluster are not changed.
 #[derive(Parser)]
 #[command(name = "metronome setup", after_help = EXAMPLES)]
-#[doc(hidden)]
 pub struct Arguments {
     /// The machines: NAME, or NAME=ADDRESS[,ADDRESS...] with an address for each link.
     machines: Vec<Machine>,
@@ -136,7 +133,7 @@ pub fn setup(args: &[String]) -> ExitCode {
 
 /// Carries out the command. Returns whether everything was done; an error is about this machine or the command line.
 fn run(arguments: &Arguments) -> Result<bool, Problem> {
-    inside::keep_out()?;
+    current::ensure_outside()?;
     let place = Place::default();
     let start = !arguments.no_start;
     if arguments.receive {
@@ -175,7 +172,7 @@ enum Part {
 
 /// The part that the command line names, or else the one that its machines have.
 fn part(arguments: &Arguments, cluster: &Cluster) -> Result<Part, Problem> {
-    let cib = Live::at(None).read().ok();
+    let cib = NodeClient::at(None).read().ok();
     let known = |machine: &Machine| match &cib {
         _ if cluster.node(&machine.name).is_some() => Some((Part::Node, "a node")),
         Some(cib) if hosts::connection(cib, &machine.name).is_some() => Some((Part::Remote, "a remote host")),
@@ -220,9 +217,10 @@ fn change(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, Problem>
 }
 
 /// Prints the result to standard output, which `ssh` passes on.
-fn said(done: Result<String, String>) -> bool {
+fn said(done: Result<String, SetupError>) -> bool {
     match &done {
-        Ok(said) | Err(said) => println!("{said}"),
+        Ok(message) => println!("{message}"),
+        Err(error) => println!("{error}"),
     }
     done.is_ok()
 }
@@ -289,7 +287,7 @@ fn create(arguments: &Arguments, place: &Place, name: &str) -> Result<bool, Prob
     let configuration = plan(arguments, place, name)?;
     let config = check(&configuration, &host())?;
     let machines = machines_of(&config);
-    let (own, others) = machines.split_first().ok_or("the cluster has no node")?;
+    let (own, others) = machines.split_first().ok_or(SetupError::NoNodes)?;
     let (start, replace) = (!arguments.no_start, arguments.replace);
     // A key of another cluster must not be used for this one.
     let known = place.text()?.is_none_or(|text| text == configuration);
@@ -298,7 +296,7 @@ fn create(arguments: &Arguments, place: &Place, name: &str) -> Result<bool, Prob
     let done = ways::take(place, &bundle).map_err(|error| format!("{}: {error}", own.name))?;
     println!("{}: {done}", own.name);
     // Nodes that are already members need no code.
-    let online = Live::at(None).status().map_or_else(|_| Vec::new(), |report| report.online);
+    let online = NodeClient::at(None).status().map_or_else(|_| Vec::new(), |report| report.online);
     let way = Way::from(own, arguments.code);
     let others: Vec<Located> =
         others.iter().filter(|other| way == Way::Ssh || !online.contains(&other.name)).cloned().collect();
@@ -315,7 +313,7 @@ fn create(arguments: &Arguments, place: &Place, name: &str) -> Result<bool, Prob
 
 /// Those of the machines that the node here does not see, with its own name. `None` if it does not run.
 fn missing(machines: &[Located]) -> Option<(String, Vec<&str>)> {
-    let report = Live::at(None).status().ok()?;
+    let report = NodeClient::at(None).status().ok()?;
     let absent = machines.iter().filter(|machine| !report.online.contains(&machine.name));
     Some((report.name, absent.map(|machine| machine.name.as_str()).collect()))
 }
@@ -330,7 +328,7 @@ fn arrived(machines: &[Located]) -> bool {
 
 /// Says how the cluster is, after the machines `reached` were set up.
 fn conclude(machines: &[Located], reached: &[Located], way: Way) {
-    let (Ok(report), Some((_, absent))) = (Live::at(None).status(), missing(machines)) else { return };
+    let (Ok(report), Some((_, absent))) = (NodeClient::at(None).status(), missing(machines)) else { return };
     firewall::survey(&machines[0], reached, way);
     match absent[..] {
         [] => println!("The cluster is complete: {}. `crm status` shows it.", report.online.join(" ")),
@@ -338,22 +336,18 @@ fn conclude(machines: &[Located], reached: &[Located], way: Way) {
     }
 }
 
-/// Describes this machine in the form of a [`Machine`], with the addresses of these interfaces. An interface may be
+/// Describes this machine as `NAME[=ADDRESS,...]`, with the addresses of these interfaces. An interface may be
 /// given by its address.
 ///
 /// # Errors
 /// Which interface has no address.
-#[doc(hidden)]
-pub fn this_machine(interfaces: &[String]) -> Result<String, String> {
+pub fn this_machine(interfaces: &[String]) -> Result<String, SetupError> {
     let all = addresses();
     let address = |wanted: &String| {
         let own = |(name, own): &&(String, HostAddress)| name == wanted || own.address.to_string() == *wanted;
         let mut found: Vec<IpAddr> = all.iter().filter(own).map(|(_, own)| own.address).collect();
         found.sort();
-        found
-            .first()
-            .map(ToString::to_string)
-            .ok_or_else(|| format!("{wanted} is not an interface or address of this machine"))
+        found.first().map(ToString::to_string).ok_or_else(|| SetupError::UnknownInterface { wanted: wanted.to_owned() })
     };
     let given = interfaces.iter().map(address).collect::<Result<Vec<_>, _>>()?.join(",");
     let name = host().name;
@@ -365,12 +359,12 @@ pub fn this_machine(interfaces: &[String]) -> Result<String, String> {
 ///
 /// # Errors
 /// What went wrong, there or here.
-#[doc(hidden)]
-pub fn join_host(other: &str, machine: &str) -> Result<(), String> {
-    inside::keep_out()?;
+pub fn join_host(other: &str, machine: &str) -> Result<(), SetupError> {
+    current::ensure_outside()?;
     let mut machine: Machine = machine.parse()?;
     if machine.given.is_empty() {
-        let there = look_up(other).into_iter().next().ok_or_else(|| format!("the address of {other} is not known"))?;
+        let there =
+            look_up(other).into_iter().next().ok_or_else(|| SetupError::UnknownHost { other: other.to_owned() })?;
         machine.given.extend(own_address_towards(there).map(|own| own.to_string()));
     }
     let word = format!("{}={}", machine.name, machine.given.join(","));
@@ -379,19 +373,22 @@ pub fn join_host(other: &str, machine: &str) -> Result<(), String> {
         Ok(found) => bundle = Some(found),
         Err(_) => ways::say(other, line),
     })?;
-    println!("{}", ways::take(&Place::default(), &bundle.ok_or_else(|| format!("{other} has sent nothing"))?)?);
-    let nodes = Cluster::here(false).map_err(|error| error.to_string())?.nodes;
+    println!(
+        "{}",
+        ways::take(&Place::default(), &bundle.ok_or_else(|| SetupError::NoBundle { other: other.to_owned() })?)?
+    );
+    let nodes = Cluster::here(false)?.nodes;
     let is_other =
         |node: &&Located| node.name == other || look_up(other).iter().any(|one| node.addresses.contains(one));
     if !arrived(&nodes.iter().filter(is_other).cloned().collect::<Vec<_>>()) {
-        return Err("this machine is set up, but has not joined".to_owned());
+        return Err(SetupError::NotJoined);
     }
     conclude(&nodes, &[], Way::Ssh);
     Ok(())
 }
 
 /// Removes this machine from its cluster.
-fn leave(place: &Place) -> Result<String, String> {
+fn leave(place: &Place) -> Result<String, SetupError> {
     service::stop()?;
     place.put_aside()?;
     place::put_aside(secrets::Secrets::paths())?;

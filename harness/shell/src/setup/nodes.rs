@@ -5,8 +5,8 @@ use super::place::{Bundle, check};
 use super::present::{Cluster, within};
 use super::ways::{self, Way};
 use super::{Arguments, Problem, arrived, cib, conclude, look_up, machines_of, text};
-use crate::cluster::Live;
 use cib_core::xml::Document;
+use harness_client::NodeClient;
 use harness_drive::transport::host;
 use std::io::IsTerminal;
 use std::time::Duration;
@@ -46,7 +46,7 @@ pub(super) fn add(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, 
 }
 
 fn runs(node: &Located) -> bool {
-    Live::at(None).status().is_ok_and(|report| report.online.contains(&node.name))
+    NodeClient::at(None).status().is_ok_and(|report| report.online.contains(&node.name))
 }
 
 /// Sees to it that all members list the machine, at the addresses that are given. Returns it, and whether that was a
@@ -67,7 +67,7 @@ fn list(cluster: &mut Cluster, machine: &Machine, force: bool) -> Result<(Locate
         Some(_) => text::with_addresses(&cluster.text, &node),
         None => {
             let listed: Vec<u32> = cluster.config.nodes.iter().map(|node| node.id).collect();
-            let id = id_for(&node.name, &listed, &Live::at(None).read().unwrap_or_else(|_| Document::new("cib")));
+            let id = id_for(&node.name, &listed, &NodeClient::at(None).read().unwrap_or_else(|_| Document::new("cib")));
             text::with_node(&cluster.text, &node, id, all.len())
         }
     };

@@ -1,7 +1,7 @@
 //! The files that make a machine a member of a cluster: `corosync.conf`, the key, and the node's state.
 
 use super::secrets::Secrets;
-use super::text;
+use super::{SetupError, text};
 use crate::ring::conf;
 use harness_drive::names::{resolve, with_accounts};
 use harness_drive::transport::{host, random};
@@ -72,16 +72,16 @@ impl Default for Place {
 }
 
 /// Turns a missing file into `None`.
-pub(super) fn there<T>(read: io::Result<T>, path: &Path) -> Result<Option<T>, String> {
+pub(super) fn there<T>(read: io::Result<T>, path: &Path) -> Result<Option<T>, SetupError> {
     match read {
         Ok(found) => Ok(Some(found)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(format!("{}: {error}", path.display())),
+        Err(error) => Err(SetupError::File { path: path.to_owned(), error }),
     }
 }
 
 /// Renames those of the files that exist.
-pub(super) fn put_aside(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<(), String> {
+pub(super) fn put_aside(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<(), SetupError> {
     let now = jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string();
     for path in paths {
         let mut aside = path.as_ref().as_os_str().to_owned();
@@ -95,28 +95,24 @@ pub(super) fn put_aside(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Re
 ///
 /// # Errors
 /// Why the node could not use it.
-pub(super) fn check(text: &str, host: &Host) -> Result<Config, String> {
+pub(super) fn check(text: &str, host: &Host) -> Result<Config, SetupError> {
     let parsed = with_accounts(&mut Accounts::default(), |accounts| parse(text, Mode::default(), accounts));
-    let parsed = parsed.map_err(|error| error.to_string())?;
+    let parsed = parsed?;
     resolve(parsed, Mode::default(), host).map_err(|error| {
         if matches!(error.problem, Problem::NoLocalNode) {
             let own: Vec<String> = host.addresses.iter().map(|own| own.address.to_string()).collect();
-            format!(
-                "this machine is not one of the cluster's nodes: its name is {}, and it has {}",
-                host.name,
-                own.join(", ")
-            )
+            SetupError::NotListed { name: host.name.clone(), addresses: own.join(", ") }
         } else {
-            error.to_string()
+            error.into()
         }
     })
 }
 
 /// A new random key.
-pub(super) fn new_key() -> Result<Vec<u8>, String> {
+pub(super) fn new_key() -> Result<Vec<u8>, SetupError> {
     let mut key = Vec::with_capacity(KEY);
     while key.len() < KEY {
-        key.extend(random().map_err(|error| format!("/dev/urandom: {error}"))?);
+        key.extend(random().map_err(|error| SetupError::File { path: "/dev/urandom".into(), error })?);
     }
     Ok(key)
 }
@@ -131,7 +127,7 @@ fn nodes(config: &Config) -> Vec<(Option<&str>, Vec<String>)> {
 
 impl Place {
     /// The text of `corosync.conf`.
-    pub(super) fn text(&self) -> Result<Option<String>, String> {
+    pub(super) fn text(&self) -> Result<Option<String>, SetupError> {
         there(fs::read(&self.configuration).and_then(|bytes| conf::text(&bytes)), &self.configuration)
     }
 
@@ -144,7 +140,7 @@ impl Place {
     }
 
     /// The key of a configuration. If there is none and the configuration needs one, makes a new one.
-    pub(super) fn key(&self, config: &Config) -> Result<Vec<u8>, String> {
+    pub(super) fn key(&self, config: &Config) -> Result<Vec<u8>, SetupError> {
         match self.key_of(config) {
             Some(path) => there(fs::read(&path), &path)?.map_or_else(new_key, Ok),
             None => Ok(Vec::new()),
@@ -160,12 +156,12 @@ impl Place {
     ///
     /// # Errors
     /// Why not.
-    pub(super) fn install(&self, bundle: &Bundle) -> Result<Installed, String> {
+    pub(super) fn install(&self, bundle: &Bundle) -> Result<Installed, SetupError> {
         let installed = self.install_on(bundle, &host())?;
         bundle.secrets.install().map(|()| installed)
     }
 
-    fn install_on(&self, bundle: &Bundle, host: &Host) -> Result<Installed, String> {
+    fn install_on(&self, bundle: &Bundle, host: &Host) -> Result<Installed, SetupError> {
         let wanted = check(&bundle.configuration, host)?;
         let key = self.key_of(&wanted);
         let old_key = match &key {
@@ -187,10 +183,7 @@ impl Place {
                     _ if same => return Ok(Installed::Different),
                     _ if bundle.replace => Installed::Changed,
                     _ => {
-                        return Err(format!(
-                            "{} differs from that of the other nodes: --replace moves it aside",
-                            self.configuration.display()
-                        ));
+                        return Err(SetupError::ConfigurationDiffers { path: self.configuration.clone() });
                     }
                 }
             }
@@ -200,11 +193,12 @@ impl Place {
             }
             _ => return Err(self.other_cluster(&old)),
         };
-        self.write(bundle, key.as_deref()).map_err(|error| format!("{}: {error}", self.configuration.display()))?;
+        self.write(bundle, key.as_deref())
+            .map_err(|error| SetupError::File { path: self.configuration.clone(), error })?;
         Ok(installed)
     }
 
-    fn other_cluster(&self, (text, _key): &(Option<String>, Option<Vec<u8>>)) -> String {
+    fn other_cluster(&self, (text, _key): &(Option<String>, Option<Vec<u8>>)) -> SetupError {
         let name = text.as_deref().and_then(text::cluster_name);
         let what = match (text, name) {
             (Some(_), Some(name)) => format!("{} is of another cluster, '{name}'", self.configuration.display()),
@@ -212,11 +206,11 @@ impl Place {
             (None, _) if self.remembers() => format!("{} remembers another cluster", self.state.display()),
             (None, _) => format!("{} is another cluster's key", self.key.display()),
         };
-        format!("{what}. It stays as it is; --replace puts it aside")
+        SetupError::OtherCluster { what }
     }
 
     /// Renames the present files.
-    pub(super) fn put_aside(&self) -> Result<(), String> {
+    pub(super) fn put_aside(&self) -> Result<(), SetupError> {
         put_aside([&self.configuration, &self.key, &self.state])
     }
 
@@ -274,16 +268,16 @@ mod tests {
     fn files_are_written_once_for_those_who_may_read_them() {
         let folder = tempfile::tempdir().unwrap();
         let (place, host) = (place(folder.path()), Host::new("n1", []));
-        assert_eq!(place.install_on(&bundle("web", 1), &host), Ok(Installed::New));
+        assert_eq!(place.install_on(&bundle("web", 1), &host).unwrap(), Installed::New);
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!((mode(&place.configuration), mode(&place.key)), (0o644, 0o400));
-        assert_eq!(place.install_on(&bundle("web", 1), &host), Ok(Installed::Unchanged));
+        assert_eq!(place.install_on(&bundle("web", 1), &host).unwrap(), Installed::Unchanged);
         let config = check(&place.text().unwrap().unwrap(), &host).unwrap();
         assert_eq!(place.key(&config).unwrap(), [1; 256]);
         // A setting of a single machine stays.
         let own = place.text().unwrap().unwrap().replace("to_syslog: yes", "to_syslog: no");
         fs::write(&place.configuration, &own).unwrap();
-        assert_eq!(place.install_on(&bundle("web", 1), &host), Ok(Installed::Different));
+        assert_eq!(place.install_on(&bundle("web", 1), &host).unwrap(), Installed::Different);
         assert_eq!(place.text().unwrap().unwrap(), own);
     }
 
@@ -293,11 +287,11 @@ mod tests {
         let (place, host) = (place(folder.path()), Host::new("n1", []));
         place.install_on(&bundle("old", 1), &host).unwrap();
         let mut new = bundle("web", 2);
-        let refused = place.install_on(&new, &host).unwrap_err();
+        let refused = place.install_on(&new, &host).unwrap_err().to_string();
         assert!(refused.contains("of another cluster, 'old'"), "{refused}");
         fs::create_dir_all(folder.path().join("state/cib")).unwrap();
         new.replace = true;
-        assert_eq!(place.install_on(&new, &host), Ok(Installed::New));
+        assert_eq!(place.install_on(&new, &host).unwrap(), Installed::New);
         assert_eq!((fs::read(&place.key).unwrap()[0], place.remembers()), (2, false));
         assert_eq!(names(&folder.path().join("corosync")).len(), 4, "nothing is lost");
         assert_eq!(names(folder.path()).len(), 2);
@@ -308,7 +302,9 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (place, host) = (place(folder.path()), Host::new("n1", []));
         fs::create_dir_all(folder.path().join("state/cib")).unwrap();
-        assert!(place.install_on(&bundle("web", 1), &host).unwrap_err().contains("remembers another cluster"));
+        assert!(
+            place.install_on(&bundle("web", 1), &host).unwrap_err().to_string().contains("remembers another cluster")
+        );
     }
 
     #[test]
@@ -319,11 +315,13 @@ mod tests {
         place.install_on(&first, &host).unwrap();
         let configuration = text::with_node(&first.configuration, &machine("n3", 3), 3, 3);
         let next = Bundle { configuration, before: Some(first.configuration.clone()), ..first };
-        assert_eq!(place.install_on(&next, &host), Ok(Installed::Changed));
-        assert_eq!(place.install_on(&next, &host), Ok(Installed::Unchanged));
+        assert_eq!(place.install_on(&next, &host).unwrap(), Installed::Changed);
+        assert_eq!(place.install_on(&next, &host).unwrap(), Installed::Unchanged);
         let unknown = text::with_node(&next.configuration, &machine("n4", 4), 4, 4);
         let other = Bundle { configuration: unknown, ..next };
-        assert!(place.install_on(&other, &host).unwrap_err().contains("differs from that of the other nodes"));
+        assert!(
+            place.install_on(&other, &host).unwrap_err().to_string().contains("differs from that of the other nodes")
+        );
     }
 
     #[test]
@@ -334,8 +332,8 @@ mod tests {
         open.configuration = open.configuration.replace("aes256", "none").replace("sha256", "none");
         open.key = place.key(&check(&open.configuration, &host).unwrap()).unwrap();
         assert_eq!(open.key, b"");
-        assert_eq!(place.install_on(&open, &host), Ok(Installed::New));
-        assert_eq!(place.install_on(&open, &host), Ok(Installed::Unchanged));
+        assert_eq!(place.install_on(&open, &host).unwrap(), Installed::New);
+        assert_eq!(place.install_on(&open, &host).unwrap(), Installed::Unchanged);
         assert!(!place.key.exists());
         let other = Bundle { configuration: open.configuration.replace("web", "other"), ..open };
         assert!(place.install_on(&other, &host).is_err());
@@ -343,7 +341,8 @@ mod tests {
 
     #[test]
     fn a_machine_that_is_no_node_is_told_so() {
-        let error = check(&bundle("web", 1).configuration, &Host::new("x", [[10, 0, 0, 9].into()])).unwrap_err();
+        let error =
+            check(&bundle("web", 1).configuration, &Host::new("x", [[10, 0, 0, 9].into()])).unwrap_err().to_string();
         assert!(error.ends_with("its name is x, and it has 10.0.0.9"), "{error}");
     }
 }

@@ -4,9 +4,9 @@ use super::machines::Located;
 use super::place::{Bundle, Place, check};
 use super::secrets::Secrets;
 use super::ways::{self, Way};
-use super::{Problem, machines_of, service};
-use crate::cluster::Live;
+use super::{Problem, SetupError, machines_of, service};
 use crate::ring::{Members, Unspread};
+use harness_client::NodeClient;
 use harness_drive::control::socket_path;
 use harness_drive::transport::host;
 use std::os::unix::process::CommandExt;
@@ -25,12 +25,12 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn here(by_code: bool) -> Result<Cluster, Problem> {
+    pub(super) fn here(by_code: bool) -> Result<Cluster, SetupError> {
         let text = Place::default().text()?;
-        let text = text.ok_or("this machine is not in a cluster: `metronome setup --name CLUSTER ...` creates one")?;
+        let text = text.ok_or(SetupError::NoCluster)?;
         let config = check(&text, &host())?;
         let nodes = machines_of(&config);
-        let way = Way::from(nodes.first().ok_or("the cluster has no node")?, by_code);
+        let way = Way::from(nodes.first().ok_or(SetupError::NoNodes)?, by_code);
         Ok(Cluster { text, config, nodes, way })
     }
 
@@ -40,7 +40,7 @@ impl Cluster {
 
     /// Refuses a change that a node would miss.
     pub(super) fn all_online(&self) -> Result<(), Problem> {
-        let online = Live::at(None).status()?.online;
+        let online = NodeClient::at(None).status()?.online;
         if online.len() >= self.nodes.len() {
             return Ok(());
         }
@@ -84,7 +84,7 @@ impl Cluster {
 
     /// The same without the ring, this machine last. Nothing changes in the cluster before that.
     fn change_one_by_one(&self, members: &[Located], text: &str) -> Result<(), Problem> {
-        let (own, others) = members.split_first().ok_or("the cluster has no node")?;
+        let (own, others) = members.split_first().ok_or(SetupError::NoNodes)?;
         let bundle = Bundle { configuration: text.to_owned(), before: Some(self.text.clone()), ..self.bundle()? };
         if !self.way.deliver_all(others, &bundle) {
             return Err("the cluster has not changed. After you have fixed that, run the same command again".into());

@@ -8,7 +8,6 @@ use harness_drive::certificates::{self, AUTHORITY, NODE, OF_NODE};
 use std::path::Path;
 
 /// The section for `crm status`; empty if there is nothing to do.
-#[doc(hidden)]
 pub fn reminders(cib: &Document) -> String {
     let mut lines = String::new();
     if is_untested(cib) {

@@ -1,5 +1,6 @@
 //! What all nodes need beside the cluster's key: the key of remote hosts, and the certificates for the arbiter.
 
+use super::SetupError;
 use super::place::there;
 use crate::cluster::REMOTE_KEY;
 use harness_drive::certificates::authority::save;
@@ -17,16 +18,16 @@ pub(super) struct Secrets {
 }
 
 /// The content of a file, if it exists.
-pub(super) fn read(path: impl AsRef<Path>) -> Result<Option<Vec<u8>>, String> {
+pub(super) fn read(path: impl AsRef<Path>) -> Result<Option<Vec<u8>>, SetupError> {
     there(std::fs::read(&path), path.as_ref())
 }
 
 /// Writes a file that only root may read. One with this content stays as it is.
-pub(super) fn write(path: impl AsRef<Path>, content: &[u8]) -> Result<(), String> {
+pub(super) fn write(path: impl AsRef<Path>, content: &[u8]) -> Result<(), SetupError> {
     if read(&path)?.as_deref() == Some(content) {
         return Ok(());
     }
-    save(path.as_ref(), content, 0o400).map_err(|error| error.to_string())
+    save(path.as_ref(), content, 0o400).map_err(SetupError::from)
 }
 
 impl Secrets {
@@ -36,7 +37,7 @@ impl Secrets {
     }
 
     /// Those of this machine.
-    pub(super) fn here() -> Result<Secrets, String> {
+    pub(super) fn here() -> Result<Secrets, SetupError> {
         let [remote_key, authority, certificate] = Self::paths().map(read);
         Ok(Secrets { remote_key: remote_key?, authority: authority?, certificate: certificate? })
     }
@@ -47,7 +48,7 @@ impl Secrets {
     }
 
     /// Writes them on this machine.
-    pub(super) fn install(&self) -> Result<(), String> {
+    pub(super) fn install(&self) -> Result<(), SetupError> {
         self.files().try_for_each(|(path, content)| write(path, content))
     }
 }

@@ -1,8 +1,9 @@
 //! Node, remote host and arbiter as systemd services: installed, enabled and started. Without systemd, the
 //! administrator has to start them.
 
-use crate::cluster::Live;
-use crate::playground::inside;
+use super::SetupError;
+use harness_client::NodeClient;
+use harness_client::playground::current;
 use harness_drive::control::{Answer, Client, Request, socket_path};
 use harness_tool::file;
 use std::path::Path;
@@ -34,15 +35,18 @@ fn is_there() -> bool {
 }
 
 /// Runs `systemctl`. The error is its message.
-fn systemctl(words: &[&str]) -> Result<(), String> {
+fn systemctl(words: &[&str]) -> Result<(), SetupError> {
     let done = Command::new("systemctl").args(words).stdin(Stdio::null()).output();
-    let done = done.map_err(|error| format!("systemctl: {error}"))?;
+    let done = done.map_err(|error| SetupError::SpawnSystemctl { error })?;
     if done.status.success() {
         return Ok(());
     }
     let said = String::from_utf8_lossy(&done.stderr);
     let said = said.trim().lines().next().unwrap_or_default().to_owned();
-    Err(format!("`systemctl {}`: {}", words.join(" "), if said.is_empty() { done.status.to_string() } else { said }))
+    Err(SetupError::Systemctl {
+        arguments: words.join(" "),
+        output: if said.is_empty() { done.status.to_string() } else { said },
+    })
 }
 
 pub(super) fn is_active(unit: &str) -> bool {
@@ -58,19 +62,19 @@ pub(super) struct Unit {
 }
 
 impl Unit {
-    fn enable(&self) -> Result<(), String> {
+    fn enable(&self) -> Result<(), SetupError> {
         if systemctl(&["cat", self.name]).is_err() {
-            let program = harness_tool::program::path().map_err(|error| error.to_string())?;
+            let program = harness_tool::program::path()?;
             let path = format!("{OWN}/{}", self.name);
             let text = self.text.replace(PACKAGED, &program.display().to_string());
-            file::write(&path, text).map_err(|error| format!("{path}: {error}"))?;
+            file::write(&path, text).map_err(|error| SetupError::File { path: path.into(), error })?;
             systemctl(&["daemon-reload"])?;
         }
         systemctl(&["enable", self.name])
     }
 
     /// Starts it, now and whenever the machine starts. Returns a message for the administrator.
-    pub(super) fn start(&self) -> Result<String, String> {
+    pub(super) fn start(&self) -> Result<String, SetupError> {
         if !is_there() {
             return Ok(format!(
                 "this machine has no systemd: start `metronome {}`, now and whenever the machine starts",
@@ -82,7 +86,7 @@ impl Unit {
     }
 
     /// Stops it for good.
-    pub(super) fn disable(&self) -> Result<(), String> {
+    pub(super) fn disable(&self) -> Result<(), SetupError> {
         let known = is_there() && systemctl(&["cat", self.name]).is_ok();
         if known { systemctl(&["disable", "--now", self.name]) } else { Ok(()) }
     }
@@ -90,12 +94,16 @@ impl Unit {
 
 /// A command for the service of a node.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub enum Service {
+    /// `systemctl start`.
     Start,
+    /// `systemctl stop`.
     Stop,
+    /// `systemctl restart`.
     Restart,
+    /// `systemctl enable`.
     Enable,
+    /// `systemctl disable`.
     Disable,
 }
 
@@ -104,8 +112,7 @@ impl Service {
     ///
     /// # Errors
     /// The message of systemd, or why it was not asked.
-    #[doc(hidden)]
-    pub fn act(self, machine: Option<&str>) -> Result<(), String> {
+    pub fn act(self, machine: Option<&str>) -> Result<(), SetupError> {
         let verb = match self {
             Service::Start => "start",
             Service::Stop => "stop",
@@ -113,17 +120,17 @@ impl Service {
             Service::Enable => "enable",
             Service::Disable => "disable",
         };
-        if let Some(done) = inside::serve(verb, machine) {
-            return done;
+        if let Some(done) = current::serve(verb, machine) {
+            return Ok(done?);
         }
         if let Some(machine) = machine {
             let done = Command::new("ssh").args(["--", machine, "systemctl", verb, UNIT]).stdin(Stdio::null()).status();
-            let done = done.map_err(|error| format!("ssh: {error}"))?;
-            return if done.success() { Ok(()) } else { Err(format!("`systemctl {verb} {UNIT}` has failed there")) };
+            let done = done.map_err(|error| SetupError::Ssh { error })?;
+            return if done.success() { Ok(()) } else { Err(SetupError::RemoteSystemctl { verb }) };
         }
         match self {
             Service::Stop if !is_there() => shut_down(),
-            _ if !is_there() => Err(BY_HAND.to_owned()),
+            _ if !is_there() => Err(SetupError::NoSystemd),
             Service::Start => start().map(drop),
             _ => systemctl(&[verb, UNIT]),
         }
@@ -131,16 +138,16 @@ impl Service {
 }
 
 /// Asks the node to leave, and waits until it has ended. Its resources move away first.
-fn shut_down() -> Result<(), String> {
+fn shut_down() -> Result<(), SetupError> {
     let answer = Client::reach(&socket_path()).and_then(|mut node| node.ask(Request::Shutdown { force: false }));
-    match answer.map_err(|error| error.to_string())? {
+    match answer? {
         Answer::Ok => {}
-        other => return Err(format!("the node does not stop: {other:?}")),
+        other => return Err(SetupError::StopRefused(Box::new(other))),
     }
     let end = Instant::now() + PATIENCE;
     while runs() {
         if Instant::now() > end {
-            return Err(format!("the node still runs, {} minutes after it was asked to stop", PATIENCE.as_secs() / 60));
+            return Err(SetupError::StopTimeout { minutes: PATIENCE.as_secs() / 60 });
         }
         std::thread::sleep(Duration::from_millis(100));
     }
@@ -149,17 +156,14 @@ fn shut_down() -> Result<(), String> {
 
 /// Whether a node answers on this machine.
 pub(super) fn runs() -> bool {
-    Live::at(None).status().is_ok()
+    NodeClient::at(None).status().is_ok()
 }
 
 /// Makes the node here, if it runs, and those in its ring read `corosync.conf` again.
-pub(super) fn reload() -> Result<(), String> {
+pub(super) fn reload() -> Result<(), SetupError> {
     let ask = || Client::connect(&socket_path())?.ask(Request::Reload);
-    if runs() && ask().map_err(|error| error.to_string())? != Answer::Ok {
-        return Err(
-            "the nodes have refused the new corosync.conf. Their logs show why; `crm corosync reload` tries again"
-                .to_owned(),
-        );
+    if runs() && ask()? != Answer::Ok {
+        return Err(SetupError::ReloadRefused);
     }
     Ok(())
 }
@@ -168,26 +172,23 @@ pub(super) fn reload() -> Result<(), String> {
 ///
 /// # Errors
 /// The message of systemd.
-pub(super) fn start() -> Result<&'static str, String> {
+pub(super) fn start() -> Result<&'static str, SetupError> {
     let ran = runs();
     if !is_there() {
         return Ok(if ran { "the node runs" } else { BY_HAND });
     }
     // They may be other names of the node's service.
     let free = ran || is_active(UNIT);
-    for released in ["pacemaker.service", "corosync.service"] {
-        if !free && is_active(released) {
-            return Err(format!(
-                "{released} is running here and uses the ring's port: run `systemctl disable --now {released}`, and \
-                 try again"
-            ));
+    for unit in ["pacemaker.service", "corosync.service"] {
+        if !free && is_active(unit) {
+            return Err(SetupError::PortInUse { unit });
         }
     }
     NODE.enable()?;
     if ran {
         return Ok("the node runs");
     }
-    systemctl(&["start", UNIT]).map_err(|error| format!("{error}. `journalctl -u metronome` shows more"))?;
+    systemctl(&["start", UNIT]).map_err(|error| SetupError::StartFailed { error: Box::new(error) })?;
     Ok("the node has started")
 }
 
@@ -195,7 +196,7 @@ pub(super) fn start() -> Result<&'static str, String> {
 ///
 /// # Errors
 /// The message of systemd, or why the node goes on.
-pub(super) fn stop() -> Result<(), String> {
+pub(super) fn stop() -> Result<(), SetupError> {
     NODE.disable()?;
     if runs() { shut_down() } else { Ok(()) }
 }

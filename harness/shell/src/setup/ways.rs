@@ -4,7 +4,7 @@ use super::machines::Located;
 use super::place::{Bundle, Place};
 use super::secrets::Secrets;
 use super::task::{Task, Word};
-use super::{Problem, service};
+use super::{Problem, SetupError, service};
 use harness_drive::invitation::{self, Code, PORT, follow, invite};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, ToSocketAddrs};
@@ -50,7 +50,7 @@ impl Way {
     ///
     /// # Errors
     /// What went wrong, on the other machine or on the way.
-    pub(super) fn order(self, machine: &Located, task: &Task) -> Result<Secrets, String> {
+    pub(super) fn order(self, machine: &Located, task: &Task) -> Result<Secrets, SetupError> {
         let of_node = matches!(task, Task::Knock);
         let task = serde_json::to_vec(task).expect("text can be written");
         let word = match self {
@@ -60,17 +60,18 @@ impl Way {
                 let mut word = None;
                 let hear = &mut |line: &str| word = serde_json::from_str(line).ok().or(word.take());
                 let done = ssh(&address.unwrap_or_else(|| target(machine)), &machine.name, &["--task"], &task, hear);
-                done.and_then(|()| word.ok_or_else(|| "no answer came".to_owned()))
+                done.and_then(|()| word.ok_or(SetupError::NoAnswer))
             }
             Way::Code(own) => hand_out(own, machine, &task),
         };
-        word.and_then(|word| heard(&machine.name, word)).map_err(|error| format!("{}: {error}", machine.name))
+        word.and_then(|word| heard(&machine.name, word))
+            .map_err(|error| SetupError::OnMachine { name: machine.name.clone(), error: Box::new(error) })
     }
 }
 
-fn heard(name: &str, word: Word) -> Result<Secrets, String> {
+fn heard(name: &str, word: Word) -> Result<Secrets, SetupError> {
     if !word.done {
-        return Err(policy_core::display::report::printable(&word.said).into_owned());
+        return Err(SetupError::Remote { output: policy_core::display::report::printable(&word.said).into_owned() });
     }
     word.said.lines().for_each(|line| say(name, line));
     Ok(word.secrets)
@@ -83,17 +84,13 @@ fn elsewhere(machine: &Located) -> Option<String> {
 }
 
 /// Sends a bundle. The name of a node that has moved may still mean its old address, so the new one is tried, too.
-fn send(machine: &Located, bundle: &[u8]) -> Result<(), String> {
+fn send(machine: &Located, bundle: &[u8]) -> Result<(), SetupError> {
     let to = |target: &str| ssh(target, &machine.name, &["--receive"], bundle, &mut |line| say(&machine.name, line));
     let first = target(machine);
     to(&first).or_else(|error| match elsewhere(machine) {
-        Some(address) if error == unreached(&first) => to(&address),
+        Some(address) if matches!(error, SetupError::SshUnreachable { .. }) => to(&address),
         _ => Err(error),
     })
-}
-
-fn unreached(target: &str) -> String {
-    format!("`ssh {target}` does not work. With --code you do not need it")
 }
 
 /// The target for `ssh`: the machine's name if it resolves, because that is in the user's settings and known hosts, or
@@ -117,21 +114,21 @@ pub(super) fn ssh(
     words: &[&str],
     input: &[u8],
     hear: &mut dyn FnMut(&str),
-) -> Result<(), String> {
+) -> Result<(), SetupError> {
     let mut command = Command::new("ssh");
     command.args(["-o", "ConnectTimeout=10", "--", target, "metronome", "setup"]).args(words);
     let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
-    let mut child = child.map_err(|error| format!("ssh: {error}"))?;
+    let mut child = child.map_err(|error| SetupError::Ssh { error })?;
     // An error means that it has ended. Its status says why.
     let _ = child.stdin.take().map(|mut stdin| stdin.write_all(input));
     let lines = child.stdout.take().into_iter().flat_map(|stdout| BufReader::new(stdout).split(b'\n'));
     lines.map_while(Result::ok).for_each(|line| hear(String::from_utf8_lossy(&line).trim_end()));
-    let status = child.wait().map_err(|error| format!("ssh: {error}"))?;
+    let status = child.wait().map_err(|error| SetupError::Ssh { error })?;
     match status.code() {
         Some(0) => Ok(()),
-        Some(255) => Err(unreached(target)),
-        Some(127) => Err(format!("ssh finds no program `metronome` on {name}: install it there")),
-        _ => Err("it was not set up; see the reason above".to_owned()),
+        Some(255) => Err(SetupError::SshUnreachable { target: target.to_owned() }),
+        Some(127) => Err(SetupError::NotInstalled { name: name.to_owned() }),
+        _ => Err(SetupError::RemoteFailed),
     }
 }
 
@@ -140,30 +137,29 @@ pub(super) fn say(machine: &str, line: &str) {
     println!("{machine}: {}", policy_core::display::report::printable(line));
 }
 
-pub(super) fn runtime() -> Result<tokio::runtime::Runtime, String> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string())
+pub(super) fn runtime() -> Result<tokio::runtime::Runtime, SetupError> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(SetupError::from)
 }
 
 /// Prints a code, and waits until the machine has fetched its files.
-fn hand_out(own: IpAddr, machine: &Located, message: &[u8]) -> Result<Word, String> {
+fn hand_out(own: IpAddr, machine: &Located, message: &[u8]) -> Result<Word, SetupError> {
     let name = &machine.name;
     runtime()?.block_on(async {
-        let listener =
-            TcpListener::bind((own, PORT)).await.map_err(|error| format!("{own}, TCP port {PORT}: {error}"))?;
-        let code = Code::new(own).map_err(|error| error.to_string())?;
+        let listener = TcpListener::bind((own, PORT)).await.map_err(|error| SetupError::Listen { own, error })?;
+        let code = Code::new(own)?;
         println!("On {name}, within {} minutes:\n\n    metronome setup --join {code}\n", VALID.as_secs() / 60);
         let stranger = |from| eprintln!("{from} came with a wrong code, and was told nothing");
         let (from, hello, mut other) =
             invite(listener, &code, VALID, stranger).await.map_err(|error| match error.kind() {
-                std::io::ErrorKind::TimedOut => "nobody came with the code, which is worth nothing any more".to_owned(),
-                _ => error.to_string(),
+                std::io::ErrorKind::TimedOut => SetupError::CodeExpired,
+                _ => error.into(),
             })?;
         let who = serde_json::from_slice(&hello).map_or_else(|_| String::new(), |word: Word| word.said);
         say(name, &format!("{who} ({}) has used the code", from.ip()));
-        let broken = |error: std::io::Error| format!("the connection has ended: {error}");
+        let broken = |error: std::io::Error| SetupError::Disconnected { error };
         other.send(message).await.map_err(broken)?;
-        let answer = tokio::time::timeout(STARTED, other.receive()).await.map_err(|_| "no answer came".to_owned())?;
-        serde_json::from_slice(&answer.map_err(broken)?).map_err(|error| error.to_string())
+        let answer = tokio::time::timeout(STARTED, other.receive()).await.map_err(|_| SetupError::NoAnswer)?;
+        serde_json::from_slice(&answer.map_err(broken)?).map_err(SetupError::from)
     })
 }
 
@@ -174,7 +170,7 @@ pub(super) fn join(code: &str, replace: bool, start: bool) -> Result<(), Problem
     runtime()?.block_on(async {
         let hello = Word { said: host.name, done: true, ..Word::default() };
         let mut other = follow(&code, invitation::PORT, hello.encode().as_bytes()).await?;
-        let message = other.receive().await.map_err(|error| format!("the connection has ended: {error}"))?;
+        let message = other.receive().await.map_err(|error| SetupError::Disconnected { error })?;
         let word = match serde_json::from_slice(&message) {
             Ok(Task::BecomeHost { key, .. }) if replace => Task::BecomeHost { key, replace }.carry_out(),
             Ok(task) => task.carry_out(),
@@ -207,7 +203,7 @@ fn asked() -> Result<String, Problem> {
 ///
 /// # Errors
 /// What could not be done.
-pub(super) fn take(place: &Place, bundle: &Bundle) -> Result<String, String> {
+pub(super) fn take(place: &Place, bundle: &Bundle) -> Result<String, SetupError> {
     use super::place::Installed;
     let installed = place.install(bundle)?;
     let files = match installed {
@@ -222,6 +218,6 @@ pub(super) fn take(place: &Place, bundle: &Bundle) -> Result<String, String> {
     if installed == Installed::Changed {
         service::reload()?;
     }
-    let started = service::start().map_err(|error| format!("{files}, but the node has not started: {error}"))?;
+    let started = service::start().map_err(|error| SetupError::NotStarted { files, error: Box::new(error) })?;
     Ok(format!("{files}; {started}"))
 }

@@ -1,13 +1,10 @@
 //! Runs the real commands against a simulated node. They are processes as ever, whose control socket the simulation
-//! serves, and whose [waiting](Timer) takes virtual time.
+//! serves, and whose waiting takes virtual time.
 
 mod allowed;
 mod process;
-mod timer;
 
-pub use timer::Timer;
-pub(crate) use timer::calendar;
-
+use harness_client::clock::calendar;
 use harness_sim::Simulation;
 use harness_sim::tools::Launcher;
 use process::Process;

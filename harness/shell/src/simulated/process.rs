@@ -1,7 +1,7 @@
 //! A process as a tool of a simulation. It is served one request at a time, and the simulation waits for each, so a
 //! run does not depend on how fast the process is.
 
-use super::timer::{SLEEP, VARIABLE};
+use harness_client::clock::{SLEEP, VARIABLE};
 use harness_drive::node::Responder;
 use harness_node::Services;
 use harness_sim::tools::{Progress, Tool};

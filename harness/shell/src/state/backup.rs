@@ -14,7 +14,6 @@ use std::process::ExitCode;
 /// is 0 when it is on disk. After an error, FILE is unchanged.
 #[derive(Parser)]
 #[command(name = "metronome backup")]
-#[doc(hidden)]
 pub struct Arguments {
     /// The file to write.
     file: PathBuf,

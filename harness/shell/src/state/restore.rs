@@ -1,7 +1,7 @@
 //! `metronome restore`: puts back a state that `metronome backup` has saved.
 
-use crate::playground::inside;
 use clap::Parser;
+use harness_client::playground::current;
 use harness_drive::node::DiskError;
 use harness_drive::node::restore::{Number, RestoreError, Restored, restore as put_back};
 use std::fs::File;
@@ -18,7 +18,6 @@ const STATE: &str = "/var/lib/metronome";
 /// is unchanged.
 #[derive(Parser)]
 #[command(name = "metronome restore")]
-#[doc(hidden)]
 pub struct Arguments {
     /// The file from `metronome backup`.
     file: PathBuf,
@@ -34,7 +33,7 @@ pub fn restore(args: &[String]) -> ExitCode {
         Err(code) => return code,
     };
     if arguments.state_dir == Path::new(STATE)
-        && let Err(reason) = inside::keep_out()
+        && let Err(reason) = current::ensure_outside()
     {
         eprintln!("restore: {STATE}: {reason}");
         return ExitCode::FAILURE;

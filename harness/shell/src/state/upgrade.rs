@@ -1,7 +1,7 @@
 //! `metronome upgrade`: shows how far the upgrade of the cluster has come, and confirms it.
 
-use crate::cluster::{Live, Silent};
 use clap::{Parser, Subcommand};
+use harness_client::{ClientError, NodeClient};
 use harness_drive::control::{Question, Reply};
 use harness_node::upgrade::Status;
 use std::process::ExitCode;
@@ -17,7 +17,6 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// the old release knows, and each node can go back to it.
 #[derive(Parser)]
 #[command(name = "metronome upgrade", args_conflicts_with_subcommands = false)]
-#[doc(hidden)]
 pub struct Arguments {
     /// The node's socket; the default is $METRONOME_SOCKET or /run/metronome/control.sock.
     #[arg(long, value_name = "PATH", global = true)]
@@ -43,7 +42,7 @@ pub fn upgrade(args: &[String]) -> ExitCode {
         Ok(arguments) => arguments,
         Err(code) => return code,
     };
-    let live = Live::at(arguments.socket.as_deref());
+    let live = NodeClient::at(arguments.socket.as_deref());
     let told = match arguments.action {
         None => ask(&live, Question::Upgrade),
         Some(Action::Confirm { without }) => confirm(&live, without),
@@ -60,15 +59,15 @@ pub fn upgrade(args: &[String]) -> ExitCode {
     }
 }
 
-fn ask(live: &Live, question: Question) -> Result<Status, Silent> {
+fn ask(live: &NodeClient, question: Question) -> Result<Status, ClientError> {
     match live.inquire(question)? {
         Reply::Upgrade(status) => Ok(status),
-        _ => Err(Silent::Refused("an answer to another question".to_owned())),
+        _ => Err(ClientError::unexpected_reply()),
     }
 }
 
 /// Confirms the upgrade, and waits until the node that was asked has received it.
-fn confirm(live: &Live, without: Vec<String>) -> Result<Status, Silent> {
+fn confirm(live: &NodeClient, without: Vec<String>) -> Result<Status, ClientError> {
     let wanted = ask(live, Question::ConfirmUpgrade { without })?.newest;
     let begin = Instant::now();
     loop {
@@ -79,7 +78,7 @@ fn confirm(live: &Live, without: Vec<String>) -> Result<Status, Silent> {
         if begin.elapsed() > PATIENCE {
             let text = "the cluster has not accepted the confirmation yet: check with 'metronome upgrade', and confirm \
                 again if necessary";
-            return Err(Silent::Refused(text.to_owned()));
+            return Err(ClientError::Refused(text.to_owned()));
         }
         std::thread::sleep(Duration::from_millis(100));
     }

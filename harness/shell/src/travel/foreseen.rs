@@ -1,5 +1,6 @@
 //! What the scheduler makes of a state, as `crm_simulate` carries it out.
 
+use super::TravelError;
 use crate::scheduler::{arguments, clock, run};
 use harness_drive::calendar::utc_offset;
 
@@ -18,14 +19,14 @@ pub(super) struct Done {
 ///
 /// # Errors
 /// The state cannot be read, or the changes do not fit it.
-pub(super) fn changed(document: &str, changes: &[String]) -> Result<Done, String> {
+pub(super) fn changed(document: &str, changes: &[String]) -> Result<Done, TravelError> {
     let words = ["-x", "-", "-S", "-O", "-"].map(str::to_owned);
-    let arguments = arguments::parse(&[&words[..], changes].concat())?;
+    let arguments = arguments::try_parse(&[&words[..], changes].concat())?;
     let outcome = run::run_in(&arguments, document, clock(), utc_offset);
     let told = outcome.report.merged();
     let after = outcome.result.filter(|_| outcome.exit == run::exit::OK);
-    let after =
-        after.ok_or_else(|| told.lines().last().unwrap_or_default().trim_start_matches("crm_simulate: ").to_owned())?;
+    let message = told.lines().last().unwrap_or_default().trim_start_matches("crm_simulate: ");
+    let after = after.ok_or_else(|| TravelError::Simulate { output: message.to_owned() })?;
     let summary = told.lines().skip_while(|line| *line != "Transition Summary:").skip(1);
     let actions = summary.take_while(|line| line.starts_with("  * ")).map(|line| format!("{line}\n")).collect();
     Ok(Done { actions, after })
@@ -35,7 +36,7 @@ pub(super) fn changed(document: &str, changes: &[String]) -> Result<Done, String
 ///
 /// # Errors
 /// The state cannot be read.
-pub(super) fn next(document: &str) -> Result<Done, String> {
+pub(super) fn next(document: &str) -> Result<Done, TravelError> {
     changed(document, &[])
 }
 
@@ -43,7 +44,7 @@ pub(super) fn next(document: &str) -> Result<Done, String> {
 ///
 /// # Errors
 /// The state cannot be read, or the changes do not fit it.
-pub(super) fn to_the_end(document: &str, changes: &[String]) -> Result<Done, String> {
+pub(super) fn to_the_end(document: &str, changes: &[String]) -> Result<Done, TravelError> {
     let mut done = changed(document, changes)?;
     for _ in 1..PLANS {
         let more = next(&done.after)?;

@@ -5,6 +5,7 @@
 //! (`played`). Either way a moment has the document that a coordinator had before it: its state and its plan are what
 //! `crm_simulate` makes of that.
 
+mod error;
 mod foreseen;
 mod played;
 mod saved;
@@ -13,6 +14,7 @@ use crate::difference::unified;
 use crate::texts::status_text;
 use cib_core::xml::{Document, Limits};
 use clap::Parser;
+use error::TravelError;
 use harness_sim::scenario::{Event, Script};
 use harness_tool::reading;
 use policy_core::display::report::printable;
@@ -44,7 +46,6 @@ const EXAMPLES: &str = "Examples:
 /// answered alone.
 #[derive(Parser)]
 #[command(name = "metronome travel", after_help = format!("{WORDS}\n\n{EXAMPLES}"))]
-#[doc(hidden)]
 pub struct Arguments {
     /// A report, a folder with inputs that coordinators kept (pe-input-12.bz2) or one of them, or a scenario; the
     /// running cluster (live) if not given.
@@ -80,7 +81,7 @@ trait Run {
     ///
     /// # Errors
     /// It is gone.
-    fn document(&self, at: usize) -> Result<String, String>;
+    fn document(&self, at: usize) -> Result<String, TravelError>;
 
     /// How it was in the end, if that is known.
     fn end(&self) -> Option<String>;
@@ -89,13 +90,13 @@ trait Run {
     ///
     /// # Errors
     /// It is none.
-    fn time(&self, text: &str) -> Result<(i64, i64), String>;
+    fn time(&self, text: &str) -> Result<(i64, i64), TravelError>;
 
     /// What would have happened.
     ///
     /// # Errors
     /// It cannot be tried, and why.
-    fn attempt(&self, at: usize, change: &Event) -> Result<String, String>;
+    fn attempt(&self, at: usize, change: &Event) -> Result<String, TravelError>;
 }
 
 /// `travel`: step through what happened.
@@ -113,7 +114,7 @@ pub fn travel(args: &[String]) -> ExitCode {
     }
 }
 
-fn set_out(arguments: &Arguments) -> Result<ExitCode, String> {
+fn set_out(arguments: &Arguments) -> Result<ExitCode, TravelError> {
     let mut visit = open(arguments)?;
     if let Some(time) = &arguments.at {
         visit.go(time)?;
@@ -125,7 +126,7 @@ fn set_out(arguments: &Arguments) -> Result<ExitCode, String> {
     tell(&format!("{} moments; `list` shows them, `help` the words\n{}", visit.run.moments().len(), visit.arrived()));
     let (mut code, at_terminal) = (ExitCode::SUCCESS, std::io::stdin().is_terminal());
     for line in std::io::stdin().lock().lines() {
-        let line = line.map_err(|error| error.to_string())?;
+        let line = line?;
         let line = line.trim();
         if matches!(line, "quit" | "exit" | "q" | "bye") {
             break;
@@ -133,7 +134,7 @@ fn set_out(arguments: &Arguments) -> Result<ExitCode, String> {
         match visit.perform(line) {
             Ok(text) => tell(&text),
             Err(text) => {
-                eprintln!("travel: {}", printable(&text));
+                eprintln!("travel: {}", printable(&text.to_string()));
                 // Somebody at a terminal has seen it.
                 code = if at_terminal { code } else { ExitCode::FAILURE };
             }
@@ -153,14 +154,20 @@ struct Visit {
     at: usize,
 }
 
-fn open(arguments: &Arguments) -> Result<Visit, String> {
+fn open(arguments: &Arguments) -> Result<Visit, TravelError> {
     let is_story = |path: &&String| path.ends_with(".scenario");
     let (run, at): (Box<dyn Run>, usize) = match &arguments.source {
         Some(path) if is_story(&path) => {
-            let text = reading::text(path).map_err(|error| format!("{path}: {error}"))?;
-            let script = Script::read(&text).map_err(|error| format!("{path}:{error}"))?;
+            let text = reading::text(path).map_err(|error| TravelError::Read { path: path.to_owned(), error })?;
+            let script = Script::read(&text).map_err(|error| TravelError::Scenario { path: path.to_owned(), error })?;
             let seed = arguments.seed.or(script.scenario.seed).unwrap_or(1);
-            (Box::new(played::Played::play(script, seed).map_err(|error| format!("{path}: {error}"))?), 0)
+            (
+                Box::new(
+                    played::Played::play(script, seed)
+                        .map_err(|error| TravelError::Play { path: path.clone(), error })?,
+                ),
+                0,
+            )
         }
         source => {
             let source = source.as_deref().filter(|source| *source != "live");
@@ -169,46 +176,45 @@ fn open(arguments: &Arguments) -> Result<Visit, String> {
         }
     };
     if run.moments().is_empty() {
-        return Err("nothing was decided there, or nothing of it was kept".to_owned());
+        return Err(TravelError::Empty);
     }
     Ok(Visit { run, at })
 }
 
 impl Visit {
-    fn perform(&mut self, line: &str) -> Result<String, String> {
+    fn perform(&mut self, line: &str) -> Result<String, TravelError> {
         let (word, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
         let rest = rest.trim();
         if !rest.is_empty() && !matches!(word, "go" | "try") {
-            return Err(format!("'{line}' means nothing here; `help` lists the words"));
+            return Err(TravelError::UnknownCommand { line: line.to_owned() });
         }
         match word {
-            "next" | "n" | "" => self.step(self.at.checked_add(1), "this was the last moment"),
-            "back" | "b" => self.step(self.at.checked_sub(1), "this was the first moment"),
+            "next" | "n" | "" => self.step(self.at.checked_add(1), TravelError::AtEnd),
+            "back" | "b" => self.step(self.at.checked_sub(1), TravelError::AtStart),
             "go" => {
                 self.go(rest)?;
                 Ok(self.arrived())
             }
             "list" => Ok((0..self.run.moments().len()).map(|at| self.heading(at)).collect()),
-            "state" => status_text(&parsed(&self.run.document(self.at)?)?),
+            "state" => Ok(status_text(&parsed(&self.run.document(self.at)?)?)?),
             "plan" => self.plan(),
             "result" => self.result(),
             "try" => self.run.attempt(self.at, &change(rest, &nodes(&self.run.document(self.at)?)?)?),
             "help" | "?" => Ok(WORDS.to_owned()),
-            _ => Err(format!("'{line}' means nothing here; `help` lists the words")),
+            _ => Err(TravelError::UnknownCommand { line: line.to_owned() }),
         }
     }
 
-    fn step(&mut self, to: Option<usize>, end: &str) -> Result<String, String> {
+    fn step(&mut self, to: Option<usize>, end: TravelError) -> Result<String, TravelError> {
         self.at = to.filter(|to| *to < self.run.moments().len()).ok_or(end)?;
         Ok(self.arrived())
     }
 
-    fn go(&mut self, place: &str) -> Result<(), String> {
+    fn go(&mut self, place: &str) -> Result<(), TravelError> {
         let moments = self.run.moments();
         if let Ok(number) = place.parse::<usize>() {
             let there = number.checked_sub(1).filter(|at| *at < moments.len());
-            self.at =
-                there.ok_or_else(|| format!("there is no moment {number}: they go from 1 to {}", moments.len()))?;
+            self.at = there.ok_or_else(|| TravelError::NoSuchMoment { number, last: moments.len() })?;
             return Ok(());
         }
         let (from, to) = self.run.time(place)?;
@@ -229,12 +235,12 @@ impl Visit {
         self.heading(self.at) + &self.plan().unwrap_or_else(|error| format!("{error}\n"))
     }
 
-    fn plan(&self) -> Result<String, String> {
+    fn plan(&self) -> Result<String, TravelError> {
         let actions = foreseen::next(&self.run.document(self.at)?)?.actions;
         Ok(if actions.is_empty() { "  nothing to change\n".to_owned() } else { actions.concat() })
     }
 
-    fn result(&self) -> Result<String, String> {
+    fn result(&self) -> Result<String, TravelError> {
         let mut text: String = self.run.moments()[self.at].then.iter().map(|line| format!("{line}\n")).collect();
         let after = match self.at + 1 < self.run.moments().len() {
             true => Some(self.run.document(self.at + 1)?),
@@ -260,24 +266,30 @@ fn otherwise(was: &str, would: &str) -> String {
     }
 }
 
-fn parsed(text: &str) -> Result<Document, String> {
-    Document::parse_with(text, &Limits::file()).map_err(|error| error.to_string())
+fn parsed(text: &str) -> Result<Document, TravelError> {
+    Ok(Document::parse_with(text, &Limits::file())?)
 }
 
 /// The names of a state's nodes.
-fn nodes(document: &str) -> Result<String, String> {
+fn nodes(document: &str) -> Result<String, TravelError> {
     let cib = parsed(document)?;
     let nodes = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|nodes| cib.descendants(nodes));
     let names: Vec<&str> = nodes.filter_map(|node| cib.attr(node, "uname")).collect();
-    if names.is_empty() { Err("this state has no nodes".to_owned()) } else { Ok(names.join(" ")) }
+    if names.is_empty() { Err(TravelError::NoNodes) } else { Ok(names.join(" ")) }
 }
 
 /// What stands behind `try`: an event as scenarios have them. Commands of the shell need no `crm` in front.
-fn change(text: &str, nodes: &str) -> Result<Event, String> {
-    let first = text.split_whitespace().next().ok_or("try what? For instance: try crm node standby n1")?;
+fn change(text: &str, nodes: &str) -> Result<Event, TravelError> {
+    let first = text.split_whitespace().next().ok_or(TravelError::MissingChange)?;
     let crm = if matches!(first, "node" | "resource" | "configure") { "crm " } else { "" };
-    let script = Script::read(&format!("nodes {nodes}\nat 0s {crm}{text}\n")).map_err(|error| error.what)?;
-    script.scenario.events.into_iter().next().map(|event| event.what).ok_or_else(|| format!("'{text}' cannot be tried"))
+    let script = Script::read(&format!("nodes {nodes}\nat 0s {crm}{text}\n")).map_err(TravelError::Event)?;
+    script
+        .scenario
+        .events
+        .into_iter()
+        .next()
+        .map(|event| event.what)
+        .ok_or_else(|| TravelError::NotAnEvent { text: text.to_owned() })
 }
 
 #[cfg(test)]

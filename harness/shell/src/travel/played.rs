@@ -1,6 +1,6 @@
 //! A story of the simulator, which is played again from its beginning for every change.
 
-use super::{Moment, Run};
+use super::{Moment, Run, TravelError};
 use cib_core::xml::Document;
 use harness_sim::scenario::{Event, Script, describe};
 use harness_sim::{BuildError, Kind, Simulation};
@@ -85,7 +85,7 @@ impl Run for Played {
         &self.moments
     }
 
-    fn document(&self, at: usize) -> Result<String, String> {
+    fn document(&self, at: usize) -> Result<String, TravelError> {
         Ok(self.documents[at].0.write())
     }
 
@@ -93,18 +93,18 @@ impl Run for Played {
         Some(self.end.0.write())
     }
 
-    fn time(&self, text: &str) -> Result<(i64, i64), String> {
-        let script = Script::read(&format!("nodes here\nat {text} heal\n")).map_err(|error| error.what)?;
+    fn time(&self, text: &str) -> Result<(i64, i64), TravelError> {
+        let script = Script::read(&format!("nodes here\nat {text} heal\n")).map_err(TravelError::Event)?;
         let time = script.scenario.events.first().map_or(0, |event| millis(event.time));
         Ok((time, time))
     }
 
-    fn attempt(&self, at: usize, change: &Event) -> Result<String, String> {
-        let (mut simulation, end) = self.script.begin(self.seed).map_err(|error| error.to_string())?;
+    fn attempt(&self, at: usize, change: &Event) -> Result<String, TravelError> {
+        let (mut simulation, end) = self.script.begin(self.seed)?;
         let begin = self.documents[at].1;
         simulation.run_until(begin);
         let known = simulation.timeline().len();
-        simulation.try_event(change.clone()).map_err(|error| error.to_string())?;
+        simulation.try_event(change.clone())?;
         simulation.run_until(end);
         let lines: String = simulation.timeline()[known..].iter().map(|line| format!("{line}\n")).collect();
         let broken: String = simulation

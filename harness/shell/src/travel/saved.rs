@@ -1,16 +1,16 @@
 //! What real nodes decided: the inputs that coordinators kept, with what the journals tell about the time between them.
 
-use super::{Moment, Run, foreseen, parsed};
-use crate::cib_tools::local_now;
-use crate::cluster::Live;
-use crate::history::{
-    History, Input, Part, Period, Place, Transition, day_and_time, gather, line, parse_time, read_inputs, read_report,
-    reasons, transitions,
-};
+use super::{Moment, Run, TravelError, foreseen, parsed};
 use crate::texts::status_text;
 use cib_core::crmsh::{Circumstances, command, configure};
 use cib_core::rules::parse_interval;
 use cib_core::xml::Document;
+use harness_client::NodeClient;
+use harness_client::clock::local_now;
+use harness_client::history::{
+    History, Input, Part, Period, Place, Transition, day_and_time, gather, line, parse_time, read_inputs, read_report,
+    reasons, transitions,
+};
 use harness_node::journal::Severity;
 use harness_sim::scenario::{Event, describe};
 use jiff::tz::TimeZone;
@@ -31,11 +31,11 @@ impl Saved {
     ///
     /// # Errors
     /// There is nothing of that kind.
-    pub(super) fn open(source: Option<&str>) -> Result<(Saved, usize), String> {
+    pub(super) fn open(source: Option<&str>) -> Result<(Saved, usize), TravelError> {
         let (history, file) = match source {
             None => {
                 let from = Some(Zoned::now().timestamp().as_millisecond() - DAY);
-                (gather(&Live::at(None), Period { from, to: None }, &[])?, None)
+                (gather(&NodeClient::at(None), Period { from, to: None }, &[])?, None)
             }
             Some(source) => read(source)?,
         };
@@ -68,7 +68,7 @@ impl Saved {
 }
 
 /// What is there, and the file that somebody meant in particular.
-fn read(source: &str) -> Result<(History, Option<Place>), String> {
+fn read(source: &str) -> Result<(History, Option<Place>), TravelError> {
     let path = Path::new(source);
     let is_input = |name: &str| name.starts_with("pe-") || name.ends_with(".xml");
     let one = path.is_file() && path.file_name().and_then(|name| name.to_str()).is_some_and(is_input);
@@ -97,15 +97,15 @@ impl Run for Saved {
         &self.moments
     }
 
-    fn document(&self, at: usize) -> Result<String, String> {
-        self.history.input(&self.inputs[at])
+    fn document(&self, at: usize) -> Result<String, TravelError> {
+        Ok(self.history.input(&self.inputs[at])?)
     }
 
     fn end(&self) -> Option<String> {
         self.history.live.as_ref()?.read().ok().map(|cib| cib.write())
     }
 
-    fn time(&self, text: &str) -> Result<(i64, i64), String> {
+    fn time(&self, text: &str) -> Result<(i64, i64), TravelError> {
         // A time without a date is the last such one in the run.
         let last = self.moments.last().map_or(0, |moment| moment.time) + 1000;
         let last = Timestamp::from_millisecond(last).unwrap_or_default().to_zoned(TimeZone::system());
@@ -114,11 +114,11 @@ impl Run for Saved {
         Ok((from, from + length - 1))
     }
 
-    fn attempt(&self, at: usize, change: &Event) -> Result<String, String> {
+    fn attempt(&self, at: usize, change: &Event) -> Result<String, TravelError> {
         let before = self.document(at)?;
         let (document, options) = apply(&before, change)?;
         let (was, would) = (foreseen::to_the_end(&before, &[])?, foreseen::to_the_end(&document, &options)?);
-        let state = |document: &str| status_text(&parsed(document)?);
+        let state = |document: &str| Ok::<_, TravelError>(status_text(&parsed(document)?)?);
         let (was, status) = (state(&was.after)?, state(&would.after)?);
         let actions =
             if would.actions.is_empty() { "  nothing to change\n".to_owned() } else { would.actions.concat() };
@@ -132,7 +132,7 @@ impl Run for Saved {
 }
 
 /// A state with a change in it; what `crm_simulate` has options for is left to those.
-fn apply(before: &str, change: &Event) -> Result<(String, Vec<String>), String> {
+fn apply(before: &str, change: &Event) -> Result<(String, Vec<String>), TravelError> {
     let mut cib = parsed(before)?;
     let option = |name: &str, value: &str| Ok((before.to_owned(), vec![name.to_owned(), value.to_owned()]));
     match change {
@@ -141,18 +141,14 @@ fn apply(before: &str, change: &Event) -> Result<(String, Vec<String>), String> 
         Event::Boot(node) => return option("--node-up", node),
         Event::Kill(resource, node) => {
             let interval = monitor_of(&cib, resource)
-                .ok_or_else(|| format!("no monitor watches {resource}: nobody would notice"))?;
+                .ok_or_else(|| TravelError::NotMonitored { resource: resource.to_owned() })?;
             return option("--op-inject", &format!("{resource}_monitor_{interval}@{node}=7"));
         }
         Event::Standby(node) => shell(&mut cib, &format!("node standby {node}"))?,
         Event::Online(node) => shell(&mut cib, &format!("node online {node}"))?,
         Event::Crm(line) => shell(&mut cib, line)?,
-        Event::Configure(text, _) => drop(configure(&mut cib, text).map_err(|error| error.to_string())?),
-        _ => {
-            let text = "a saved state has no network, disks and clocks: try crash, stop, boot, standby, online, kill, \
-                or a command of crm";
-            return Err(text.to_owned());
-        }
+        Event::Configure(text, _) => drop(configure(&mut cib, text)?),
+        _ => return Err(TravelError::NeedsSimulator),
     }
     Ok((cib.write(), Vec::new()))
 }
@@ -165,13 +161,13 @@ fn monitor_of(cib: &Document, resource: &str) -> Option<u32> {
     monitors.filter_map(|op| parse_interval(cib.attr(op, "interval")?).ok()).find(|interval| *interval > 0)
 }
 
-fn shell(cib: &mut Document, line: &str) -> Result<(), String> {
+fn shell(cib: &mut Document, line: &str) -> Result<(), TravelError> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let mut circumstances = Circumstances::default();
     circumstances.now = Some(local_now());
     circumstances.force = true;
-    let outcome = command(cib, &words, &mut circumstances)
-        .ok_or_else(|| format!("`crm {line}` changes no configuration: it cannot be tried on a saved state"))?;
+    let outcome =
+        command(cib, &words, &mut circumstances).ok_or_else(|| TravelError::NotAChange { line: line.to_owned() })?;
     let said = || outcome.said.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-    if outcome.done { Ok(()) } else { Err(said()) }
+    if outcome.done { Ok(()) } else { Err(TravelError::Crm { output: said() }) }
 }

@@ -37,16 +37,16 @@ fn a_saved_state_tells_its_plan_and_what_a_change_would_have_done() {
     let mut visit = visit(&folder.path().join("pe-input-3"));
     assert!(visit.arrived().starts_with(">   1  ") && visit.arrived().contains("Start"), "{}", visit.arrived());
     assert!(visit.perform("next").unwrap().contains("pe-input-4"));
-    assert_eq!(visit.perform("next"), Err("this was the last moment".to_owned()));
+    assert_eq!(visit.perform("next").unwrap_err().to_string(), "this was the last moment");
     assert!(visit.perform("state").unwrap().contains("web\t(ocf:heartbeat:Dummy):\t Stopped"));
     assert!(visit.perform("result").unwrap().contains("Started n1"));
     for change in ["crm node standby n1", "node standby n1", "standby n1", "crash n1", "stop n1"] {
         let told = visit.perform(&format!("try {change}")).unwrap();
         assert!(told.contains("Started n2"), "{change}: {told}");
     }
-    assert!(visit.perform("try cut n1").unwrap_err().contains("no network"));
+    assert!(visit.perform("try cut n1").unwrap_err().to_string().contains("no network"));
     assert!(visit.perform("try dance").is_err() && visit.perform("try crm resource stop nothing").is_err());
-    assert!(visit.perform("go 7").unwrap_err().contains("from 1 to 2"));
+    assert!(visit.perform("go 7").unwrap_err().to_string().contains("from 1 to 2"));
 }
 
 #[test]

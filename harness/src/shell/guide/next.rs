@@ -4,7 +4,7 @@ use super::described::described;
 use crate::shell::{COMMANDS, Command, crm};
 use clap::Arg;
 use harness_shell::cib_tools::tool::Surroundings;
-use harness_shell::source::Source;
+use harness_shell::internal::source::Source;
 
 /// A possible word, with its description.
 pub(super) type Candidate = (String, String);

@@ -2,8 +2,8 @@
 //!
 //! `rate()` and `increase()` need counters that exist before their first event, and fall only by a reset to 0.
 
-use crate::cluster::Live;
-use crate::history::nodes;
+use harness_client::history::{HistoryError, RECORD_TIMEOUT, read_entries};
+use harness_client::{ClientError, NodeClient};
 use harness_drive::control::{Answer, MapName, Question, Reply, Request};
 use harness_node::RecordQuestion;
 use harness_node::journal::{Entry, Kind, Recoveries, Severity, Step};
@@ -16,7 +16,7 @@ type Rows = BTreeMap<String, f64>;
 
 /// The metrics so far.
 pub(super) struct Counts {
-    live: Live,
+    live: NodeClient,
     /// Whether the next entries are those from before the start of a server.
     is_catching_up: bool,
     /// Number and time of the last entry that was counted.
@@ -67,7 +67,7 @@ const METRICS: [(&str, &str, &str); 16] = [
 
 impl Counts {
     /// `is_served`: whether Prometheus may compare the values with those of an earlier process.
-    pub(super) fn new(live: Live, is_served: bool) -> Counts {
+    pub(super) fn new(live: NodeClient, is_served: bool) -> Counts {
         Counts {
             live,
             is_catching_up: is_served,
@@ -108,17 +108,16 @@ impl Counts {
         text
     }
 
-    fn update(&mut self) -> Result<(), String> {
-        let status = self.live.status().map_err(|error| error.to_string())?;
+    fn update(&mut self) -> Result<(), HistoryError> {
+        let status = self.live.status()?;
         let failing = self.live.failing_disks();
         for node in &status.online {
             let fails = failing.iter().any(|name| name.eq_ignore_ascii_case(node));
             self.set("metronome_disk_failure", format!("node=\"{}\"", label(node)), f64::from(u8::from(fails)));
         }
         self.statistics()?;
-        let read = |after| {
-            nodes::entries(&self.live, &status.name, RecordQuestion::new("events").after(after), nodes::PATIENCE)
-        };
+        let read =
+            |after| read_entries(&self.live, &status.name, RecordQuestion::new("events").after(after), RECORD_TIMEOUT);
         // The last entry is read again, to notice a journal that was replaced and is numbered anew.
         let (number, time) = self.seen;
         let mut entries = read(number.saturating_sub(1))?;
@@ -230,11 +229,11 @@ impl Counts {
     }
 
     /// Reads the ring's own counters.
-    fn statistics(&mut self) -> Result<(), String> {
+    fn statistics(&mut self) -> Result<(), HistoryError> {
         let prefixes = ["stats.loop.", "stats.srp."].map(str::to_owned).to_vec();
         let asked = Question::Request(Request::List { map: MapName::Stats, prefixes });
-        let Reply::Answer(Answer::Keys(keys)) = self.live.inquire(asked).map_err(|error| error.to_string())? else {
-            return Err("an answer to another question".to_owned());
+        let Reply::Answer(Answer::Keys(keys)) = self.live.inquire(asked)? else {
+            return Err(ClientError::unexpected_reply().into());
         };
         for (key, value) in keys {
             let Ok(value) = value.value.parse::<f64>() else { continue };
@@ -303,7 +302,7 @@ mod tests {
     }
 
     fn served() -> Counts {
-        Counts::new(Live::at(Some("/nowhere/at/all")), true)
+        Counts::new(NodeClient::at(Some("/nowhere/at/all")), true)
     }
 
     #[test]

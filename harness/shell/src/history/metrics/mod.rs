@@ -5,10 +5,10 @@
 
 mod counts;
 
-use crate::cluster::Live;
 use crate::signals;
 use clap::Parser;
 use counts::Counts;
+use harness_client::NodeClient;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::ExitCode;
@@ -30,7 +30,6 @@ const LONGEST: usize = 8 * 1024;
 /// Pacemaker. Only this machine can connect, unless --listen says otherwise.
 #[derive(Parser)]
 #[command(name = "metronome metrics")]
-#[doc(hidden)]
 pub struct Arguments {
     /// Where to answer; the path is /metrics.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9665")]
@@ -49,7 +48,7 @@ pub fn metrics(args: &[String]) -> ExitCode {
         Ok(arguments) => arguments,
         Err(code) => return code,
     };
-    let mut counts = Counts::new(Live::at(arguments.socket.as_deref()), !arguments.once);
+    let mut counts = Counts::new(NodeClient::at(arguments.socket.as_deref()), !arguments.once);
     if arguments.once {
         harness_tool::print(&counts.text());
         return ExitCode::SUCCESS;

@@ -13,7 +13,7 @@ pub(super) fn wait<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
 }
 
 pub(super) fn list(call: &mut Call<'_>, command: &str, value: &str) -> Result<(), Failure> {
-    let places = crate::resource_agents::places();
+    let places = harness_client::resource_agents::places();
     let listing = Listing::new(&places);
     match command {
         "list-standards" => {

@@ -2,9 +2,9 @@
 
 use super::super::state::Failure;
 use super::{Call, Subject, places};
-use crate::cluster::{Live, Silent};
 use crate::source::Source;
 use cib_core::rules::parse_interval;
+use harness_client::{ClientError, NodeClient};
 use harness_drive::cluster::Request;
 use policy_core::scheduler::model::{
     Kind, Model, NodeFlags, NodeIx, ProbeMode, ResourceFlags, ResourceIx, Score, base_name,
@@ -19,7 +19,7 @@ type Only = Option<(String, u64)>;
 
 impl Call<'_> {
     /// The running cluster, also if a shadow is in use. A file has none, which makes this a dry run.
-    fn cluster(&self) -> Result<Option<Live>, Failure> {
+    fn cluster(&self) -> Result<Option<NodeClient>, Failure> {
         match Source::behind_shadow(self.around, self.args.value("socket")) {
             Source::File(_) => Ok(None),
             source => {
@@ -93,8 +93,8 @@ pub(super) fn clean_up(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fai
     Ok(())
 }
 
-fn lost(what: &str, error: &Silent) -> Failure {
-    Failure::new(format!("{what}: {error}"), if matches!(error, Silent::Refused(_)) { 1 } else { NO_CLUSTER })
+fn lost(what: &str, error: &ClientError) -> Failure {
+    Failure::new(format!("{what}: {error}"), if matches!(error, ClientError::Refused(_)) { 1 } else { NO_CLUSTER })
 }
 
 pub(super) fn refresh(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure> {

@@ -21,7 +21,6 @@ use super::state::{Failure, NO_SUCH, Reading};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::source::Source;
 use cib_core::cib::exit_text;
-#[doc(hidden)]
 pub use options::TOOL;
 use options::{COMMANDS, Command, Find};
 use policy_core::scheduler::model::{Kind, Model, NodeIx, ResourceFlags, ResourceIx, base_name};

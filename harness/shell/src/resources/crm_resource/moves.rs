@@ -2,9 +2,9 @@
 
 use super::super::state::Failure;
 use super::{Call, Subject, usage};
-use crate::cib_tools::local_now;
 use cib_core::cib::moves::{self, Order};
 use cib_core::rules::{DateStyle, IsoDuration};
+use harness_client::clock::local_now;
 use policy_core::scheduler::model::{Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role};
 
 const MULTIPLE: u8 = 109;

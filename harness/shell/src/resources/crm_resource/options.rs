@@ -172,7 +172,7 @@ const ADDITIONAL: &[Opt] = &[
     Opt('f', "force", Takes::Nothing, "", "do it although it would be refused; the effect depends on the command"),
 ];
 
-#[doc(hidden)]
+/// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_resource",
     about: "Shows where resources run and why, and moves, changes, restarts and repairs them",

@@ -3,8 +3,8 @@
 use super::super::state::{Failure, Reading};
 use super::wait::{PAUSE, pending, timeout};
 use super::{Call, Subject, find, parameters};
-use crate::cib_tools::local_now;
 use cib_core::cib::moves::Order;
+use harness_client::clock::local_now;
 use policy_core::display::report::Report;
 use policy_core::display::simulate::{Copy, execute};
 use policy_core::scheduler::actions::{find_op, op_meta};
@@ -176,7 +176,7 @@ impl Restart<'_, '_> {
         while !left.is_empty() {
             let count = left.len();
             for _ in 0..self.polls(&left, if stops { Task::Stop } else { Task::Start })? {
-                crate::simulated::Timer::start().sleep(PAUSE);
+                harness_client::clock::Timer::start().sleep(PAUSE);
                 // A cluster that has nothing left to do will not start what is missing after that.
                 let at_rest = !stops && pending(self.read()?).is_empty();
                 left = self.left(list, stops).map_err(|error| self.give_up(what, error))?;

@@ -62,7 +62,7 @@ pub(super) fn by_options(call: &mut Call<'_>, command: &str) -> Result<(), Failu
         provider: provider.map(str::to_owned),
         type_name: agent.to_owned(),
     };
-    if let Found::Missing(_) = crate::resource_agents::places().find(&name) {
+    if let Found::Missing(_) = harness_client::resource_agents::places().find(&name) {
         return Err(usage(if class == "stonith" {
             format!("{agent} is not a known fencing agent")
         } else {
@@ -185,7 +185,7 @@ fn execute(call: &mut Call<'_>, command: &str, mut called: Called, level: &str) 
 
 /// The environment of the agent: that of the user, with additions from the options [TR-10.3].
 fn surroundings(call: &Call<'_>, level: &str) -> Places {
-    let mut places = crate::resource_agents::places();
+    let mut places = harness_client::resource_agents::places();
     let verbose = call.args.count("verbose");
     let debug = if verbose > 0 { "1" } else { "0" };
     let form = call.args.value("output-as").unwrap_or("text");

@@ -2,8 +2,8 @@
 
 use super::super::state::{Failure, Reading};
 use super::Call;
-use crate::simulated::Timer;
 use cib_core::rules::parse_milliseconds;
+use harness_client::clock::Timer;
 use policy_core::scheduler::graph::ElementKind;
 use policy_core::scheduler::model::Model;
 use std::time::Duration;

@@ -24,7 +24,6 @@ const NAMED: usize = 3;
 
 /// The reasons for a decision in short: lost nodes, cuts of the network and failed operations, then those that its
 /// coordinator gives.
-#[doc(hidden)]
 pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
     let (mut found, causes) = own_reasons(history, all, at);
     // Agents change attributes as they stop, and so cut one recovery into several decisions.
@@ -74,7 +73,6 @@ fn own_reasons(history: &History, all: &[Transition], at: usize) -> (Vec<String>
 }
 
 /// The cause behind an entry about a lost node or a failed operation.
-#[doc(hidden)]
 pub fn fault(history: &History, entry: &Entry) -> String {
     cut(history, entry).or_else(|| missing_agent(history, entry)).unwrap_or_else(|| entry.text.clone())
 }

@@ -8,60 +8,47 @@ const NEAR: i64 = 5_000;
 
 /// A decision of a coordinator, with its result.
 #[derive(Clone, Debug, PartialEq)]
-#[doc(hidden)]
 pub struct Transition {
     /// The coordinator.
-    #[doc(hidden)]
     pub node: String,
     /// Its saved input; `None` if that was not kept.
-    #[doc(hidden)]
     pub input: Option<Input>,
     /// Its number, counted by its coordinator.
-    #[doc(hidden)]
     pub number: Option<i64>,
-    #[doc(hidden)]
+    /// The time of its start, in milliseconds since 1970.
     pub start: i64,
     /// The time of its end. `None`: it is not finished, or its coordinator was lost before that.
-    #[doc(hidden)]
     pub end: Option<i64>,
     /// The numbers of actions that were completed, skipped, and could not be done.
-    #[doc(hidden)]
     pub tally: Option<[usize; 3]>,
     /// Whether another decision has replaced it before anything was done.
-    #[doc(hidden)]
     pub replaced: bool,
     /// The reasons for it.
-    #[doc(hidden)]
     pub causes: Vec<String>,
     /// Names of resources and nodes that changed, and `error` if something failed.
-    #[doc(hidden)]
     pub tags: Vec<String>,
 }
 
 impl Transition {
     /// The name of its file, or its number.
-    #[doc(hidden)]
     pub fn name(&self) -> String {
         let number = || self.number.map_or_else(|| "?".to_owned(), |number| format!("transition {number}"));
         self.input.as_ref().map_or_else(number, |input| input.name.clone())
     }
 
     /// The number of its file, with the series unless that is the first.
-    #[doc(hidden)]
     pub fn short_name(&self) -> String {
         let name = self.name();
         name.strip_prefix("pe-input-").map_or(name.clone(), str::to_owned)
     }
 
     /// Whether it is known to have had no effect.
-    #[doc(hidden)]
     pub fn is_empty(&self) -> bool {
         self.replaced || self.tally.is_some_and(|tally| tally == [0; 3])
     }
 }
 
 /// All decisions of a period, in the order of time.
-#[doc(hidden)]
 pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
     let mut all = Vec::new();
     for part in &history.parts {
@@ -139,7 +126,6 @@ pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
 }
 
 /// The entries from a decision until its end, or until the next decision.
-#[doc(hidden)]
 pub fn during<'h>(history: &'h History, period: Period, all: &[Transition], at: usize) -> Vec<&'h Entry> {
     let next = all.get(at + 1).map_or(i64::MAX, |next| next.start);
     let (start, end) = (all[at].start, all[at].end.unwrap_or(next));
@@ -154,7 +140,6 @@ pub(super) const BEFORE: i64 = 30_000;
 
 /// The causes of a decision: faults and changes since the end of the one before. A coordinator that has just been
 /// elected does not know them itself.
-#[doc(hidden)]
 pub fn triggers<'h>(history: &'h History, all: &[Transition], at: usize) -> Vec<&'h Entry> {
     let start = all[at].start;
     let ended = all[..at].iter().rev().find(|one| !one.is_empty()).and_then(|one| one.end);

@@ -7,7 +7,6 @@ use regex::{Error, Regex};
 ///
 /// # Errors
 /// It is no regular expression.
-#[doc(hidden)]
 pub fn regex(pattern: &str) -> Result<Regex, Error> {
     let (mut plain, mut inside) = (String::with_capacity(pattern.len()), false);
     let mut letters = pattern.chars();

@@ -1,6 +1,6 @@
 //! What can be said to a playground, and what it answers.
 
-use super::place::Place;
+use super::{Folder, PlaygroundError};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, BufRead, BufReader, Write};
@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 /// One thing to do; names are those of machines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Word {
+pub enum Action {
     /// Take the power from a machine, or end a service's process.
     Kill(String),
     /// Give it power.
@@ -27,8 +27,13 @@ pub(super) enum Word {
     /// Make room again.
     Free(String),
     /// What the fence device wants.
-    Switch { action: String, machine: String },
-    /// What there is: a [`Sight`].
+    Switch {
+        /// `on`, `off`, `reboot` or `status`.
+        action: String,
+        /// The target.
+        machine: String,
+    },
+    /// What there is: a [`Status`].
     Look,
     /// What happens, a line each, to the end.
     Follow,
@@ -36,25 +41,24 @@ pub(super) enum Word {
     End,
 }
 
-impl Word {
+impl Action {
     /// What people say before the name of a machine.
-    pub(super) const VERBS: [&str; 10] =
-        ["kill", "start", "stop", "cut", "mend", "pause", "slow", "resume", "fill", "free"];
+    pub const VERBS: [&str; 10] = ["kill", "start", "stop", "cut", "mend", "pause", "slow", "resume", "fill", "free"];
 
     /// What one of these means.
-    pub(super) fn of(verb: &str, name: &str) -> Option<Word> {
+    pub fn of(verb: &str, name: &str) -> Option<Action> {
         let name = name.to_owned();
         Some(match verb {
-            "kill" => Word::Kill(name),
-            "start" => Word::Start(name),
-            "stop" => Word::Stop(name),
-            "cut" => Word::Cut(name),
-            "mend" => Word::Mend(name),
-            "pause" => Word::Pace(name, Pace::Paused),
-            "slow" => Word::Pace(name, Pace::Slow),
-            "resume" => Word::Pace(name, Pace::Full),
-            "fill" => Word::Fill(name),
-            "free" => Word::Free(name),
+            "kill" => Action::Kill(name),
+            "start" => Action::Start(name),
+            "stop" => Action::Stop(name),
+            "cut" => Action::Cut(name),
+            "mend" => Action::Mend(name),
+            "pause" => Action::Pace(name, Pace::Paused),
+            "slow" => Action::Pace(name, Pace::Slow),
+            "resume" => Action::Pace(name, Pace::Full),
+            "fill" => Action::Fill(name),
+            "free" => Action::Free(name),
             _ => return None,
         })
     }
@@ -62,17 +66,19 @@ impl Word {
 
 /// How much of the time a machine runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Pace {
+pub enum Pace {
+    /// All the time.
     #[default]
     Full,
+    /// A quarter of the time.
     Slow,
+    /// Not at all.
     Paused,
 }
 
 /// What there is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Sight {
+pub struct Status {
     /// Its machines.
     pub machines: Vec<Machine>,
     /// The services that run.
@@ -83,7 +89,6 @@ pub struct Sight {
 
 /// A machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Machine {
     /// Its name.
     pub name: String,
@@ -105,7 +110,6 @@ pub struct Machine {
 
 /// A service that runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Service {
     /// Its name.
     pub name: String,
@@ -115,13 +119,13 @@ pub struct Service {
     pub process: i32,
 }
 
-fn send(place: &Place, word: &Word) -> io::Result<UnixStream> {
+fn send(place: &Folder, word: &Action) -> io::Result<UnixStream> {
     let mut stream = UnixStream::connect(place.power())?;
     writeln!(stream, "{}", serde_json::to_string(word)?)?;
     Ok(stream)
 }
 
-fn ask<A: DeserializeOwned>(place: &Place, word: &Word) -> io::Result<A> {
+fn ask<A: DeserializeOwned>(place: &Folder, word: &Action) -> io::Result<A> {
     Ok(serde_json::from_reader(send(place, word)?)?)
 }
 
@@ -129,27 +133,29 @@ fn ask<A: DeserializeOwned>(place: &Place, word: &Word) -> io::Result<A> {
 ///
 /// # Errors
 /// Why it was not; also if the playground has ended.
-pub(super) fn say(place: &Place, word: &Word) -> Result<String, String> {
-    ask(place, word).unwrap_or_else(|_| Err("the playground has ended".to_owned()))
+pub fn perform(place: &Folder, word: &Action) -> Result<String, PlaygroundError> {
+    ask::<Result<_, _>>(place, word).map_err(|_| PlaygroundError::Ended)?.map_err(PlaygroundError::Refused)
 }
 
+/// The current state of the playground.
+///
 /// # Errors
 /// The playground has ended.
-pub(super) fn look(place: &Place) -> io::Result<Sight> {
-    ask(place, &Word::Look)
+pub fn look(place: &Folder) -> io::Result<Status> {
+    ask(place, &Action::Look)
 }
 
 /// What happens, to the playground's end.
 ///
 /// # Errors
 /// It has ended.
-pub(super) fn follow(place: &Place) -> io::Result<impl Iterator<Item = String> + use<>> {
-    Ok(BufReader::new(send(place, &Word::Follow)?).lines().map_while(Result::ok))
+pub fn follow(place: &Folder) -> io::Result<impl Iterator<Item = String> + use<>> {
+    Ok(BufReader::new(send(place, &Action::Follow)?).lines().map_while(Result::ok))
 }
 
 /// Ends everything, and returns when nothing is left.
-pub(super) fn end(place: &Place) {
-    if let Ok(stream) = send(place, &Word::End) {
+pub fn end(place: &Folder) {
+    if let Ok(stream) = send(place, &Action::End) {
         // It says nothing: the connection ends with it.
         BufReader::new(stream).lines().for_each(drop);
     }

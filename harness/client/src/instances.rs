@@ -1,9 +1,12 @@
 //! The state of the primitives that a command on resources concerns, so that it can check its effect.
 
-use super::state::Reading;
+#![allow(deprecated, reason = "this reads the scheduler's model before any decision")]
+
+use crate::clock::local_now;
 use cib_core::crmsh::Configuration;
 use cib_core::xml::Document;
 use policy_core::scheduler::model::{Kind, Model, ResourceFlags, ResourceIx, base_name, sym};
+use policy_core::{Options, prepare};
 
 /// A primitive, or one of its instances in a clone.
 #[derive(Clone, Debug)]
@@ -25,7 +28,9 @@ pub struct Instance {
 
 /// The instances in the resources that these ids, patterns and tags stand for. None if the CIB cannot be scheduled.
 pub fn instances(cib: &Document, names: &[String]) -> Vec<Instance> {
-    let Ok(Reading { model: m, .. }) = Reading::from(cib.clone()) else { return Vec::new() };
+    let now = local_now();
+    let options = Options { utc_offset: now.offset(), clock: now.epoch_seconds(), ..Options::default() };
+    let Ok(Ok(m)) = prepare(cib.clone()).map(|cib| Model::read(&cib, &options)) else { return Vec::new() };
     let configuration = Configuration::new(cib);
     let named = names.iter().flat_map(|name| configuration.resources_named(name));
     let ids: Vec<&str> = named.map(|object| configuration.object_id(object)).collect();

@@ -2,20 +2,27 @@
 
 use jiff::civil::{Date, DateTime, Time, Weekday};
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, ToSpan, Zoned};
+use jiff::{Span, Timestamp, Zoned};
+
+/// A text is not a time in any of the accepted forms.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("Invalid time string '{text}'")]
+pub struct InvalidTime {
+    text: String,
+}
 
 /// A period, in milliseconds since 1970.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Period {
-    #[doc(hidden)]
+    /// The start, inclusive.
     pub from: Option<i64>,
-    #[doc(hidden)]
+    /// The end, exclusive.
     pub to: Option<i64>,
 }
 
 impl Period {
-    pub(crate) fn has(self, time: i64) -> bool {
+    /// Whether the period contains this time.
+    pub fn has(self, time: i64) -> bool {
         self.from.is_none_or(|from| time >= from) && self.to.is_none_or(|to| time < to)
     }
 }
@@ -25,13 +32,11 @@ fn local(time: i64) -> Zoned {
 }
 
 /// Writes `2025-06-15 16:04:10`, in the time zone of this machine.
-#[doc(hidden)]
 pub fn day_and_time(time: i64) -> String {
     local(time).strftime("%Y-%m-%d %H:%M:%S").to_string()
 }
 
 /// Writes `16:04:10`.
-#[doc(hidden)]
 pub fn time_of_day(time: i64) -> String {
     local(time).strftime("%H:%M:%S").to_string()
 }
@@ -52,9 +57,8 @@ const DAYS: [(&str, Weekday); 7] = [
 ///
 /// # Errors
 /// `Invalid time string 'xxxx'`.
-#[doc(hidden)]
-pub fn parse(text: &str, now: &Zoned) -> Result<i64, String> {
-    read(text, now).map(|at| at.timestamp().as_millisecond()).ok_or_else(|| format!("Invalid time string '{text}'"))
+pub fn parse(text: &str, now: &Zoned) -> Result<i64, InvalidTime> {
+    read(text, now).map(|at| at.timestamp().as_millisecond()).ok_or_else(|| InvalidTime { text: text.to_owned() })
 }
 
 #[derive(Default)]
@@ -77,14 +81,14 @@ fn read(text: &str, now: &Zoned) -> Option<Zoned> {
     if let [number, unit, "ago"] = words[..] {
         let number: i64 = number.parse().ok()?;
         let span = match unit.trim_end_matches('s') {
-            "second" | "sec" => number.seconds(),
-            "minute" | "min" => number.minutes(),
-            "hour" => number.hours(),
-            "day" => number.days(),
-            "week" => number.weeks(),
+            "second" | "sec" => Span::new().try_seconds(number),
+            "minute" | "min" => Span::new().try_minutes(number),
+            "hour" => Span::new().try_hours(number),
+            "day" => Span::new().try_days(number),
+            "week" => Span::new().try_weeks(number),
             _ => return None,
         };
-        return now.checked_sub(span).ok();
+        return now.checked_sub(span.ok()?).ok();
     }
     let mut found = Found::default();
     for word in &words {
@@ -224,8 +228,8 @@ mod tests {
         ] {
             assert_eq!(read(typed).as_deref(), Ok(meant), "{typed}");
         }
-        for wrong in ["", "xxxx", "25:00", "13pm", "2025-13-01", "99", "now and then"] {
-            assert_eq!(read(wrong), Err(format!("Invalid time string '{wrong}'")));
+        for wrong in ["", "xxxx", "25:00", "13pm", "2025-13-01", "99", "now and then", "99999999999 days ago"] {
+            assert_eq!(read(wrong).unwrap_err().to_string(), format!("Invalid time string '{wrong}'"));
         }
     }
 }

@@ -8,7 +8,7 @@ use cib_core::crmsh::{AgentAction, AgentMetaData, AgentParameter, Agents};
 use cib_core::xml::{Document, XmlNode};
 use std::collections::BTreeMap;
 
-use super::{Lacking, metadata, places};
+use super::{MetadataError, metadata, places};
 
 /// The agents in the usual folders. Each is asked for its meta-data only once.
 #[derive(Debug)]
@@ -25,7 +25,6 @@ impl Default for SystemAgents {
 
 impl SystemAgents {
     /// The agents in these folders.
-    #[doc(hidden)]
     pub fn at(places: Places) -> SystemAgents {
         SystemAgents { places, known: RefCell::default() }
     }
@@ -43,7 +42,7 @@ impl SystemAgents {
     fn ask(&self, class: &str, provider: Option<&str>, agent: &str) -> Option<AgentMetaData> {
         let text = match metadata(&self.places, &AgentName::new(class, provider, agent)) {
             Ok(text) => text,
-            Err(error @ Lacking::Silent(..)) => {
+            Err(error @ MetadataError::Timeout(..)) => {
                 eprintln!("ERROR: {error}");
                 return None;
             }

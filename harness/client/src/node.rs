@@ -1,7 +1,6 @@
 //! A tool's access to a running node, over its control socket.
 
-use crate::simulated::{self, Timer};
-use crate::source::literal;
+use crate::clock::{self, Timer};
 use cib_core::cib::{Code, Operation, Request as CibRequest, settings};
 use cib_core::patch::{Ordered, diff_without_version};
 use cib_core::xml::{Document, Limits};
@@ -26,8 +25,7 @@ const NOWHERE: &str = "The change is made, but no node can store it, and it is l
 
 /// The node on this machine, if it runs.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
-pub struct Live {
+pub struct NodeClient {
     socket: PathBuf,
     /// The user whose rights count for the CIB. Only root can name another user.
     user: Option<String>,
@@ -36,17 +34,22 @@ pub struct Live {
 
 /// Why a node gave no answer.
 #[derive(Debug, thiserror::Error)]
-#[doc(hidden)]
-pub enum Silent {
+#[non_exhaustive]
+pub enum ClientError {
     /// No node listens.
     #[error("no node listens at {}: {error}", socket.display())]
-    Nobody { socket: PathBuf, error: io::Error },
+    NotRunning {
+        /// The control socket.
+        socket: PathBuf,
+        /// Why connecting failed.
+        error: io::Error,
+    },
     /// The connection ended, or the answer did not come in time.
     #[error("no answer from the node{}", in_words(.0))]
-    Broken(io::Error),
+    Connection(io::Error),
     /// Its release does not know the question.
     #[error("{}", older(.0))]
-    Older(About),
+    OlderRelease(About),
     /// It refused.
     #[error("{0}")]
     Refused(String),
@@ -63,100 +66,109 @@ fn older(about: &About) -> String {
     Unanswered::Older { about: about.clone() }.to_string()
 }
 
-impl Silent {
-    fn broken(error: io::Error) -> Silent {
+impl ClientError {
+    /// The reply is not of the kind that the request expects.
+    pub fn unexpected_reply() -> ClientError {
+        ClientError::Refused("an answer to another question".to_owned())
+    }
+
+    fn broken(error: io::Error) -> ClientError {
         match error.kind() {
             // The request was too long to be sent.
-            io::ErrorKind::FileTooLarge => Silent::Refused(error.to_string()),
-            _ => Silent::Broken(error),
+            io::ErrorKind::FileTooLarge => ClientError::Refused(error.to_string()),
+            _ => ClientError::Connection(error),
         }
     }
 
     /// The error code for tools of the CIB.
-    pub(crate) fn code(&self) -> Code {
+    pub fn code(&self) -> Code {
         match self {
-            Silent::Nobody { .. } => Code::Enotconn,
-            Silent::Broken(error) if error.kind() == io::ErrorKind::WouldBlock => Code::Etime,
-            Silent::Broken(_) => Code::Ecomm,
-            Silent::Older(_) | Silent::Refused(_) => Code::Eopnotsupp,
+            ClientError::NotRunning { .. } => Code::Enotconn,
+            ClientError::Connection(error) if error.kind() == io::ErrorKind::WouldBlock => Code::Etime,
+            ClientError::Connection(_) => Code::Ecomm,
+            ClientError::OlderRelease(_) | ClientError::Refused(_) => Code::Eopnotsupp,
         }
     }
 }
 
 /// The result of a request to the CIB.
-#[doc(hidden)]
-pub struct Ended {
-    pub(crate) result: Result<(), Code>,
-    pub(crate) output: Option<Document>,
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct CibResponse {
+    /// Whether the request succeeded.
+    pub result: Result<(), Code>,
+    /// The document that it returned, if any.
+    pub output: Option<Document>,
 }
 
-impl Live {
+impl CibResponse {
+    /// A response with this result and output.
+    pub fn new(result: Result<(), Code>, output: Option<Document>) -> CibResponse {
+        CibResponse { result, output }
+    }
+}
+
+impl NodeClient {
     /// The node at this socket, else at the one in `$METRONOME_SOCKET`, else at the usual one.
-    #[doc(hidden)]
-    pub fn at(socket: Option<&str>) -> Live {
-        Live { socket: socket.map_or_else(socket_path, PathBuf::from), user: None, patience: PATIENCE }
+    pub fn at(socket: Option<&str>) -> NodeClient {
+        NodeClient { socket: socket.map_or_else(socket_path, PathBuf::from), user: None, patience: PATIENCE }
     }
 
     /// The same node, with the rights of this user for its CIB.
-    #[doc(hidden)]
     #[must_use]
-    pub fn with_rights_of(self, user: Option<&str>) -> Live {
-        Live { user: user.map(str::to_owned), ..self }
+    pub fn with_rights_of(self, user: Option<&str>) -> NodeClient {
+        NodeClient { user: user.map(str::to_owned), ..self }
     }
 
     /// The same node, whose answers may take this long.
-    pub(crate) fn with_patience(self, patience: Duration) -> Live {
-        Live { patience, ..self }
+    pub fn with_timeout(self, patience: Duration) -> NodeClient {
+        NodeClient { patience, ..self }
     }
 
     /// Sends a request that every release knows.
-    #[doc(hidden)]
-    pub fn ask(&self, request: Request) -> Result<Answer, Silent> {
-        match self.client()?.ask(control::Request::Cluster(request)).map_err(Silent::broken)? {
-            control::Answer::Cluster(Answer::Refused { reason }) => Err(Silent::Refused(reason)),
+    pub fn ask(&self, request: Request) -> Result<Answer, ClientError> {
+        match self.client()?.ask(control::Request::Cluster(request)).map_err(ClientError::broken)? {
+            control::Answer::Cluster(Answer::Refused { reason }) => Err(ClientError::Refused(reason)),
             control::Answer::Cluster(answer) => Ok(answer),
-            control::Answer::Error(5..=9) => Err(Silent::Refused("the node is busy: try again".to_owned())),
-            _ => Err(Silent::Refused("only a ring runs there, no whole node".to_owned())),
+            control::Answer::Error(5..=9) => Err(ClientError::Refused("the node is busy: try again".to_owned())),
+            _ => Err(ClientError::Refused("only a ring runs there, no whole node".to_owned())),
         }
     }
 
     /// Sends a question that only later releases know. If the node has to be upgraded first, the error names it.
-    pub(crate) fn inquire(&self, question: Question) -> Result<Reply, Silent> {
+    pub fn inquire(&self, question: Question) -> Result<Reply, ClientError> {
         self.inquire_for(PATIENCE, question)
     }
 
     /// The same for a question whose answer may take this long.
-    #[doc(hidden)]
-    pub fn inquire_for(&self, patience: Duration, question: Question) -> Result<Reply, Silent> {
-        let mut client = self.clone().with_patience(patience).client()?;
+    pub fn inquire_for(&self, patience: Duration, question: Question) -> Result<Reply, ClientError> {
+        let mut client = self.clone().with_timeout(patience).client()?;
         client.inquire(question).map_err(|error| match error {
-            Unanswered::Connection(error) => Silent::broken(error),
-            Unanswered::Older { about } => Silent::Older(about),
-            Unanswered::Refused { reason } => Silent::Refused(reason),
-            other => Silent::Broken(io::Error::other(other)),
+            Unanswered::Connection(error) => ClientError::broken(error),
+            Unanswered::Older { about } => ClientError::OlderRelease(about),
+            Unanswered::Refused { reason } => ClientError::Refused(reason),
+            other => ClientError::Connection(io::Error::other(other)),
         })
     }
 
-    fn client(&self) -> Result<Client, Silent> {
-        let nobody = |error| Silent::Nobody { socket: self.socket.clone(), error };
+    fn client(&self) -> Result<Client, ClientError> {
+        let nobody = |error| ClientError::NotRunning { socket: self.socket.clone(), error };
         let mut client = Client::reach(&self.socket).map_err(nobody)?;
         // A simulation has its own timeout, in virtual time.
-        if simulated::calendar().is_none() {
-            client.set_patience(self.patience).map_err(Silent::Broken)?;
+        if clock::calendar().is_none() {
+            client.set_patience(self.patience).map_err(ClientError::Connection)?;
         }
         Ok(client)
     }
 
     /// Sends a request whose only answer is that it was accepted.
-    #[doc(hidden)]
-    pub fn order(&self, request: Request) -> Result<(), Silent> {
+    pub fn order(&self, request: Request) -> Result<(), ClientError> {
         self.ask(request).map(|_| ())
     }
 
     /// Sends several such requests. Histories are forgotten first and together: a plan made in between would start a
     /// resource before its probe, or restart the members of a cloned group that follow a forgotten one.
-    #[doc(hidden)]
-    pub fn order_all(&self, requests: Vec<Request>) -> Result<(), Silent> {
+    pub fn order_all(&self, requests: Vec<Request>) -> Result<(), ClientError> {
         let (mut histories, mut others) = (Vec::new(), Vec::new());
         for request in requests {
             match request {
@@ -167,7 +179,7 @@ impl Live {
         let alone = |(resource, node)| self.order(Request::CleanUp { resource, node });
         for some in histories.chunks(Question::HISTORIES) {
             match self.inquire(Question::CleanUp { histories: some.to_vec() }) {
-                Err(Silent::Older(_)) => some.iter().cloned().try_for_each(alone)?,
+                Err(ClientError::OlderRelease(_)) => some.iter().cloned().try_for_each(alone)?,
                 reply => drop(reply?),
             }
         }
@@ -175,28 +187,26 @@ impl Live {
     }
 
     /// Its name, which costs it much less than its [status](Self::status).
-    #[doc(hidden)]
     pub fn name(&self) -> Option<String> {
         self.client().ok()?.about().ok()?.node
     }
 
     /// Its name and state, and how it sees the cluster.
-    #[doc(hidden)]
-    pub fn status(&self) -> Result<NodeReport, Silent> {
+    pub fn status(&self) -> Result<NodeReport, ClientError> {
         match self.ask(Request::Status)? {
             Answer::Status(report) => Ok(report),
-            _ => Err(unexpected()),
+            _ => Err(ClientError::unexpected_reply()),
         }
     }
 
     /// Queries or changes its CIB. When this returns, a change is on disk.
-    pub(crate) fn perform(&self, request: &CibRequest) -> Result<Ended, Silent> {
+    pub fn perform(&self, request: &CibRequest) -> Result<CibResponse, ClientError> {
         let mut request = request.clone();
         if let (None, Some(user)) = (&request.user, &self.user) {
             request.groups = groups_of(user);
             request.user = Some(user.clone());
         }
-        if request.operation.modifies() && simulated::calendar().is_none() {
+        if request.operation.modifies() && clock::calendar().is_none() {
             request.written = Some(jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Y").to_string());
         }
         let answer = self.ask(Request::Cib { command: request.to_message().write() });
@@ -206,17 +216,17 @@ impl Live {
         match answer? {
             Answer::Cib { code, output } => {
                 let output = output.map(|text| Document::parse_with(&text, &Limits::file())).transpose();
-                let output = output.map_err(|error| Silent::Refused(error.to_string()))?;
-                Ok(Ended { result: Code::from_legacy(code).map_or(Ok(()), Err), output })
+                let output = output.map_err(|error| ClientError::Refused(error.to_string()))?;
+                Ok(CibResponse { result: Code::from_legacy(code).map_or(Ok(()), Err), output })
             }
-            _ => Err(unexpected()),
+            _ => Err(ClientError::unexpected_reply()),
         }
     }
 
     /// Says on standard error what the answer to a change leaves open.
-    fn warn(&self, answer: &Result<Answer, Silent>) {
+    fn warn(&self, answer: &Result<Answer, ClientError>) {
         match answer {
-            Err(Silent::Broken(_)) => eprintln!("{UNCERTAIN}"),
+            Err(ClientError::Connection(_)) => eprintln!("{UNCERTAIN}"),
             Ok(Answer::Cib { code, .. }) if *code == Code::Ecomm.legacy() => eprintln!("{UNCERTAIN}"),
             Ok(Answer::Cib { code: 0, .. }) if self.is_stored_nowhere() => eprintln!("{NOWHERE}"),
             _ => {}
@@ -231,7 +241,7 @@ impl Live {
     }
 
     /// The nodes that say that they cannot store changes.
-    pub(crate) fn failing_disks(&self) -> Vec<String> {
+    pub fn failing_disks(&self) -> Vec<String> {
         match self.ask(Request::Attributes { name: Some(DISK_FAILURE.to_owned()), node: None }) {
             Ok(Answer::Attributes(rows)) => {
                 rows.into_iter().filter(|row| row.value.is_some()).map(|row| row.node).collect()
@@ -241,19 +251,17 @@ impl Live {
     }
 
     /// Its whole CIB.
-    #[doc(hidden)]
-    pub fn read(&self) -> Result<Document, Silent> {
+    pub fn read(&self) -> Result<Document, ClientError> {
         let ended = self.perform(&CibRequest::new(Operation::Query))?;
         match (ended.result, ended.output) {
             (Ok(()), Some(document)) => Ok(document),
-            (result, _) => Err(Silent::Refused(result.err().unwrap_or(Code::Error).text().to_owned())),
+            (result, _) => Err(ClientError::Refused(result.err().unwrap_or(Code::Error).text().to_owned())),
         }
     }
 
     /// Changes the CIB from `before` to `after`. Only the differences are sent, so that changes by others in the
     /// meantime stay.
-    #[doc(hidden)]
-    pub fn write(&self, before: &Document, after: &Document, client: &str) -> Result<Result<(), Code>, Silent> {
+    pub fn write(&self, before: &Document, after: &Document, client: &str) -> Result<Result<(), Code>, ClientError> {
         let send = |before: &Document| {
             let Some(patch) = diff_without_version(before, after, Ordered::No) else { return Ok(Ok(())) };
             let mut request = CibRequest::new(Operation::Patch).input(patch.document().clone());
@@ -275,10 +283,10 @@ impl Live {
 
     /// Sets a transient attribute, with the oldest request that can say it, so that agents also work with a node that
     /// is not upgraded yet.
-    pub(crate) fn update(&self, update: Update, until: Option<SyncPoint>) -> Result<(), Silent> {
+    pub fn update(&self, update: Update, until: Option<SyncPoint>) -> Result<(), ClientError> {
         if until.is_some() || update.set_delay || update.utilization || update.set.is_some() {
             match self.inquire(Question::ChangeAttributes { request: Change::Update(vec![update.clone()]), until }) {
-                Err(Silent::Older(about)) if !update.utilization => {
+                Err(ClientError::OlderRelease(about)) if !update.utilization => {
                     eprintln!("Only the value is set: {}", older(&about))
                 }
                 answer => return answer.map(drop),
@@ -293,9 +301,8 @@ impl Live {
 
     /// Waits a moment until the CIB shows this value of a transient attribute, so that the next command finds it. One
     /// with a delay takes longer.
-    #[doc(hidden)]
-    pub fn await_transient(&self, node: &str, name: &str, value: Option<&str>) -> Result<(), Silent> {
-        let (node, name) = (literal(node), literal(name));
+    pub fn await_transient(&self, node: &str, name: &str, value: Option<&str>) -> Result<(), ClientError> {
+        let (node, name) = (xpath_literal(node), xpath_literal(name));
         let xpath = format!("/cib/status/node_state[@uname={node}]/transient_attributes/*/nvpair[@name={name}]");
         let mut timer = Timer::start();
         while timer.elapsed() < SETTLING {
@@ -320,6 +327,8 @@ fn with_new_option_set(before: &Document, after: &Document) -> Option<Document> 
     Some(cib)
 }
 
-pub(super) fn unexpected() -> Silent {
-    Silent::Refused("an answer to another question".to_owned())
+/// A text in an XPath, which has no escapes.
+pub fn xpath_literal(text: &str) -> String {
+    let quote = if text.contains('\'') { '"' } else { '\'' };
+    format!("{quote}{}{quote}", text.replace(quote, ""))
 }

@@ -8,7 +8,7 @@ use harness_node::{Cleanup, RequestError};
 ///
 /// # Errors
 /// There is no such resource or node.
-pub fn cleanup_orders(cib: &Document, refresh: bool, arguments: &[&str]) -> Result<Vec<Request>, RequestError> {
+pub fn cleanup_requests(cib: &Document, refresh: bool, arguments: &[&str]) -> Result<Vec<Request>, RequestError> {
     let Cleanup { failures, histories, .. } = Cleanup::of(cib, refresh, arguments)?;
     let failures =
         failures.into_iter().map(|(resource, node)| Request::ClearFailures { resource, operation: None, node });

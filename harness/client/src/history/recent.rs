@@ -1,7 +1,7 @@
 //! The last things that happened to resources, in sentences, for `crm status` and `metronome why`.
 
-use super::{History, Part, Period, TOGETHER, day_and_time, nodes, quoted, time_of_day};
-use crate::cluster::Live;
+use super::{DUPLICATE_WINDOW_MS, History, Part, Period, day_and_time, nodes, quoted, time_of_day};
+use crate::NodeClient;
 use cib_core::xml::Document;
 use harness_node::RecordQuestion;
 use harness_node::journal::Entry;
@@ -19,8 +19,7 @@ const DAY: i64 = 24 * 60 * 60 * 1000;
 
 /// The section for `crm status`: the failures of the last day that are not cleaned up, and what came of them. Empty if
 /// there are none.
-#[doc(hidden)]
-pub fn of_failures(live: &Live, cib: &Document) -> String {
+pub fn of_failures(live: &NodeClient, cib: &Document) -> String {
     let status = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.descendants(status));
     let counts = status.filter_map(|pair| cib.attr(pair, "name")?.strip_prefix("fail-count-")?.split('#').next());
     let failed: BTreeSet<&str> = counts.collect();
@@ -33,7 +32,7 @@ pub fn of_failures(live: &Live, cib: &Document) -> String {
 }
 
 /// The section for `metronome why`: what happened in the last day to a resource, or to those in it.
-pub(crate) fn of_resource(live: &Live, cib: &Document, id: &str) -> String {
+pub fn of_resource(live: &NodeClient, cib: &Document, id: &str) -> String {
     let found = cib.path(cib.root(), &["configuration", "resources"]).and_then(|all| cib.find_id(all, id));
     let parts =
         found.into_iter().flat_map(|found| cib.descendants(found)).filter(|&part| cib.name(part) == "primitive");
@@ -44,11 +43,11 @@ pub(crate) fn of_resource(live: &Live, cib: &Document, id: &str) -> String {
 }
 
 /// The coordinator's journal has the operations of all nodes; that of this node may go further back.
-fn section(live: &Live, with_output: bool, wanted: impl Fn(&Story<'_>) -> bool) -> String {
+fn section(live: &NodeClient, with_output: bool, wanted: impl Fn(&Story<'_>) -> bool) -> String {
     let Ok(report) = live.status() else { return String::new() };
     let question = RecordQuestion::new("events").between(Some(jiff::Timestamp::now().as_millisecond() - DAY), None);
     // `why` is often asked while a machine is overloaded.
-    let patience = if with_output { nodes::PATIENCE } else { PATIENCE };
+    let patience = if with_output { nodes::RECORD_TIMEOUT } else { PATIENCE };
     let part = |node: String| {
         let entries = nodes::entries(live, &node, question.clone(), patience).unwrap_or_default();
         Part { node, entries, inputs: Vec::new() }
@@ -73,10 +72,16 @@ fn last_stories<'h>(history: &'h History, wanted: impl Fn(&Story<'_>) -> bool) -
 }
 
 /// Fetches the transcripts that these stories lack from the members that ran the agents.
-fn transcripts(live: &Live, members: &[String], known: &History, told: &[Story<'_>], patience: Duration) -> Vec<Entry> {
+fn transcripts(
+    live: &NodeClient,
+    members: &[String],
+    known: &History,
+    told: &[Story<'_>],
+    patience: Duration,
+) -> Vec<Entry> {
     let lacking = || told.iter().filter(|story| story.entry.is_fault() && story.transcript.is_none());
     let Some(first) = lacking().next() else { return Vec::new() };
-    let question = RecordQuestion::new("events").between(Some(first.entry.time - TOGETHER), None);
+    let question = RecordQuestion::new("events").between(Some(first.entry.time - DUPLICATE_WINDOW_MS), None);
     let hosts = || lacking().filter_map(|story| story.entry.target.as_ref());
     // A remote host has no journal, and any member may have held its connection.
     let asked = members.iter().filter(|&node| hosts().any(|host| host == node || !members.contains(host)));

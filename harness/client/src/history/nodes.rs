@@ -1,7 +1,7 @@
 //! The journals of all nodes of a running cluster, read through the one that runs here.
 
-use super::{History, Input, Part, Period, Place};
-use crate::cluster::{Live, Silent};
+use super::{History, HistoryError, Input, Part, Period, Place};
+use crate::{ClientError, NodeClient};
 use bzip2::read::MultiBzDecoder;
 use harness_drive::control::{Question, Reply};
 use harness_drive::node::InputRow;
@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// How long a node may take to answer with one part.
-pub(super) const PATIENCE: Duration = Duration::from_secs(15);
+pub const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
 /// The usual folder of a node's journal, for reading it when the node does not run.
 const JOURNAL: &str = "/var/lib/metronome/journal";
 
@@ -20,8 +20,8 @@ const JOURNAL: &str = "/var/lib/metronome/journal";
 ///
 /// # Errors
 /// Why it cannot be read, as a sentence with the node's name.
-pub(super) fn read(live: &Live, node: &str, name: &str, period: Period) -> Result<Vec<u8>, String> {
-    read_within(live, node, RecordQuestion::new(name).between(period.from, period.to), PATIENCE)
+pub fn read(live: &NodeClient, node: &str, name: &str, period: Period) -> Result<Vec<u8>, HistoryError> {
+    read_within(live, node, RecordQuestion::new(name).between(period.from, period.to), RECORD_TIMEOUT)
 }
 
 /// The entries of a node's journal that a question for `events` selects. `patience` is how long the node may take for
@@ -29,24 +29,33 @@ pub(super) fn read(live: &Live, node: &str, name: &str, period: Period) -> Resul
 ///
 /// # Errors
 /// Why they cannot be read, as a sentence with the node's name.
-#[doc(hidden)]
-pub fn entries(live: &Live, node: &str, question: RecordQuestion, patience: Duration) -> Result<Vec<Entry>, String> {
+pub fn entries(
+    live: &NodeClient,
+    node: &str,
+    question: RecordQuestion,
+    patience: Duration,
+) -> Result<Vec<Entry>, HistoryError> {
     Ok(lines(&read_within(live, node, question, patience)?).filter_map(Entry::read).collect())
 }
 
-fn read_within(live: &Live, node: &str, mut question: RecordQuestion, patience: Duration) -> Result<Vec<u8>, String> {
+fn read_within(
+    live: &NodeClient,
+    node: &str,
+    mut question: RecordQuestion,
+    patience: Duration,
+) -> Result<Vec<u8>, HistoryError> {
     let mut content = Vec::new();
     loop {
         let asked = Question::Record { node: Some(node.to_owned()), question: question.clone() };
         let part = match live.inquire_for(patience, asked) {
             Ok(Reply::Record(part)) => part,
-            Ok(_) => return Err(format!("{node} has answered a different question")),
-            Err(Silent::Broken(_)) => return Err(format!("{node} gave no answer")),
-            Err(error) => return Err(error.to_string()),
+            Ok(_) => return Err(HistoryError::UnexpectedRecord { node: node.to_owned() }),
+            Err(ClientError::Connection(_)) => return Err(HistoryError::NoAnswer { node: node.to_owned() }),
+            Err(error) => return Err(error.into()),
         };
         if part.packed {
             let read = MultiBzDecoder::new(&part.content[..]).read_to_end(&mut content);
-            read.map_err(|error| format!("{node} has sent a damaged answer: {error}"))?;
+            read.map_err(|error| HistoryError::Damaged { node: node.to_owned(), error })?;
         } else {
             content.extend(part.content);
         }
@@ -66,16 +75,15 @@ fn lines(content: &[u8]) -> impl Iterator<Item = &str> {
 ///
 /// # Errors
 /// There is no node that runs here, and no journal.
-#[doc(hidden)]
-pub fn gather(live: &Live, period: Period, only: &[String]) -> Result<History, String> {
+pub fn gather(live: &NodeClient, period: Period, only: &[String]) -> Result<History, HistoryError> {
     let mut history = History { source: "live".to_owned(), live: Some(live.clone()), ..History::default() };
     history.created = jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Z %Y").to_string();
     history.by = format!("Metronome {}", env!("CARGO_PKG_VERSION"));
-    let names: Vec<String> = match live.inquire_for(PATIENCE, Question::Upgrade) {
+    let names: Vec<String> = match live.inquire_for(RECORD_TIMEOUT, Question::Upgrade) {
         Ok(Reply::Upgrade(status)) => status.nodes.into_iter().map(|node| node.name).collect(),
-        Ok(_) => return Err("the node gave an answer to another question".to_owned()),
-        Err(error @ Silent::Nobody { .. }) => return left_here(history, period).ok_or_else(|| error.to_string()),
-        Err(error) => return Err(error.to_string()),
+        Ok(_) => return Err(HistoryError::UnexpectedReply),
+        Err(error @ ClientError::NotRunning { .. }) => return left_here(history, period).ok_or_else(|| error.into()),
+        Err(error) => return Err(error.into()),
     };
     for node in names.into_iter().filter(|name| only.is_empty() || only.contains(name)) {
         match read(live, &node, "events", period) {
@@ -83,7 +91,7 @@ pub fn gather(live: &Live, period: Period, only: &[String]) -> Result<History, S
                 let entries = lines(&events).filter_map(Entry::read).collect();
                 let rows = read(live, &node, "inputs", period);
                 let rows = rows.unwrap_or_else(|missing| {
-                    history.missing.push(missing);
+                    history.missing.push(missing.to_string());
                     Vec::new()
                 });
                 let input = |row: InputRow| Input { name: row.name, time: row.time, place: Place::Node(node.clone()) };

@@ -1,15 +1,20 @@
 //! Resource agents: classes, lists, meta-data [RA-9.3].
 
-mod system;
-
 use agents::process::{Found, Listing, Places};
-use agents::standard::document::Element;
-use agents::standard::{AgentName, Metadata, Standard, info, templates};
-use std::process::{ExitCode, Stdio};
-use std::time::Instant;
+use agents::standard::{AgentName, Metadata, Standard, info};
+use harness_client::resource_agents::{MetadataError, metadata, places};
+use std::process::ExitCode;
 
-#[doc(hidden)]
-pub use system::SystemAgents;
+/// Why agents cannot be listed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum ListError {
+    #[error("ra.list: class {class} does not exist")]
+    UnknownClass { class: String },
+    #[error("ra.list: there is no provider {provider} for class {class}")]
+    UnknownProvider { provider: String, class: String },
+}
 
 const USAGE: &str = "Usage: ra [list]      all agents of this machine
        ra classes
@@ -26,7 +31,9 @@ pub fn ra(args: &[String]) -> ExitCode {
         [] | ["list"] => Ok(all(&places)),
         [.., "--help" | "-h"] | ["help"] => Ok(USAGE.to_owned()),
         ["classes"] => Ok(classes(&places)),
-        ["list", class, rest @ ..] if rest.len() <= 1 => list(&places, class, rest.first().copied()),
+        ["list", class, rest @ ..] if rest.len() <= 1 => {
+            list(&places, class, rest.first().copied()).map_err(|error| error.to_string())
+        }
         ["providers", type_name, rest @ ..] if rest.len() <= 1 => {
             let class = rest.first().copied().unwrap_or("ocf");
             Ok(providers(&places, type_name, class))
@@ -52,70 +59,7 @@ pub fn ra(args: &[String]) -> ExitCode {
     }
 }
 
-/// Where the agents are that the node here runs. Those below `$OCF_ROOT` come first.
-#[doc(hidden)]
-pub fn places() -> Places {
-    crate::playground::inside::agents().unwrap_or_else(|| {
-        let mut places = Places::default();
-        if let Some(root) = std::env::var_os("OCF_ROOT").filter(|root| !root.is_empty() && places.ocf_root != *root) {
-            places.ocf_root = root.into();
-            places.ocf_path.insert(0, places.ocf_root.join("resource.d"));
-        }
-        places
-    })
-}
-
-/// Why there is no meta-data of an agent.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[doc(hidden)]
-pub enum Lacking {
-    /// It is not there, or failed.
-    #[error("{0}: got no meta-data, does this RA exist?")]
-    Missing(AgentName),
-    /// It did not answer in time.
-    #[error("{0}: the agent gave no meta-data within {1} s")]
-    Silent(AgentName, u64),
-    /// Its answer cannot be read.
-    #[error("{0}: {1}")]
-    Broken(AgentName, String),
-}
-
-/// The meta-data of an agent. Waits as long as an agent may take for that.
-#[doc(hidden)]
-pub fn metadata(places: &Places, agent: &AgentName) -> Result<String, Lacking> {
-    let (start, missing) = (Instant::now(), || Lacking::Missing(agent.clone()));
-    // The service manager answers for every name, so check that the unit exists.
-    if agent.standard == Standard::Systemd && !places.has_unit(&agent.type_name) {
-        return Err(missing());
-    }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|_| missing())?;
-    let text = runtime.block_on(async {
-        match places.metadata(agent).await {
-            Ok(text) => Some(text),
-            Err(_) if agent.standard == Standard::Stonith && !matches!(places.find(agent), Found::Program(_)) => {
-                plugin(places, &agent.type_name).await
-            }
-            Err(_) => None,
-        }
-    });
-    text.ok_or_else(|| {
-        let silent = start.elapsed() >= places.metadata_timeout;
-        if silent { Lacking::Silent(agent.clone(), places.metadata_timeout.as_secs()) } else { missing() }
-    })
-}
-
-/// Older fence plugins are asked through their own tool, because that also finds them in other folders.
-async fn plugin(places: &Places, name: &str) -> Option<String> {
-    let mut tool = tokio::process::Command::new(places.fence_dir.join("stonith"));
-    let running = tool.args(["-m", "-t", name]).stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).output();
-    let output = tokio::time::timeout(places.metadata_timeout, running).await.ok()?.ok()?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    let said = Element::parse(text.get(text.find("<resource-agent")?..)?).ok()?;
-    Some(templates::plugin_metadata(name, &said))
-}
-
 /// The names of the standards. `ocf` is followed by its providers, and is left out if there are none.
-#[doc(hidden)]
 pub fn classes(places: &Places) -> String {
     let listing = Listing::new(places);
     let mut standards = listing.standards();
@@ -136,7 +80,7 @@ pub fn classes(places: &Places) -> String {
     text
 }
 
-#[doc(hidden)]
+/// The providers that have an agent of this type, as one line.
 pub fn providers(places: &Places, type_name: &str, class: &str) -> String {
     if class != "ocf" {
         return "\n".to_owned();
@@ -147,16 +91,16 @@ pub fn providers(places: &Places, type_name: &str, class: &str) -> String {
     providers.join(" ") + "\n"
 }
 
-#[doc(hidden)]
-pub fn list(places: &Places, class: &str, provider: Option<&str>) -> Result<String, String> {
+/// The agents of a class or provider, in columns.
+pub fn list(places: &Places, class: &str, provider: Option<&str>) -> Result<String, ListError> {
     let listing = Listing::new(places);
     if !listing.standards().contains(&class) {
-        return Err(format!("ra.list: class {class} does not exist"));
+        return Err(ListError::UnknownClass { class: class.to_owned() });
     }
     if let Some(provider) = provider
         && !(class == "ocf" && listing.providers().iter().any(|p| p == provider))
     {
-        return Err(format!("ra.list: there is no provider {provider} for class {class}"));
+        return Err(ListError::UnknownProvider { provider: provider.to_owned(), class: class.to_owned() });
     }
     let mut names = listing.agents(&Standard::parse(class), provider);
     names.sort();
@@ -187,7 +131,6 @@ fn screen_width() -> usize {
 
 /// Completes the name of an agent. A type alone means an OCF agent: of the provider heartbeat if it has one or no
 /// provider does, else of pacemaker, else of the first provider.
-#[doc(hidden)]
 pub fn resolve(places: &Places, name: &str) -> AgentName {
     match name.split(':').collect::<Vec<_>>().as_slice() {
         [type_name] => {
@@ -206,14 +149,14 @@ pub fn resolve(places: &Places, name: &str) -> AgentName {
     }
 }
 
-#[doc(hidden)]
-pub fn describe(places: &Places, agent: &AgentName) -> Result<String, Lacking> {
+/// The description of an agent and its parameters.
+pub fn describe(places: &Places, agent: &AgentName) -> Result<String, MetadataError> {
     // The names of Pacemaker's daemons stand for the options that they read [SH-14].
     let (text, shown) = match (metadata(places, agent), crate::daemons::metadata(&agent.type_name)) {
         (Err(_), Some(options)) => (options, AgentName::new("cluster", None, &agent.type_name)),
         (text, _) => (text?, agent.clone()),
     };
-    let metadata = Metadata::parse(&text).map_err(|error| Lacking::Broken(agent.clone(), error.to_string()))?;
+    let metadata = Metadata::parse(&text).map_err(|error| MetadataError::Broken(agent.clone(), error.to_string()))?;
     Ok(info::info(&shown, &metadata))
 }
 
@@ -251,8 +194,11 @@ mod tests {
         let places = places(dir.path());
         assert_eq!(classes(&places), "lsb\nocf / one two\nservice\n");
         assert_eq!(list(&places, "ocf", Some("one")).unwrap(), format!("{:<10}\n", "Thing"));
-        assert_eq!(list(&places, "foo", None).unwrap_err(), "ra.list: class foo does not exist");
-        assert_eq!(list(&places, "ocf", Some("x")).unwrap_err(), "ra.list: there is no provider x for class ocf");
+        assert_eq!(list(&places, "foo", None).unwrap_err().to_string(), "ra.list: class foo does not exist");
+        assert_eq!(
+            list(&places, "ocf", Some("x")).unwrap_err().to_string(),
+            "ra.list: there is no provider x for class ocf"
+        );
         assert!(all(&places).starts_with("ocf:one\nThing\n\nocf:two\nThing\n\nstonith (fence agents)\nnone"));
         assert_eq!(providers(&places, "thing", "ocf"), "one two\n");
         assert_eq!(resolve(&places, "Thing").to_string(), "ocf:one:Thing");

@@ -1,7 +1,7 @@
 //! Reads reports of this program and of the released `crm report` and `crm_report` [HC-5.2]. A report is a folder or an
 //! archive of one.
 
-use super::{History, Input, Part, Place, logs};
+use super::{History, HistoryError, Input, Part, Place, logs};
 use harness_node::journal::{Entry, Filter, Reader};
 use harness_tool::packing::Packing;
 use harness_tool::reading;
@@ -19,10 +19,9 @@ const HEAD: u64 = 16 * 1024;
 ///
 /// # Errors
 /// It is no report, or cannot be read.
-#[doc(hidden)]
-pub fn read(path: &str) -> Result<History, String> {
+pub fn read(path: &str) -> Result<History, HistoryError> {
     let place = Path::new(path);
-    let failed = |error: io::Error| format!("{path}: {error}");
+    let failed = |error: io::Error| HistoryError::Io { path: path.to_owned(), error };
     let folder = if place.is_dir() { place.to_owned() } else { unpack(place).map_err(failed)? };
     let mut history = History { source: path.to_owned(), ..History::default() };
     let about = reading::text(folder.join("description.txt")).unwrap_or_default();
@@ -45,7 +44,7 @@ pub fn read(path: &str) -> Result<History, String> {
         history.parts.push(Part { node: node.to_owned(), entries, inputs: inputs(&path.join("pengine")) });
     }
     if history.parts.is_empty() {
-        return Err(format!("{path}: this is not a report of a cluster, because it has no folder of a node"));
+        return Err(HistoryError::NotAReport { path: path.to_owned() });
     }
     Ok(history)
 }
@@ -70,7 +69,6 @@ fn foreign(folder: &Path, node: &str) -> Vec<Entry> {
 }
 
 /// The saved inputs in a folder, with the times in them.
-#[doc(hidden)]
 pub fn inputs(folder: &Path) -> Vec<Input> {
     let mut inputs = Vec::new();
     for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {

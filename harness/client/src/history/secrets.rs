@@ -3,17 +3,27 @@
 
 use super::regex;
 use agents::process::SECRET_NAMES;
-use cib_core::xml::{Document, Limits};
+use cib_core::xml::{Document, Limits, escape_attribute};
 use regex::{Captures, Regex};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
+
+/// Why the patterns for secret names cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum PatternError {
+    #[error("'{pattern}' is no regular expression")]
+    Invalid { pattern: String },
+    #[error(transparent)]
+    Combined(#[from] regex::Error),
+}
 
 const MASK: &str = "****";
 /// Shorter values are hidden only where they are defined, because too many words contain them.
 const SHORTEST: usize = 5;
 
 /// A copy of a configuration without them, for whoever only looks.
-#[doc(hidden)]
 pub fn without_secrets(cib: &Document) -> Document {
     let hidden = Secrets::new(&[]).map(|mut secrets| secrets.hide_in_xml(&cib.write()));
     hidden
@@ -23,19 +33,18 @@ pub fn without_secrets(cib: &Document) -> Document {
 }
 
 /// Whether a value is secret by the name of what holds it.
-#[doc(hidden)]
 pub fn is_secret(name: &str) -> bool {
     static KNOWN: LazyLock<Option<Secrets>> = LazyLock::new(|| Secrets::new(&[]).ok());
     KNOWN.as_ref().is_none_or(|secrets| secrets.names.is_match(name))
 }
 
 /// Hides secrets, and counts them.
-pub(super) struct Secrets {
+pub struct Secrets {
     names: Regex,
     pairs: Regex,
     values: BTreeSet<String>,
     /// How often each secret was hidden, by name.
-    pub(super) hidden: BTreeMap<String, usize>,
+    pub hidden: BTreeMap<String, usize>,
 }
 
 impl Secrets {
@@ -43,18 +52,17 @@ impl Secrets {
     ///
     /// # Errors
     /// One of them is no regular expression.
-    pub(super) fn new(more: &[String]) -> Result<Secrets, String> {
-        let more = more.iter().flat_map(|list| list.split('|')).map(|one| one.trim_end_matches(":raw"));
+    pub fn new(more: &[String]) -> Result<Secrets, PatternError> {
+        let more = more.iter().flat_map(|list| list.split('|')).map(|pattern| pattern.trim_end_matches(":raw"));
         let mut names = SECRET_NAMES.to_owned();
-        for one in more.filter(|one| !one.is_empty()) {
-            regex(one).map_err(|_| format!("'{one}' is no regular expression"))?;
-            names += &format!("|(?:{one})");
+        for pattern in more.filter(|pattern| !pattern.is_empty()) {
+            regex(pattern).map_err(|_| PatternError::Invalid { pattern: pattern.to_owned() })?;
+            names += &format!("|(?:{pattern})");
         }
-        let build = |text: &str| regex(text).map_err(|error| error.to_string());
         let value = r#""[^"\n]*"|'[^'\n]*'|[^\s,;<>&"'|]+"#;
         Ok(Secrets {
-            names: build(&format!("(?i:{names})"))?,
-            pairs: build(&format!(r"([\w.-]+)(\s*=\s*|:[ \t]+)({value})"))?,
+            names: regex(&format!("(?i:{names})"))?,
+            pairs: regex(&format!(r"([\w.-]+)(\s*=\s*|:[ \t]+)({value})"))?,
             values: BTreeSet::new(),
             hidden: BTreeMap::new(),
         })
@@ -74,7 +82,7 @@ impl Secrets {
 
     /// Hides secrets in a configuration, and remembers their values. If the text is no XML, it is treated as plain
     /// text.
-    pub(super) fn hide_in_xml(&mut self, text: &str) -> String {
+    pub fn hide_in_xml(&mut self, text: &str) -> String {
         let Ok(mut doc) = Document::parse_with(text, &Limits::file()) else { return self.hide(text) };
         let nodes: Vec<_> = std::iter::once(doc.root()).chain(doc.descendants(doc.root())).collect();
         for node in nodes {
@@ -100,7 +108,7 @@ impl Secrets {
     }
 
     /// Hides secrets in a text: `password=…`, `db_password: …`, and all remembered values.
-    pub(super) fn hide(&mut self, text: &str) -> String {
+    pub fn hide(&mut self, text: &str) -> String {
         let mut found = Vec::new();
         let names = &self.names;
         let hidden = self.pairs.replace_all(text, |pair: &Captures<'_>| {
@@ -123,7 +131,7 @@ impl Secrets {
         let mut values: Vec<String> = self.values.iter().cloned().collect();
         values.sort_by_key(|value| std::cmp::Reverse(value.len()));
         for value in values {
-            let escaped = value.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;");
+            let escaped = escape_attribute(&value).into_owned();
             for form in [value, escaped] {
                 let times = text.matches(&form).count();
                 if times > 0 {

@@ -1,17 +1,19 @@
-//! The time of a command that waits for its cluster: real, or that of a simulation.
+//! The clock of a command: the system's, or the virtual one if it runs against a simulated node.
 
+use cib_core::rules::DateTime;
+use harness_drive::calendar::utc_offset;
 use harness_drive::control::socket_path;
 use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Set for a command in a simulation, to the seconds since 1970 at its start.
-pub(super) const VARIABLE: &str = "METRONOME_SIMULATED_TIME";
+pub const VARIABLE: &str = "METRONOME_SIMULATED_TIME";
 /// Begins the line by which such a command lets a number of milliseconds pass.
-pub(super) const SLEEP: &str = "sleep ";
+pub const SLEEP: &str = "sleep ";
 
 /// The seconds since 1970, if this command runs in a simulation.
-pub(crate) fn calendar() -> Option<i64> {
+pub fn calendar() -> Option<i64> {
     std::env::var(VARIABLE).ok()?.parse().ok()
 }
 
@@ -47,4 +49,14 @@ fn sleep_in_simulation(time: Duration) -> io::Result<()> {
     let mut stream = UnixStream::connect(socket_path())?;
     stream.write_all(format!("{SLEEP}{}\n", time.as_millis()).as_bytes())?;
     stream.read_exact(&mut [0])
+}
+
+/// The current local time.
+pub fn local_now() -> DateTime {
+    let seconds = match SystemTime::now().duration_since(UNIX_EPOCH) {
+        Ok(since) => i64::try_from(since.as_secs()).unwrap_or(i64::MAX),
+        Err(before) => -i64::try_from(before.duration().as_secs()).unwrap_or(i64::MAX),
+    };
+    let seconds = calendar().unwrap_or(seconds);
+    DateTime::from_epoch(seconds, utc_offset(seconds))
 }

@@ -1,0 +1,25 @@
+//! The cluster client that the command line tools, `crm` and the web console share.
+//!
+//! [`NodeClient`] sends requests to a running node over its control socket. All calls block.
+//!
+//! ```no_run
+//! let node = harness_client::NodeClient::at(None);
+//! println!("online: {}", node.status()?.online.join(" "));
+//! # Ok::<(), harness_client::ClientError>(())
+//! ```
+//!
+//! This crate is a part of the program `metronome`. To embed the engine, use `harness`.
+
+mod cleanup;
+pub mod clock;
+mod fencing;
+pub mod history;
+mod instances;
+mod node;
+pub mod playground;
+pub mod resource_agents;
+
+pub use cleanup::cleanup_requests;
+pub use fencing::{fencing_event, fencing_history};
+pub use instances::{Instance, instances};
+pub use node::{CibResponse, ClientError, NodeClient, xpath_literal};

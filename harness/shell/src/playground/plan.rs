@@ -1,0 +1,173 @@
+//! Creates a playground: chooses its addresses, and writes its configurations and agents.
+
+use harness_client::playground::Folder;
+use serde::{Deserialize, Serialize};
+use std::fs::{self, Permissions};
+use std::io::{self, ErrorKind};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+/// A longer path is no socket's: unix(7).
+const LONGEST_SOCKET: usize = 107;
+/// The machines.
+pub(super) const MACHINES: [&str; 3] = ["n1", "n2", "n3"];
+
+const SERVICE: &str = include_str!("service.sh");
+const FENCE: &str = include_str!("fence.sh");
+
+/// Addresses and ports, all of this machine's loopback.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Plan {
+    /// The network `127.A.B.0/24` that nobody else uses.
+    network: [u8; 2],
+    /// Where ring members listen.
+    pub(super) ring_port: u16,
+    /// The shop's port, on its own address and on each machine.
+    pub(super) shop_port: u16,
+    /// Where the database listens.
+    pub(super) database_port: u16,
+}
+
+impl Plan {
+    /// Reads the plan of a running playground.
+    pub(super) fn read(place: &Folder) -> io::Result<Plan> {
+        Ok(serde_json::from_slice(&fs::read(place.path().join("plan"))?)?)
+    }
+
+    /// One whose addresses are free.
+    fn find() -> io::Result<Plan> {
+        let free = |address: Ipv4Addr| Ok::<u16, io::Error>(TcpListener::bind((address, 0))?.local_addr()?.port());
+        let random = harness_drive::transport::random().map_err(io::Error::other)?;
+        let mut refused = io::Error::from(ErrorKind::AddrNotAvailable);
+        for (&[a, b], ring_port) in random.as_chunks::<2>().0.iter().zip([5405, 15405, 25405].into_iter().cycle()) {
+            // The first networks are where others look for addresses of their own.
+            let network = [64 | a >> 2, b];
+            let (shop_port, database_port) = (free(Ipv4Addr::LOCALHOST)?, free(Ipv4Addr::LOCALHOST)?);
+            let plan = Plan { network, ring_port, shop_port, database_port };
+            let taken = |(seer, seen)| UdpSocket::bind(plan.ring(seer, seen)).err();
+            match pairs().find_map(taken) {
+                None => return Ok(plan),
+                Some(error) => refused = error,
+            }
+        }
+        Err(io::Error::new(refused.kind(), format!("no free addresses below 127.0.0.0/8: {refused}")))
+    }
+
+    /// Where machine `seer` finds the ring member on machine `seen`: on another one there is a cable between them.
+    pub(super) fn ring(&self, seer: usize, seen: usize) -> SocketAddr {
+        (self.address(seer, seen), self.ring_port).into()
+    }
+
+    fn address(&self, seer: usize, seen: usize) -> Ipv4Addr {
+        let [a, b] = self.network;
+        Ipv4Addr::new(127, a, b, (10 * (seer + 1) + seen + 1) as u8)
+    }
+
+    /// The web server on this machine.
+    pub(super) fn web(&self, machine: usize) -> SocketAddr {
+        (self.address(machine, machine), self.shop_port).into()
+    }
+
+    /// The address of the shop, on whichever machine it is.
+    pub(super) fn shop(&self) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.shop_port).into()
+    }
+
+    pub(super) fn database(&self) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.database_port).into()
+    }
+
+    fn corosync_conf(&self, seer: usize) -> String {
+        let node = |(seen, name): (usize, &&str)| {
+            let (address, id) = (self.address(seer, seen), seen + 1);
+            format!("    node {{\n        ring0_addr: {address}\n        name: {name}\n        nodeid: {id}\n    }}\n")
+        };
+        let nodes: String = MACHINES.iter().enumerate().map(node).collect();
+        let port = self.ring_port;
+        format!(
+            "totem {{\n    version: 2\n    cluster_name: playground\n    transport: knet\n    address_translation: \
+             yes\n    interface {{\n        linknumber: 0\n        mcastport: {port}\n    }}\n\
+             }}\n\nnodelist {{\n{nodes}}}\n\n\
+             quorum {{\n    provider: corosync_votequorum\n\
+             }}\n\nlogging {{\n    to_stderr: yes\n    to_syslog: no\n    to_logfile: no\n\
+             }}\n\nsystem {{\n    sched_rr: no\n\
+             }}\n"
+        )
+    }
+}
+
+/// Every machine with every machine.
+pub(super) fn pairs() -> impl Iterator<Item = (usize, usize)> {
+    (0..MACHINES.len()).flat_map(|one| (0..MACHINES.len()).map(move |other| (one, other)))
+}
+
+/// A path as one word of a shell.
+fn quoted(path: &Path) -> String {
+    format!("'{}'", path.display().to_string().replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use totem_core::config::{Config, Host, Mode};
+
+    #[test]
+    fn each_machine_sees_the_others_through_cables_of_its_own() {
+        let plan = Plan { network: [70, 1], ring_port: 5405, shop_port: 1, database_port: 2 };
+        let mut addresses: Vec<SocketAddr> = pairs().map(|(seer, seen)| plan.ring(seer, seen)).collect();
+        assert_eq!(addresses[5], "127.70.1.23:5405".parse().unwrap());
+        addresses.dedup();
+        assert_eq!(addresses.len(), 9);
+        let config = Config::read(&plan.corosync_conf(1), Mode::Strict, &Host::new("n2", [])).unwrap();
+        assert_eq!((config.local_node().id, config.nodes.len()), (2, 3));
+        assert_eq!(config.links[0].bind.to_string(), "127.70.1.22");
+    }
+
+    #[test]
+    fn only_a_playgrounds_folder_is_taken_for_one() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("plan"), "").unwrap();
+        assert_eq!(Folder::at(folder.path()), None);
+        let place = Folder::create(populate).unwrap();
+        assert_eq!(Folder::of_socket(&place.socket("n2")).as_ref(), Some(&place));
+        assert_eq!(Folder::of_socket(Path::new("/run/metronome/control.sock")), None);
+        place.remove();
+        assert!(!place.path().exists());
+        assert_eq!(Folder::of_socket(&place.socket("n2")), Some(place));
+    }
+
+    #[test]
+    fn a_path_is_one_word_for_a_shell() {
+        assert_eq!(quoted(Path::new("/it's here/x")), r"'/it'\''s here/x'");
+    }
+}
+
+/// Writes everything that the machines need to start.
+///
+/// # Errors
+/// A write fails, or the path of the folder is too long for a socket.
+pub(super) fn populate(place: &Folder) -> io::Result<()> {
+    let longest = place.socket(MACHINES[0]);
+    if longest.as_os_str().len() > LONGEST_SOCKET {
+        let text = format!("{}: too long a path for a socket: set TMPDIR to a shorter one", longest.display());
+        return Err(io::Error::new(ErrorKind::InvalidInput, text));
+    }
+    let plan = Plan::find()?;
+    fs::write(place.path().join("plan"), serde_json::to_vec(&plan)?)?;
+    fs::create_dir(place.path().join("disk"))?;
+    let program = harness_tool::program::path()?;
+    let script = |path: PathBuf, text: &str| {
+        let text = text.replace("@PROGRAM@", &quoted(&program)).replace("@PLACE@", &quoted(place.path()));
+        fs::write(&path, text)?;
+        fs::set_permissions(&path, Permissions::from_mode(0o755))
+    };
+    script(place.path().join("fence_playground"), FENCE)?;
+    for (machine, name) in MACHINES.iter().enumerate() {
+        let agents = place.machine(name).join("ocf/resource.d/playground");
+        fs::create_dir_all(&agents)?;
+        script(agents.join("service"), &SERVICE.replace("@MACHINE@", name))?;
+        fs::write(place.machine(name).join("corosync.conf"), plan.corosync_conf(machine))?;
+    }
+    Ok(())
+}
