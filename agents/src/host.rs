@@ -125,7 +125,7 @@ impl Host {
         self.settle(now);
     }
 
-    /// Time has passed.
+    /// Handles all timers that are due.
     pub fn handle_timeout(&mut self, now: Duration) {
         // An agent that is done by now has not timed out, however late this call is.
         self.settle(now);
@@ -133,18 +133,18 @@ impl Host {
         self.settle(now);
     }
 
-    /// Something has happened that the agent in Rust of this resource [waits](crate::Progress::Later) for.
+    /// Resumes this resource's Rust agent if it is [waiting](crate::Progress::Later).
     pub fn wake(&mut self, now: Duration, resource: &str) {
         self.registry.wake(now, resource);
         self.settle(now);
     }
 
-    /// Says which second since 1970 `now` is, for the dates in reports.
+    /// Sets the Unix time that corresponds to `now`, for the timestamps in reports.
     pub fn set_calendar(&mut self, now: Duration, epoch: u64) {
         self.executor.set_calendar(now, epoch);
     }
 
-    /// The next thing to do or to know.
+    /// Returns the next output.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
@@ -159,7 +159,7 @@ impl Host {
         self.executor.status()
     }
 
-    /// Lets the executor and the agents in Rust answer each other until both wait.
+    /// Runs the executor and the Rust agents until neither makes progress.
     fn settle(&mut self, now: Duration) {
         loop {
             while let Some(output) = self.executor.poll_output() {

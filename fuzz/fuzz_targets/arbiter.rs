@@ -1,4 +1,4 @@
-//! Two nodes talk to an arbiter, and one message of the talk is damaged: no side panics, or answers without end.
+//! Two nodes talk to an arbiter, and one message is corrupted: neither side panics or replies forever.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -11,14 +11,14 @@ const SAMPLES: &str = concat!(
     include_str!("../../harness/drive/src/control/format1.txt"),
     include_str!("../../harness/drive/src/control/later.txt")
 );
-/// What a socket takes without anybody reading.
-const ROOM: usize = 4000;
+/// The bytes that fit into a socket buffer without a reader.
+const SOCKET_BUFFER: usize = 4000;
 
 fuzz_target!(|data: &[u8]| {
     let Some((&which, edits)) = data.split_first() else { return };
     let sample = SAMPLES.lines().filter(|line| line.starts_with('{')).cycle().nth(which.into()).expect("samples");
     let mut line = damaged(sample.as_bytes(), edits);
-    line.truncate(ROOM);
+    line.truncate(SOCKET_BUFFER);
     line.push(b'\n');
     let folder = folder();
     let [node, other] = ["node", "other"].map(|name| folder.path().join(name));

@@ -20,7 +20,7 @@ fuzz_target!(|data: &[u8]| {
             // Second 86400 and week years outside 1 to 9999 are not read back as they were.
             if !shown.contains("24:00:00") && (1..=9999).contains(&year) {
                 let read = DateTime::parse(&shown, &local).expect("what was printed can be read");
-                // An offset is printed without its seconds, as the released program does.
+                // An offset is printed without its seconds, as in Pacemaker.
                 let lost = i64::from(date.offset() % 60);
                 assert_eq!(read.epoch_seconds(), date.epoch_seconds() + lost);
             }

@@ -1,5 +1,5 @@
-//! State files, commit records, backups and messages of a fleet's member: nothing panics, and a member that vouches for
-//! a changed file has what was acknowledged.
+//! State files, commit records, backups and messages of a fleet member: nothing panics, and a member that accepts a
+//! modified file has all acknowledged data.
 #![no_main]
 
 use bytes::Bytes;
@@ -19,7 +19,7 @@ fn run(one: &mut Ensemble, now: &mut Duration) {
     }
 }
 
-/// A valid file with these bytes in the place of some of its own.
+/// A valid file, partly overwritten with these bytes.
 fn overwritten(file: &[u8], at: u8, bytes: &[u8]) -> Bytes {
     let at = file.len() * usize::from(at) / 255;
     [&file[..at], bytes, file.get(at + bytes.len()..).unwrap_or_default()].concat().into()

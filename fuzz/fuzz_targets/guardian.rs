@@ -1,4 +1,4 @@
-//! Damaged notices of guardians, which anybody can send to a cluster without a key, and damaged records of active
+//! Corrupt supervisor notices, which anyone can send to a cluster without a key, and corrupt records of active
 //! resources: nothing panics.
 #![no_main]
 

@@ -51,7 +51,7 @@ impl KeyStore for Store {
 
 type Datagrams = Vec<(SocketAddr, Bytes)>;
 
-/// One turn of a driver whose datagrams come back in the next one.
+/// One iteration of a driver whose datagrams loop back in the next one.
 fn turn(now: &mut Duration, sent: &mut Datagrams, member: &mut Member, server: &mut Server, store: &mut Store) {
     *now += Duration::from_millis(20);
     server.work(*now, member, store);
@@ -90,7 +90,7 @@ fuzz_target!(|data: &[u8]| {
     (0..10)
         .map(client)
         .for_each(|(id, service)| server.handle_connect(id, Peer::new(service, 1, id.0 as u32 / 5, "fuzz")));
-    // Fields lie far apart, so a request is written as its client, its number, and pairs of a place and a byte.
+    // Fields are sparse, so a request is encoded as its client, its number, and pairs of offset and byte.
     for line in data.split(|byte| *byte == 0xfe).take(32) {
         turn(&mut now, &mut sent, &mut member, &mut server, &mut store);
         let [who, number, fields @ ..] = line else { continue };

@@ -1,4 +1,4 @@
-//! What Pacemaker's nodes say, heard by a whole node: nothing panics, whatever is damaged in a text or in its frame.
+//! Messages from Pacemaker peers to a whole node: nothing panics, whatever is corrupt in a message or its frame.
 #![no_main]
 
 use bytes::Bytes;

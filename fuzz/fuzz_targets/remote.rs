@@ -1,4 +1,4 @@
-//! Messages between a node and a remote host, read by both. What the host says in return is always readable.
+//! Messages between a node and a remote host, decoded by both. The host's replies always decode.
 #![no_main]
 
 use harness_drive::control::from_hex;

@@ -1,11 +1,11 @@
-//! What several targets share. Random bytes hardly ever look like a backup or a configuration, so these targets damage
-//! a sound sample.
+//! Helpers for the fuzz targets. Random bytes rarely resemble a backup or a configuration, so targets mutate valid
+//! samples.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Pieces that mean something to one reader or another.
-const TELLING: [&[u8]; 12] = [
+/// Tokens that are significant to some parser.
+const DICTIONARY: [&[u8]; 12] = [
     b"{",
     b"}",
     b"\"",
@@ -20,7 +20,7 @@ const TELLING: [&[u8]; 12] = [
     b"\xFF\xFF\xFF\xFF",
 ];
 
-/// The sample with one change for every four bytes of `edits`: two for the place, one for the kind, and a value.
+/// Mutates the sample once per four bytes of `edits`: two for the offset, one for the kind, and one for a value.
 pub fn damaged(sample: &[u8], edits: &[u8]) -> Vec<u8> {
     let mut bytes = sample.to_vec();
     for &[high, low, kind, value] in edits.as_chunks().0 {
@@ -31,14 +31,14 @@ pub fn damaged(sample: &[u8], edits: &[u8]) -> Vec<u8> {
             1 => (at..at, vec![value]),
             2 => (at..end, Vec::new()),
             3 => (at..at, bytes[at..end].to_vec()),
-            _ => (at..next, TELLING[usize::from(value) % TELLING.len()].to_vec()),
+            _ => (at..next, DICTIONARY[usize::from(value) % DICTIONARY.len()].to_vec()),
         };
         bytes.splice(old, new);
     }
     bytes
 }
 
-/// The samples, of which the one that the first byte chooses is damaged by the other bytes.
+/// Returns the samples with one mutated: the first byte selects it, and the rest are the edits.
 pub fn one_damaged(samples: &[impl AsRef<[u8]>], data: &[u8]) -> Vec<Vec<u8>> {
     let (&which, edits) = data.split_first().unwrap_or((&0, &[]));
     let edits = |at| if at == usize::from(which) % samples.len() { edits } else { &[] };
@@ -51,7 +51,7 @@ pub fn folder() -> tempfile::TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).expect("a temporary folder")
 }
 
-/// The state directory of a released node, with one file damaged as in [`one_damaged`].
+/// The state directory of a Metronome release, with one file mutated as in [`one_damaged`].
 pub fn state_directory(data: &[u8]) -> tempfile::TempDir {
     let names =
         ["cib.xml", "cib.xml.sig", "cib-5.raw", "cib-5.raw.sig", "cib.last", "ev_tracking", "lives", "lock", "ringid"];

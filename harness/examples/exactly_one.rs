@@ -1,4 +1,4 @@
-//! Three processes, of which one works at any time. Start each in a terminal of its own, and end the one that works:
+//! Leader election among three processes. Start each in its own terminal, then stop the leader:
 //!
 //! `cargo run -p harness --example exactly_one -- n1`, the same with `n2`, and with `n3`.
 

@@ -1,5 +1,5 @@
-//! Clients of maps, locks and queues that write down each call and each return, for a checker of linearizability
-//! (`harness/trials`).
+//! Clients of maps, locks and queues that record each call and return for the linearizability checker in
+//! `harness/trials`.
 //!
 //! ```text
 //! histories simulate FILE FIRST_SEED SEEDS [stale]    under random faults; `stale` reads without `current`, which a checker must find
@@ -46,7 +46,7 @@ struct Client<'a> {
 }
 
 impl Client<'_> {
-    /// A word that nobody else has, and that is another after each call.
+    /// A value that is unique to this client and call.
     fn word(&self) -> String {
         format!("{}.{}", self.fleet.name(), self.history.len())
     }
@@ -57,7 +57,7 @@ impl Client<'_> {
             (&self.history.0).write_all(format!("{} {call} {text}\n", self.object).as_bytes()).expect("room")
         };
         note(format!("> {question}"));
-        // A client that waited for the end of a cut would ask nothing during it.
+        // Without a timeout, a client would make no further calls during a partition.
         timeout(ROUND * 10, answer).await.into_iter().flatten().for_each(|answer| note(format!("< {answer}")));
     }
 
@@ -101,7 +101,7 @@ impl Client<'_> {
         let Some(lock) = held else { return };
         let holds = format!("holds {}", lock.token().as_i64());
         sleep(ROUND / 4).await;
-        // By the others' word, and by the own clock.
+        // Check the lock with the other members, and by the local clock.
         self.change(&holds, self.fleet.request(Request::current().under(&self.object, lock.token()))).await;
         self.call(&holds, async { lock.is_mine().then(|| "ok".to_owned()) }).await;
     }
@@ -141,7 +141,7 @@ fn text(bytes: &[u8]) -> String {
 async fn work(fleet: Fleet, history: Arc<History>, stale: bool) {
     let mut rng = ChaCha8Rng::seed_from_u64(fleet.name().bytes().map(u64::from).sum::<u64>() + history.len());
     loop {
-        // All begin at one signal, so that their calls overlap. Who is cut off goes on slowly.
+        // All clients start on one event, so that their calls overlap. A partitioned client continues slowly.
         if timeout(ROUND, fleet.subscribe("go").await.next()).await.is_err()
             && !matches!(timeout(ROUND, fleet.publish("go", "")).await, Ok(Outcome::Done { .. }))
         {

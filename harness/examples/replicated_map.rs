@@ -1,5 +1,4 @@
-//! Three members share a map. All see what one of them writes, and a member that relies on an outdated value is told
-//! so.
+//! Three members share a map. All see each write, and a write based on a stale version is refused.
 //!
 //! `cargo run -p harness --example replicated_map`: here all three are in one process; normally each has its own.
 
@@ -25,7 +24,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("n2 raises it: {:?}", two.replace("tea", tea.version, &340).await);
     println!("n1 lowers it: {:?}", one.replace("tea", tea.version, &290).await);
 
-    // A member that came late may hear of the last price alone.
+    // A member that joined late may see only the last price.
     while let Some(change) = changes.next().await {
         let price = change.value?;
         println!("n3 hears of {price:?}");

@@ -53,8 +53,8 @@ impl fmt::Display for AlertReport {
 }
 
 impl Executor {
-    /// Runs one alert agent for an event, at once; its end follows as [`Output::Alerted`]. `false` = not run: the
-    /// executor stops, or [`super::Options::alert_limit`] of them run already.
+    /// Starts an alert agent immediately; its result follows as [`Output::Alerted`]. Returns `false` during shutdown,
+    /// or if [`super::Options::alert_limit`] is reached.
     pub fn alert(&mut self, now: Duration, target: &AlertTarget, event: &AlertEvent, moment: Moment) -> bool {
         if self.alerts_closed || self.alerts.len() >= self.options.alert_limit {
             return false;
@@ -71,8 +71,8 @@ impl Executor {
         true
     }
 
-    /// The node stops: no alert is taken any more. The answer is until when to wait for those that run: their longest
-    /// timeout and five seconds; `None` = none runs.
+    /// Stops accepting alerts. Returns the deadline for those still running (their longest timeout plus five seconds),
+    /// or `None` if there are none.
     pub fn close_alerts(&mut self, now: Duration) -> Option<Duration> {
         self.alerts_closed = true;
         let longest = self.alerts.values().map(|running| running.call.timeout_ms).max()?;

@@ -26,7 +26,7 @@ impl Executor {
         Ok(())
     }
 
-    /// A snapshot of recurring list, then pending queue, each cancelled.
+    /// Cancels the recurring operations of a resource: started ones first, then queued ones.
     pub(super) fn cancel_all_recurring(&mut self, now: Duration, id: &str) {
         let Some(resource) = self.resources.get(id) else { return };
         let keys: Vec<OpKey> = resource.recurring.iter().chain(&resource.pending).copied().collect();
@@ -58,11 +58,12 @@ impl Executor {
             Stage::Running { run, .. } => {
                 let again = std::mem::replace(&mut op.cancelled, true);
                 if op.agent.standard == Standard::Systemd {
-                    // The call cannot be taken back; its answer is discarded.
+                    // A D-Bus call cannot be cancelled, so its reply is discarded.
                     let rc = op.last_rc;
                     self.forget_run(key, run);
                     self.finish_cancelled(now, key, rc);
                 } else if op.agent.standard != Standard::Stonith && !again {
+                    // It stays in flight until it is reaped, so the next operation cannot overlap with it.
                     self.kill(now, run, KillScope::Group);
                 }
             }

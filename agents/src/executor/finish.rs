@@ -50,7 +50,7 @@ impl Executor {
     pub(super) fn finish(&mut self, now: Duration, key: OpKey, result: Outcome) {
         let epoch = self.epoch(now);
         let Some(op) = self.ops.get_mut(&key) else { return };
-        // The unmapped status is compared with the mapped previous one, as the reference does.
+        // Like Pacemaker, compare the unmapped status with the previous mapped one.
         if result.unmapped != op.last_rc.0 {
             op.rc_change = epoch;
         }
@@ -72,6 +72,7 @@ impl Executor {
         if over {
             self.drop_op(key);
         } else if let Some(op) = self.ops.get_mut(&key) {
+            // The interval counts from the end of the run, so a slow monitor cannot pile up [RA-8.4].
             let until = now.saturating_add(Duration::from_millis(op.request.interval_ms));
             op.stage = Stage::Waiting { until };
             op.executions += 1;

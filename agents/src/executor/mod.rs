@@ -1,10 +1,15 @@
 //! The per-node operation queue: recurring monitors, timeouts, cancel, results.
 //!
-//! [`Executor`] decides *when* an agent runs and what its end means; a driver runs it. The driver carries out each
-//! [`Output`] in order: start the process (or model) of a [`Output::Spawn`] and answer with [`Executor::handle_exit`];
-//! kill on [`Output::Kill`] (and still answer, once the process is reaped); hand an [`Output::Device`] to the fencer;
-//! give a [`Output::Finished`] to the controller. After every push, drain [`Executor::poll_output`] until `None`, then
-//! call [`Executor::handle_timeout`] no later than [`Executor::poll_timeout`] says.
+//! [`Executor`] decides when an agent runs and interprets its exit; a driver runs it. The driver performs each
+//! [`Output`] in order:
+//!
+//! - [`Output::Spawn`]: start the process or model, and report its exit with [`Executor::handle_exit`].
+//! - [`Output::Kill`]: kill it, and still report the exit once it is reaped.
+//! - [`Output::Device`]: pass it to the fencer.
+//! - [`Output::Finished`]: pass it to the controller.
+//!
+//! After every input, drain [`Executor::poll_output`]. Then call [`Executor::handle_timeout`] no later than
+//! [`Executor::poll_timeout`].
 //!
 //! Per resource, one operation at a time, in the order of request [RA-8.1]; a recurring operation repeats *interval*
 //! after its own end until it is cancelled or its resource is stopped, whatever its results are [RA-8.4].
@@ -54,19 +59,19 @@ use timers::Timer;
 /// How much of an agent's standard output, and of its standard error, is kept [RA-8.5].
 pub const OUTPUT_LIMIT: usize = 10 * 1024 * 1024;
 
-/// What a node fixes for its executor.
+/// The configuration of an [`Executor`].
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// Calendar time, in seconds since 1970, at the driver's origin of `now`.
+    /// Unix time in seconds at which `now` is zero.
     pub epoch_at_origin: u64,
     /// How many agents may run at one instant; `None` (the specified behaviour) leaves the limit to the coordinator
     /// [RA-8.11].
     pub parallel_limit: Option<usize>,
     /// How many operations may wait for one resource.
     pub queue_limit: usize,
-    /// How many alert agents may run at one instant; what comes while so many do is dropped.
+    /// The maximum number of concurrent alert agents. Further alerts are dropped.
     pub alert_limit: usize,
-    /// What alert agents are told as the version of the cluster software.
+    /// The cluster software version that is passed to alert agents.
     pub version: String,
 }
 
@@ -86,7 +91,7 @@ impl Default for Options {
 #[derive(Debug)]
 pub struct Executor {
     options: Options,
-    /// Calls of any kind take the next number of this one counter.
+    /// The call ID counter, shared by all kinds of calls.
     next_call: u64,
     next_run: u64,
     next_op: u64,
@@ -126,7 +131,7 @@ impl Executor {
         }
     }
 
-    /// Tells the calendar time of `now`, after the wall clock was set.
+    /// Sets the Unix time that corresponds to `now`. Call it when the wall clock changes.
     pub fn set_calendar(&mut self, now: Duration, epoch: u64) {
         self.options.epoch_at_origin = epoch.saturating_sub(now.as_secs());
     }
@@ -154,7 +159,7 @@ impl Executor {
         self.cancel_all_recurring(now, resource);
     }
 
-    /// A run has ended. The end of a run that is no longer awaited changes nothing.
+    /// Handles the exit of a run. Runs that are no longer awaited are ignored.
     pub fn handle_exit(&mut self, now: Duration, run: RunId, exit: Exit) {
         if let Some(op) = self.runs.remove(&run) {
             self.reaped(now, op, exit);
@@ -170,7 +175,7 @@ impl Executor {
         self.drain_blocked(now);
     }
 
-    /// Time has passed.
+    /// Handles all timers that are due.
     pub fn handle_timeout(&mut self, now: Duration) {
         while let Some(&(at, timer)) = self.timers.first() {
             if at > now {

@@ -1,4 +1,4 @@
-//! What goes into an executor and what comes out.
+//! The executor's inputs and outputs.
 
 use crate::standard::{AgentName, Call, ExecutionStatus, ExitStatus, Parameters, RunId};
 use serde::{Deserialize, Serialize};
@@ -21,13 +21,13 @@ pub struct Operation {
     pub action: String,
     /// How long to wait after each run before the next one starts. 0: it runs once.
     pub interval_ms: u64,
-    /// How long a run may take before it is killed. 0: as long as it likes.
+    /// How long a run may take before it is killed. 0 means no limit.
     pub timeout_ms: u64,
     /// How long to wait before the first run. Later operations of the resource wait as well.
     pub start_delay_ms: u64,
     /// Instance parameters, `CRM_meta_*` and `crm_feature_set`.
     pub parameters: Arc<Parameters>,
-    /// Anything the caller wants to find again in the reports. The coordinator puts its transition key here.
+    /// An opaque value that is returned in the reports. The coordinator puts its transition key here.
     pub token: String,
     /// Whether repeated runs are reported only when their exit status or execution status changes.
     pub changes_only: bool,
@@ -116,7 +116,7 @@ impl Operation {
     }
 }
 
-/// Rounded up, because 0 has a meaning of its own.
+/// Rounds up, because 0 means "none".
 fn milliseconds(time: Duration) -> u64 {
     u64::try_from(time.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
@@ -126,7 +126,7 @@ fn milliseconds(time: Duration) -> u64 {
 pub enum KillScope {
     /// The whole process group.
     Group,
-    /// The agent's process alone. Its children go on, as `on-fail=block` wants it.
+    /// Only the agent's process. Its children keep running, as `on-fail=block` requires.
     Process,
 }
 
@@ -224,7 +224,7 @@ pub enum Output {
     Spawn(Call),
     /// Ask the fencer; its answer goes to [`super::Executor::handle_exit`].
     Device(DeviceCall),
-    /// Send SIGKILL. Tell the end of the run as usual.
+    /// Send SIGKILL, and report the exit as usual.
     Kill {
         /// Which run.
         run: RunId,
@@ -271,7 +271,7 @@ pub enum Unregistered {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RequestError {
-    /// Nobody has registered this resource.
+    /// The resource is not registered.
     #[error("resource '{0}' is not registered")]
     UnknownResource(String),
     /// An OCF agent needs a provider.
@@ -291,7 +291,7 @@ pub enum RequestError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CancelError {
-    /// Nobody has registered this resource.
+    /// The resource is not registered.
     #[error("resource '{0}' is not registered")]
     UnknownResource(String),
     /// There is no such operation, or it runs once and has begun.

@@ -1,8 +1,8 @@
 //! A resource that never ran needs no stop.
 //!
-//! A program that cannot be started (no such file, no permission, arguments too long) cannot stop anything either, and
-//! a failed stop costs the machine. So the executor remembers whether anything of a resource can be running here, and
-//! tells an agent that failed from one that never ran.
+//! An agent that cannot be executed (no such file, no permission, arguments too long) cannot stop its resource either,
+//! and a failed stop gets the node fenced. So the executor tracks whether a resource may be running here, and
+//! distinguishes an agent that failed from one that never ran.
 
 use super::Executor;
 use super::queue::OpKey;
@@ -15,14 +15,13 @@ pub(super) enum Presence {
     /// Nothing has been found out yet.
     #[default]
     Unknown,
-    /// An agent said that it is not running, or it was to be started where nothing was running, and no agent has been
-    /// at work since.
+    /// An agent reported it stopped, or its first start could not be executed, and no agent has run since.
     Absent,
-    /// An agent has worked on it.
+    /// An agent has run, and has not reported it stopped.
     Possible,
 }
 
-/// Whether no agent was at work in a run.
+/// Whether the agent was never executed.
 pub(super) fn never_ran(exit: &Exit) -> bool {
     match exit {
         Exit::NotStarted(_) => true,
@@ -33,8 +32,8 @@ pub(super) fn never_ran(exit: &Exit) -> bool {
 }
 
 impl Executor {
-    /// Whether something of the cluster may be running here: an agent is at work, or has been and has not reported
-    /// since that its resource is stopped. Resources of which no agent has reported anything yet do not count.
+    /// Whether any resource may be active here: an agent is running, or has run without reporting its resource stopped.
+    /// Resources without any result yet do not count.
     pub fn may_hold_something(&self) -> bool {
         let may_run = |r: &super::queue::Resource| {
             r.presence == Presence::Possible && r.agent.standard != crate::standard::Standard::Stonith
@@ -42,8 +41,8 @@ impl Executor {
         !self.in_flight.is_empty() || self.resources.values().any(may_run)
     }
 
-    /// Notes what the end of a run tells about its resource, and corrects a result that only says that there was
-    /// nothing to run: a stop of what is not there has succeeded, and a probe has found nothing.
+    /// Updates the resource's presence from a result. If the agent never ran, a stop of an absent resource becomes a
+    /// success, and a probe reports "not installed".
     pub(super) fn judge_presence(&mut self, key: OpKey, call: &Call, ran: bool, result: &mut Outcome) {
         let Some(resource) = self.ops.get(&key).and_then(|op| self.resources.get_mut(&op.request.resource)) else {
             return;
@@ -51,6 +50,7 @@ impl Executor {
         let done = result.status == ExecutionStatus::Done;
         let stop = call.action == "stop";
         if ran {
+            // Only a definite answer counts: a failed or timed-out action may have left the service running.
             let gone = done && if stop { result.rc == ExitStatus::OK } else { result.rc == ExitStatus::NOT_RUNNING };
             resource.presence = if gone { Presence::Absent } else { Presence::Possible };
             return;
@@ -58,6 +58,7 @@ impl Executor {
         if call.action == "start" && resource.presence == Presence::Unknown {
             resource.presence = Presence::Absent;
         }
+        // `Unknown` is not enough: the service may have been started before this executor was.
         if stop && resource.presence == Presence::Absent {
             *result = Outcome {
                 unmapped: 0,

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct OpKey(pub(super) u64);
 
-/// Where an operation stands.
+/// The state of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     /// In its resource's queue.
@@ -110,6 +110,7 @@ impl Executor {
         if operation.interval_ms > 0 && self.merge(now, call, &operation) {
             return Ok(call);
         }
+        // Cancel before queueing the stop: a hung monitor would delay it, and a later one would report a failure.
         if operation.action == "stop" {
             self.cancel_all_recurring(now, &id);
         }
@@ -223,9 +224,10 @@ impl Executor {
         }
     }
 
-    /// Nothing else of its resource is in flight, and the node has room.
+    /// Whether the resource has no run in flight, and the parallel limit allows another.
     fn may_spawn(&self, key: OpKey) -> bool {
         let room = self.options.parallel_limit.is_none_or(|limit| self.in_flight.len() < limit.max(1));
+        // Checking `active` is not enough: repeated monitors bypass the queue, and a run can outlive its registration.
         room && self.ops.get(&key).is_some_and(|op| !self.in_flight.contains_key(&op.request.resource))
     }
 
@@ -247,7 +249,7 @@ impl Executor {
         let Some(op) = self.ops.get(&key) else { return };
         let call = op.call(run);
         let timeout_ms = call.timeout_ms;
-        // A unit's own calls have the timeout; the executor's limit stands behind them [RA-5.3].
+        // The D-Bus calls enforce the timeout of a unit. The executor's deadline is only a backstop [RA-5.3].
         let grace = if op.agent.standard == Standard::Systemd { 5000 } else { 0 };
         self.in_flight.insert(op.request.resource.clone(), run);
         if timeout_ms > 0 {
@@ -260,7 +262,7 @@ impl Executor {
         self.outputs.push_back(Output::Spawn(call));
     }
 
-    /// Names a new run and notes its times.
+    /// Allocates a run ID and records the start time.
     pub(super) fn begin_run(&mut self, now: Duration, key: OpKey) -> RunId {
         let run = self.take_run();
         let epoch = self.epoch(now);

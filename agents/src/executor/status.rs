@@ -40,13 +40,13 @@ pub struct OperationStatus {
     pub interval_ms: u64,
     /// Its timeout.
     pub timeout_ms: u64,
-    /// Where it stands.
+    /// Its state.
     pub stage: Stage,
     /// The last result.
     pub last: (ExitStatus, ExecutionStatus),
 }
 
-/// Where an operation stands.
+/// The state of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
     /// In the queue.

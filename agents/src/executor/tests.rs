@@ -1,4 +1,4 @@
-//! Behaviour, rule by rule, as recorded with the released programs [RA-15].
+//! Behaviour, rule by rule, as recorded with Pacemaker [RA-15].
 
 use std::collections::BTreeMap;
 

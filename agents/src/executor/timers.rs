@@ -1,11 +1,11 @@
-//! The one table of deadlines.
+//! The executor's timers.
 
 use super::queue::{OpKey, Stage};
 use super::{Executor, KillScope, Output};
 use crate::standard::{ExecutionStatus, ExitStatus, Outcome, RunId, Standard};
 use core::time::Duration;
 
-/// How long a killed process may take before it is called one that will not die [RA-8.6].
+/// How long a killed process may take to exit before it is reported as unkillable [RA-8.6].
 const REAP_GRACE: Duration = Duration::from_secs(5);
 
 /// Everything an executor waits for besides ends of runs.
@@ -88,8 +88,9 @@ impl Executor {
             self.drain_blocked(now);
             return;
         }
+        // Report the timeout only once the process is reaped, or recovery could overlap with the agent.
         op.timed_out = true;
-        // With on-fail=block whatever the agent started shall live on for an administrator to look at.
+        // With on-fail=block, the agent's children are left running for an administrator to inspect.
         let block = op.request.parameters.get("CRM_meta_on_fail").is_some_and(|v| v == "block");
         let scope = if block { KillScope::Process } else { KillScope::Group };
         self.kill(now, run, scope);

@@ -1,4 +1,4 @@
-//! Units that are between two states: follow-up monitors [RA-5.3].
+//! Follow-up monitors for systemd units in a transitional state [RA-5.3].
 
 use super::Executor;
 use super::queue::{OpKey, Stage, elapsed_ms};
@@ -9,12 +9,11 @@ use core::time::Duration;
 const OUT_OF_TIME: &str = "Investigate reason for timeout, and adjust configured operation timeout if necessary";
 
 impl Executor {
-    /// Handles a pending answer of a unit. A probe looks again after a pause, and `true` says that its result is still
-    /// to come; a recurring monitor reports it as it is, but as a timeout once it has lasted as long as the timeout.
+    /// Handles a pending result of a unit. A probe is repeated after a pause, and then this returns `true`. A recurring
+    /// monitor reports the result unchanged, or as a timeout once the state has lasted that long.
     pub(super) fn follow_up(&mut self, now: Duration, key: OpKey, result: &mut Outcome) -> bool {
         if result.status != ExecutionStatus::Pending {
-            // The last look has only the last milliseconds. If they are too few for an answer, the probe is out of
-            // time, and the bus is not to blame.
+            // The last poll may have only milliseconds left. If it fails then, that is a timeout and not a bus error.
             if result.status == ExecutionStatus::Error && self.has_looked_to_the_end(now, key) {
                 out_of_time(result);
             }
@@ -23,8 +22,7 @@ impl Executor {
         let epoch = self.epoch(now);
         let Some(op) = self.ops.get_mut(&key) else { return false };
         if op.deleted || !matches!(op.request.action.as_str(), "monitor" | "status") {
-            // Whoever starts or stops a unit waits for the end of its job; and where the resource is gone, nobody looks
-            // again.
+            // Start and stop wait for their job, so they cannot be pending. A deleted resource is not polled again.
             (result.rc, result.status) = (ExitStatus::GENERIC, ExecutionStatus::Error);
             return false;
         }
@@ -37,7 +35,7 @@ impl Executor {
             return false;
         }
         let first = op.first_run.map_or(now, |(start, _)| start);
-        // Without a timeout a unit may stay between two states for ever; look every two seconds.
+        // Without a timeout, poll every two seconds indefinitely.
         let remaining = if timeout_ms == 0 { u64::MAX } else { timeout_ms.saturating_sub(elapsed_ms(first, now)) };
         let mut pause = if timeout_ms == 0 { 2000 } else { timeout_ms / 10 };
         if pause >= remaining && remaining > 20 {
@@ -62,7 +60,7 @@ impl Executor {
         true
     }
 
-    /// Whether a probe has looked more than once, and its timeout is over.
+    /// Whether a repeated probe has used up its timeout.
     fn has_looked_to_the_end(&self, now: Duration, key: OpKey) -> bool {
         let again = self.ops.get(&key).filter(|op| op.remaining_ms.is_some());
         again.is_some_and(|op| op.first_run.is_some_and(|(first, _)| elapsed_ms(first, now) >= op.request.timeout_ms))

@@ -6,11 +6,11 @@ use super::operation::{Owned, Phase, phase_of, stretched};
 /// The next step of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Choice {
-    /// Ask this peer, for one device or as a whole.
+    /// Ask this peer to use one device, or any of its devices.
     Ask { peer: String, device: Option<String> },
-    /// Answers are missing, and one of them may be better.
+    /// Replies are outstanding, and may offer a better device.
     Wait,
-    /// No peer can do the present part.
+    /// No peer can perform the current step.
     Nobody,
 }
 
@@ -42,8 +42,9 @@ impl Owned {
         self.phase.part(offer)
     }
 
-    /// Enough answers to begin: every device of every level is somewhere but on the target; without topology, a
-    /// verified device is. Unfencing with a topology waits for all answers, since each may name a required device.
+    /// Whether there are enough replies to start: peers other than the target offer every device of every level, or
+    /// without a topology one verified device. Unfencing with a topology waits for all replies, since each may name a
+    /// required device.
     pub(super) fn has_enough(&self, target: &str) -> bool {
         let elsewhere = |peer: &str| !peer.eq_ignore_ascii_case(target);
         if self.has_topology() {
@@ -83,6 +84,7 @@ impl Owned {
             return Choice::Wait;
         }
         found = found.or_else(|| find(false, false));
+        // The target is the last resort. In the `on` phase it is powered off and cannot run anything.
         if self.phase != Phase::On {
             found = found.or_else(|| find(true, false));
         }
@@ -110,7 +112,7 @@ impl Owned {
         found
     }
 
-    /// A device's own timeout or the request's, with its delay where delays count.
+    /// A device's timeout, or else the request's, plus its delay if delays are enabled.
     fn device_limit_s(&self, part: &ActionOffer) -> u64 {
         let limit = part.timeout_ms.map_or(self.request.timeout_s, |ms| ms / 1000);
         let delay = if part.delay_max_ms > 0 { part.delay_max_ms } else { part.delay_base_ms };
@@ -118,7 +120,7 @@ impl Owned {
         limit.saturating_add(if counts { delay / 1000 } else { 0 })
     }
 
-    /// The devices of a level with the action that they get there, and those that unfencing requires after them.
+    /// The timeout of a level: the sum over its devices, and those that unfencing requires after them.
     fn level_limit_s(&self, level: &Vec<String>) -> u64 {
         let phase = phase_of(&self.request.action, Some(level));
         let part = |device: &String| {
@@ -130,7 +132,7 @@ impl Owned {
         parts.map(|part| self.device_limit_s(part)).fold(0, u64::saturating_add)
     }
 
-    /// The whole operation: every device of every level once, or all devices of the peer that is asked.
+    /// The total timeout: every device of every level once, or all devices of the chosen peer.
     pub(super) fn total_s(&self) -> u64 {
         let sum: u64 = if self.has_topology() {
             self.levels.iter().map(|level| self.level_limit_s(level)).fold(0, u64::saturating_add)
@@ -144,7 +146,7 @@ impl Owned {
         stretched(sum.saturating_add(self.request.delay_s.unwrap_or(0)))
     }
 
-    /// One peer's part.
+    /// The timeout for one peer.
     pub(super) fn peer_limit_s(&self, peer: &str, device: Option<&str>) -> u64 {
         let sum: u64 = self
             .peer_devices(peer)

@@ -1,7 +1,7 @@
 //! The wait for a target's watchdog [CT-9.8].
 //!
-//! A node feeds its watchdog as long as it is in the cluster. So only time counts in which the target is away without
-//! interruption, or after it has confirmed the order to reset itself.
+//! A node feeds its watchdog while it is in the cluster. The countdown therefore runs only while the target is
+//! continuously absent, or after it has acknowledged the order to reset itself.
 
 use super::message::{FenceResult, OperationId};
 use super::{Fencer, Timer};
@@ -22,23 +22,24 @@ pub(super) struct Countdown {
 }
 
 impl Fencer {
-    /// Whether the peers are up to date: not while a membership is being formed. No wait for a watchdog ends then,
-    /// because the others may have formed one with its target.
+    /// Sets whether the peer list is stable; pass `false` while a membership is forming. No watchdog wait completes
+    /// then, because the others may have formed a membership with its target.
     pub fn set_peers_settled(&mut self, settled: bool) {
         self.peers_settled = settled;
     }
 
-    /// The operation succeeds when its target has surely not fed its watchdog for `wait`.
+    /// Makes the operation succeed once its target cannot have fed its watchdog for `wait`.
     pub(super) fn await_watchdog(&mut self, now: Duration, id: &OperationId, wait: Duration) {
         let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) else { return };
         owned.watchdog = Some(Countdown { wait, left: wait, running: false, was_away: false });
         self.follow_target(now, id);
     }
 
-    /// The peers have changed. One that has `joined` may have given a target quorum until now.
+    /// Updates all countdowns after a membership change.
     pub(super) fn follow_targets(&mut self, now: Duration, joined: bool) {
         let owned = self.operations.iter().filter(|(_, operation)| operation.owned.is_some());
         for id in owned.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            // Start again: the peer that joined may have given the target quorum until now.
             if let Some(countdown) = self.countdown(&id).filter(|_| joined) {
                 countdown.left = countdown.wait;
             }
@@ -54,6 +55,7 @@ impl Fencer {
             countdown.was_away = true;
             self.start_countdown(now, id);
         } else if countdown.was_away {
+            // It feeds its watchdog again, and may still run its resources.
             let reason = "The target has rejoined the cluster before its watchdog had surely reset it";
             self.conclude(now, id, FenceResult::failed(1, ExecutionStatus::Error, reason));
         }
@@ -61,7 +63,7 @@ impl Fencer {
 
     pub(super) fn start_countdown(&mut self, now: Duration, id: &OperationId) {
         if self.countdown(id).is_some_and(|countdown| !std::mem::replace(&mut countdown.running, true)) {
-            // Timeouts below the wait are raised to it.
+            // The total timeout must not cut the watchdog wait short.
             self.disarm(id, |timer| matches!(timer, Timer::Total(_)));
             self.count_down(now, id);
         }
@@ -69,6 +71,7 @@ impl Fencer {
 
     pub(super) fn count_down(&mut self, now: Duration, id: &OperationId) {
         self.disarm(id, |timer| matches!(timer, Timer::Watchdog(_)));
+        // Never reach zero while a membership is forming: the target may turn out to be in it.
         let least = if self.peers_settled { Duration::ZERO } else { 2 * STEP };
         let Some(countdown) = self.countdown(id) else { return };
         countdown.left = countdown.left.max(least);

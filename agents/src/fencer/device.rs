@@ -11,7 +11,7 @@ use core::time::Duration;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// Who registered a device; it lives as long as either does.
+/// The source of a device registration. A device exists while either source registers it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Source {
     /// The executor: its resource is started on this node.
@@ -58,8 +58,8 @@ pub(super) struct Capabilities {
 impl Capabilities {
     fn of(metadata: &Metadata) -> Self {
         let on_target = metadata.actions.iter().filter(|a| a.is_on_target()).map(|a| a.name.clone()).collect();
-        // The program that calls plugins of the older kind lists `port`, but its plugins take the target as `nodename`;
-        // "fence_pcmk" is how the released one calls itself [RA-6.3].
+        // The wrapper for legacy plugins lists `port`, but its plugins take the target as `nodename`. Pacemaker's
+        // wrapper calls itself "fence_pcmk" [RA-6.3].
         let calls_plugins = matches!(metadata.name.as_str(), "fence_legacy" | "fence_pcmk");
         let host_argument =
             ["plug", "port"].into_iter().find(|name| !calls_plugins && metadata.parameter(name).is_some());
@@ -95,7 +95,7 @@ pub(super) struct Device {
     /// Names of `pcmk_host_list`, and ports of the map.
     pub(super) targets: Vec<String>,
     pub(super) dynamic: Option<DynamicList>,
-    /// No list could be had although none was configured: targets are asked for one by one from now on.
+    /// `list` failed and no host check is configured, so `status` is used for each target from now on.
     pub(super) list_failed: bool,
     pub(super) listing: bool,
     pub(super) queue: VecDeque<u64>,
@@ -161,8 +161,8 @@ impl Device {
         }
     }
 
-    /// Same agent, and same parameters but for what the cluster adds. Letters count as they are written: a password
-    /// whose case was corrected is another one.
+    /// Compares agent and parameters, except those that the cluster adds. Case-sensitive, because a password may differ
+    /// only in case.
     fn equals(&self, agent: &str, parameters: &Parameters) -> bool {
         fn own(p: &Parameters) -> impl Iterator<Item = (&String, &String)> {
             p.iter().filter(|(n, _)| !n.starts_with("CRM_meta_") && *n != "crm_feature_set")
@@ -199,7 +199,7 @@ impl Fencer {
         self.learn(now, agent);
     }
 
-    /// Takes back a registration; the device is gone once neither source holds it, and its waiting jobs fail.
+    /// Removes a registration. Once neither source holds the device, it is deleted and its queued jobs fail.
     pub fn remove_device(&mut self, now: Duration, id: &str, source: Source) {
         self.remove(now, id, source);
         self.settle(now);
@@ -226,8 +226,7 @@ impl Fencer {
         self.unlisted(now, id);
     }
 
-    /// The configuration's devices for this node: registers these, in order, and takes back all others that it
-    /// registered before.
+    /// Replaces the devices that the configuration registers on this node.
     pub fn configure_devices<'a>(
         &mut self,
         now: Duration,
@@ -307,7 +306,7 @@ impl Fencer {
         }
     }
 
-    /// Devices are needed: agents that gave no meta-data are asked again at once, unless that would hold fencing up.
+    /// Retries failed meta-data requests immediately, except for agents that hung and would delay fencing.
     pub(super) fn ask_failed_agents(&mut self, now: Duration) {
         let failed =
             self.agents.iter().filter(|(_, agent)| matches!(agent.knowledge, Knowledge::Failed) && !agent.hangs);
@@ -317,8 +316,8 @@ impl Fencer {
         }
     }
 
-    /// The action that a device is asked for after so many tries. An agent without `reboot` turns the target off. One
-    /// that has not said what it can do is asked for `reboot` first, so that no machine stays off without need.
+    /// The action to run after `tries` attempts. An agent without `reboot` gets `off`. One without meta-data gets
+    /// `reboot` first, so that no machine stays off needlessly.
     pub(super) fn action_of<'a>(&self, device: &Device, wanted: &'a str, tries: u64) -> &'a str {
         let reboots = match self.agents.get(&device.agent).map(|agent| &agent.knowledge) {
             Some(Knowledge::Known(capabilities)) => capabilities.reboot,
@@ -349,8 +348,7 @@ impl Fencer {
         }));
     }
 
-    /// An agent's meta-data came, or not; then it is asked for again after 10, 20, 40, 80, 160, 160... seconds
-    /// [RA-3.3].
+    /// Handles a meta-data result. Failures are retried after 10, 20, 40, 80, 160, 160... seconds [RA-3.3].
     pub(super) fn metadata_ended(&mut self, now: Duration, agent: &str, exit: Exit) {
         let Some(entry) = self.agents.get_mut(agent) else { return };
         entry.hangs = !matches!(exit, Exit::Exited { .. } | Exit::NotStarted(_) | Exit::Answered(_));

@@ -41,7 +41,7 @@ impl Fencer {
         }
     }
 
-    /// Runs the next device; `last` is the end of the one before.
+    /// Runs the next device. `last` is the result of the previous one.
     fn next_device(&mut self, now: Duration, id: u64, last: Option<FenceResult>) {
         loop {
             let Some(execution) = self.executions.get_mut(&id) else { return };
@@ -67,12 +67,12 @@ impl Fencer {
         }
     }
 
-    /// One device is done: for `on`, a success goes on to what requires unfencing, and a failure there ends it;
-    /// otherwise a failure goes on.
+    /// Handles a device's result. A failure falls back to the next device. For `on`, a success continues with the
+    /// devices that require unfencing, all of which must succeed.
     pub(super) fn part_done(&mut self, now: Duration, id: u64, device: &str, result: FenceResult) {
         let required = self.devices.get(device).is_some_and(|d| self.capabilities(d).automatic);
         let Some(execution) = self.executions.get_mut(&id) else { return };
-        // Only the first device waits for the requested delay; its own delay each device keeps.
+        // The requested delay applies only to the first device. Each device keeps its own delay.
         execution.order.delay_ms = execution.order.delay_ms.map(|_| 0);
         if execution.order.device.is_some() {
             self.conclude_execution(id, result);
@@ -96,7 +96,7 @@ impl Fencer {
         let Some(execution) = self.executions.remove(&id) else { return };
         let operation: OperationId = execution.order.id;
         let message = Message::Executed { id: operation, device: execution.order.device, result };
-        // A node that fences itself may not live to be asked again: everybody shall know.
+        // Broadcast, because a node that fences itself may not survive to be asked again.
         let to =
             if self.is_me(&execution.order.target) { Destination::All } else { Destination::Peer(execution.owner) };
         self.send(to, message);

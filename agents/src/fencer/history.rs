@@ -18,22 +18,22 @@ impl Fencer {
     /// The history: pending operations first, then the newest completion first.
     pub fn history(&self) -> Vec<&Record> {
         let mut records: Vec<&Record> = self.operations.values().map(|o| &o.record).collect();
-        records.sort_by_cached_key(|r| (r.state.is_final(), Reverse(r.completed), r.id.clone()));
+        records.sort_by_key(|&r| (r.state.is_final(), Reverse(r.completed), &r.id));
         records
     }
 
-    /// When this node heard that an operation begins; `None` if it heard only of its end, or never.
+    /// When this node learned that the operation had started; `None` if it saw only the result, or nothing.
     pub fn began(&self, id: &OperationId) -> Option<Duration> {
         self.operations.get(id).filter(|operation| operation.whole).map(|operation| operation.created)
     }
 
-    /// Whether this peer was there when an operation was asked for that began then. One that it found under way, or
-    /// that waited for another, may have struck before this peer started.
+    /// Whether this node saw the operation from its request onwards. One that was already running, or was merged with
+    /// another, may have fenced its target before this node started.
     pub fn witnessed(&self, id: &OperationId) -> bool {
         self.operations.get(id).is_some_and(|operation| operation.witnessed)
     }
 
-    /// Shares the history with all peers; the controller asks for it after it connected and after a peer came.
+    /// Broadcasts the history. The controller calls this after it connects, and when a peer joins.
     pub fn synchronize(&mut self, _now: Duration) {
         let records = self.history().into_iter().cloned().collect();
         self.send(Destination::All, Message::History { records, differential: false });
@@ -69,11 +69,12 @@ impl Fencer {
         for record in records.into_iter().take(KEPT) {
             match self.operations.get(&record.id).map(|known| known.record.state.is_final()) {
                 Some(false) if record.state.is_final() => {
-                    // Its end was missed: it counts as if it came now.
+                    // The result was missed: handle it as if it had just arrived.
                     self.finished(now, record, false);
                 }
                 Some(_) => {}
                 None if !record.state.is_final() && self.is_me(&record.origin) => {
+                    // An earlier incarnation of this node owned it, so no other node will finish it.
                     let result = FenceResult::failed(110, ExecutionStatus::Invalid, RESTARTED);
                     let failed = Record { state: OperationState::Failed, result: Some(result), ..record };
                     self.broadcast_end(now, failed, false);

@@ -25,7 +25,7 @@ pub(super) enum Goal {
     Monitor(RunId),
     /// Part of an execution.
     Fence(u64),
-    /// A question of an administrator.
+    /// An administrator's query.
     Tool(u64),
 }
 
@@ -179,7 +179,7 @@ impl Fencer {
         self.outputs.push_back(Output::Run(call));
     }
 
-    /// The watchdog's device: its own node falls, everything else succeeds [CT-9.8].
+    /// Runs a job of the watchdog device: fencing this node resets it, and every other action succeeds [CT-9.8].
     fn watchdog_job(&mut self, now: Duration, id: u64) {
         let Some(job) = self.jobs.get(&id) else { return };
         if job.target.as_deref().is_some_and(|t| self.is_me(t)) && matches!(job.action.as_str(), "off" | "reboot") {
@@ -210,8 +210,10 @@ impl Fencer {
         self.drop_deadline(run);
         let Some(job) = self.jobs.get_mut(&id) else { return };
         let Some(call) = job.call.take() else { return };
+        // A killed agent proves nothing about the target, whatever its exit status.
         let it = if job.expired { timed_out(&call) } else { outcome(&call, exit) };
         let result = FenceResult { rc: it.rc, status: it.status, reason: it.reason, output: it.output };
+        // For `status`, exit code 2 means "powered off", which is an answer and needs no retry.
         let answered = matches!(job.goal, Goal::Status(_)) && it.status == ExecutionStatus::Done && result.rc.0 == 2;
         if !result.is_ok() && !answered && self.may_retry(now, id, &result) {
             let at = now.saturating_add(RETRY_PAUSE);
@@ -228,7 +230,7 @@ impl Fencer {
         self.timers.retain(|(_, timer)| *timer != Timer::Deadline(run));
     }
 
-    /// Few enough tries, no timeout, and less than seven tenths of the time gone.
+    /// Allows a retry if attempts remain, the run did not time out, and less than 70% of the timeout has passed.
     fn may_retry(&self, now: Duration, id: u64, result: &FenceResult) -> bool {
         let Some(job) = self.jobs.get(&id) else { return false };
         let Some(device) = self.devices.get(&job.device) else { return false };
@@ -280,7 +282,7 @@ impl Fencer {
         self.pump(now, &job.device);
     }
 
-    /// Equal requests of other clients that still wait get a success, too [CT-9.6].
+    /// Removes identical queued requests of other clients, which share this success [CT-9.6].
     fn merge_waiting(&mut self, done: &Job) -> Vec<u64> {
         let Some(device) = self.devices.get_mut(&done.device) else { return Vec::new() };
         let equal = |id: &u64| {

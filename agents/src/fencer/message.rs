@@ -100,12 +100,12 @@ pub struct Record {
     pub timeout_ms: u64,
 }
 
-/// Where an operation stands [CT-9.6].
+/// The state of an operation [CT-9.6].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum OperationState {
     /// Peers are asked for devices.
     Query,
-    /// A device works.
+    /// A device is executing the action.
     Exec,
     /// Succeeded.
     Done,
@@ -150,7 +150,7 @@ impl OperationState {
 /// From one fencer to another, or to all.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// To all: who has devices for this? Also tells everybody of the operation. (`st_query`)
+    /// Broadcast: announces an operation, and queries peers for capable devices. (`st_query`)
     Query {
         /// The operation.
         record: Record,
@@ -191,11 +191,11 @@ pub enum Message {
         /// The sender's place-holder.
         placeholder: OperationId,
     },
-    /// To all: my history. (`st_fence_history`)
+    /// Broadcast: the sender's history. (`st_fence_history`)
     History {
         /// Entries.
         records: Vec<Record>,
-        /// Only what the other lacked: merge, do not answer.
+        /// Contains only records that a peer lacked, and needs no reply.
         differential: bool,
     },
     /// To all: forget finished operations, of one target or of all.

@@ -1,10 +1,11 @@
 //! Fencing topology, retries, delays, history.
 //!
-//! Every node has a [`Fencer`]; together they make sure that a node which may no longer act really does not [CT-9]. One
-//! of them *owns* each [`Request`]: it asks all for devices, chooses peer and device level by level, and broadcasts the
-//! end; only that broadcast makes a result final. The driver carries out each [`Output`] in order, delivers
-//! [`Output::Send`]s (those to [`Destination::All`] in total order, to the sender too), and drains
-//! [`Fencer::poll_output`] after every push.
+//! Every node has a [`Fencer`]. Together they ensure that a failed node is really down [CT-9]. One of them *owns*
+//! each [`Request`]: it queries all peers for devices, chooses a peer and device level by level, and broadcasts the
+//! result. Only that broadcast makes the result final.
+//!
+//! After every input, the driver drains [`Fencer::poll_output`] and performs each [`Output`] in order. Messages to
+//! [`Destination::All`] must be delivered in total order, including to the sender.
 //!
 //! ```
 //! use agents::fencer::{Destination, Fencer, Options, Output, Request, Source};
@@ -72,19 +73,19 @@ pub const WATCHDOG_AGENT: &str = "fence_watchdog";
 /// The name in the history for fencing that was confirmed by hand [CT-9.13].
 pub const A_HUMAN: &str = "a human";
 
-/// What a node fixes for its fencer.
+/// The configuration of a [`Fencer`].
 #[derive(Debug, Clone)]
 pub struct Options {
     /// This node's name.
     pub node: String,
     /// For delays and ids of operations.
     pub seed: u64,
-    /// Calendar time, in seconds since 1970, at the driver's origin of `now`.
+    /// Unix time in seconds at which `now` is zero.
     pub epoch_at_origin: u64,
 }
 
 impl Options {
-    /// For a node, with the epoch at the origin.
+    /// Options for a node whose `now` counts from the Unix epoch.
     pub fn new(node: &str, seed: u64) -> Self {
         Self { node: node.to_owned(), seed, epoch_at_origin: 0 }
     }
@@ -92,11 +93,11 @@ impl Options {
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
-    /// Peers had long enough to offer devices.
+    /// The device query has timed out.
     Query(OperationId),
-    /// The peer that works on an operation had long enough.
+    /// The executing peer has timed out.
     Peer(OperationId),
-    /// An operation had long enough altogether.
+    /// The whole operation has timed out.
     Total(OperationId),
     /// A step of the wait for the target's watchdog has passed.
     Watchdog(OperationId),
@@ -120,12 +121,12 @@ pub struct Fencer {
     node_ids: BTreeMap<u32, String>,
     attributes: BTreeMap<String, BTreeMap<String, String>>,
     watchdog: Option<Duration>,
-    /// Who has a watchdog; `None` = everybody.
+    /// The nodes that have a watchdog; `None` means all.
     watchdog_nodes: Option<BTreeSet<String>>,
     devices: BTreeMap<String, device::Device>,
     agents: BTreeMap<String, device::Agent>,
     levels: Vec<Level>,
-    /// Levels that somebody registered by hand.
+    /// Levels that were registered manually.
     own_levels: Vec<Level>,
     operations: BTreeMap<OperationId, operation::Operation>,
     /// The request that was relayed under a place-holder, and the operation that took it over.
@@ -138,10 +139,10 @@ pub struct Fencer {
     next: u64,
     timers: BTreeSet<(Duration, Timer)>,
     outputs: VecDeque<Output>,
-    /// The calendar time at which `now` was zero.
+    /// The Unix time at which `now` was zero.
     origin: Duration,
     found: VecDeque<(u64, Found)>,
-    /// Messages of this fencer to itself, handled before a verb returns.
+    /// Messages to this fencer itself, handled before the current call returns.
     inbox: VecDeque<Message>,
 }
 
@@ -178,7 +179,7 @@ impl Fencer {
         }
     }
 
-    /// Tells the calendar time of `now`, after the wall clock was set.
+    /// Sets the Unix time that corresponds to `now`. Call it when the wall clock changes.
     pub fn set_calendar(&mut self, now: Duration, epoch: u64) {
         self.origin = Duration::from_secs(epoch.saturating_sub(now.as_secs()));
     }
@@ -225,15 +226,14 @@ impl Fencer {
         Ok(())
     }
 
-    /// `fencing-watchdog-timeout`: how long until a node that lost its cluster has surely been reset; `None` = no
-    /// watchdog [CT-9.8].
+    /// Sets `fencing-watchdog-timeout`, after which an isolated node is assumed to be reset. `None` disables it
+    /// [CT-9.8].
     pub fn set_watchdog(&mut self, now: Duration, timeout: Option<Duration>) {
         self.watchdog = timeout.filter(|t| !t.is_zero());
         self.watchdog_device(now);
     }
 
-    /// The nodes that are known to have a watchdog: no other is taken for reset. Without this call all are. To be
-    /// followed by [`Self::set_watchdog`].
+    /// Restricts watchdog fencing to these nodes; the default is all. Call [`Self::set_watchdog`] afterwards.
     pub fn set_watchdog_nodes(&mut self, nodes: BTreeSet<String>) {
         self.watchdog_nodes = Some(nodes.into_iter().collect());
     }
@@ -250,7 +250,7 @@ impl Fencer {
         id
     }
 
-    /// A message of a peer (or of this fencer itself, by way of the cluster).
+    /// Handles a message from a peer, or this fencer's own broadcast.
     pub fn handle_message(&mut self, now: Duration, from: &str, message: Message) {
         self.take(now, from, message);
         self.settle(now);
@@ -281,13 +281,13 @@ impl Fencer {
         }
     }
 
-    /// A run of a fence agent has ended. The end of a run that is no longer awaited changes nothing.
+    /// Handles the exit of a fence agent. Runs that are no longer awaited are ignored.
     pub fn handle_exit(&mut self, now: Duration, run: RunId, exit: Exit) {
         self.run_ended(now, run, exit);
         self.settle(now);
     }
 
-    /// Time has passed.
+    /// Handles all timers that are due.
     pub fn handle_timeout(&mut self, now: Duration) {
         while let Some((at, _)) = self.timers.first() {
             if *at > now {

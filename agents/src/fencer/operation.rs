@@ -25,9 +25,9 @@ pub(super) struct Operation {
     /// The order in which operations became known here.
     pub(super) serial: u64,
     pub(super) created: Duration,
-    /// Its beginning was heard here, not only its end.
+    /// This node saw it while it was pending.
     pub(super) whole: bool,
-    /// This node was there when it was asked for, and it waited for no other operation.
+    /// This node saw its request, and it was not merged with another operation.
     pub(super) witnessed: bool,
     /// What only the owner knows.
     pub(super) owned: Option<Box<Owned>>,
@@ -56,10 +56,10 @@ pub(super) struct Owned {
     pub(super) answered: BTreeSet<String>,
     /// Peers with devices, most devices first, among equals the latest answer first.
     pub(super) offers: Vec<(String, Vec<DeviceOffer>)>,
-    /// What was run in this phase; `None` = the peer was asked as a whole.
+    /// Peers and devices tried in this phase; `None` means any device of the peer.
     pub(super) tried: BTreeSet<(String, Option<String>)>,
     pub(super) asked: Option<(String, Option<String>)>,
-    /// The peer that is asked falls by its watchdog: silence is success.
+    /// Set if the target self-fences with its watchdog. The operation succeeds when the countdown ends.
     pub(super) watchdog: Option<super::countdown::Countdown>,
     pub(super) failure: Option<FenceResult>,
     pub(super) total_known: bool,
@@ -79,7 +79,7 @@ pub(super) struct Relayed {
     to: String,
 }
 
-/// 1.2 times so many seconds, fractions cut.
+/// Adds a margin of 20%, rounded down.
 pub(super) fn stretched(seconds: u64) -> u64 {
     u64::try_from(u128::from(seconds) * 12 / 10).unwrap_or(u64::MAX)
 }
@@ -105,6 +105,7 @@ impl Fencer {
             self.outputs.push_back(Output::Done(verdict));
             return id;
         }
+        // The owner must survive the operation to broadcast its result.
         if relayed.is_none() && self.is_me(&request.target) && self.relay(now, &id, &request) {
             return id;
         }
@@ -174,7 +175,7 @@ impl Fencer {
         true
     }
 
-    /// A relay whose peer is gone before it took over is made again.
+    /// Repeats relays whose peer left before it took over.
     pub(super) fn relays_lost(&mut self, now: Duration) {
         let lost: Vec<OperationId> =
             self.relayed.iter().filter(|(_, r)| !self.peers.contains(&r.to)).map(|(id, _)| id.clone()).collect();
@@ -212,6 +213,7 @@ impl Fencer {
         for (_, id) in candidates {
             let Some(operation) = self.operations.get_mut(&id) else { continue };
             let age = now.saturating_sub(operation.created);
+            // Do not wait for an operation that may never report: its owner is the target, or it is overdue.
             if operation.record.origin.eq_ignore_ascii_case(&request.target)
                 || age > Duration::from_millis(operation.record.timeout_ms)
             {
@@ -292,7 +294,7 @@ impl Fencer {
         }
     }
 
-    /// Everybody hears of an operation by its query, and answers with the devices that can serve it.
+    /// Records a newly announced operation, and replies with the capable devices.
     pub(super) fn query_arrived(
         &mut self,
         now: Duration,
@@ -351,8 +353,7 @@ impl Fencer {
         }
         let target = &operation.record.target;
         let ready = !owned.querying || owned.has_enough(target);
-        // While answers are missing, the choice may still be to wait for them: then only the query's timer ends the
-        // wait.
+        // Keep the query timer while replies are outstanding: it is all that ends a `Choice::Wait`.
         if !owned.querying {
             self.disarm(id, |timer| matches!(timer, Timer::Query(_)));
         }
@@ -362,7 +363,7 @@ impl Fencer {
         }
     }
 
-    /// Gives the present part of an operation to a peer.
+    /// Delegates the current step of an operation to a peer.
     pub(super) fn ask(&mut self, now: Duration, id: &OperationId, peer: &str, device: Option<&str>) {
         let watchdog = self.watchdog;
         let Some(operation) = self.operations.get_mut(id) else { return };
@@ -412,7 +413,8 @@ impl Fencer {
     }
 }
 
-/// A level of several devices turns a reboot into off for all, then on for all.
+/// Remaps a reboot with several devices to all off, then all on. Rebooting redundant power supplies one by one would
+/// never cut the power.
 pub(super) fn phase_of(action: &str, level: Option<&Vec<String>>) -> Phase {
     if action == "reboot" && level.is_some_and(|devices| devices.len() > 1) { Phase::Off } else { Phase::Requested }
 }

@@ -10,13 +10,12 @@ pub(super) enum HostCheck {
     StaticList,
     DynamicList,
     Status,
-    /// Configured, but no known word: fences nobody.
+    /// An unknown value: the device fences no node.
     Invalid,
 }
 
-/// Node names and their aliases: `node:port` pairs. What follows a backslash is a letter like any other, also where it
-/// would separate, and the backslashes themselves are left out, as in the released program: `n1:rack\ 1` is the port
-/// `rack 1`.
+/// Parses `node:port` pairs. As in Pacemaker, a backslash escapes a separator, and all backslashes are dropped:
+/// `n1:rack\ 1` is the port `rack 1`.
 pub(super) fn host_map(text: &str) -> Vec<(String, String)> {
     let mut pairs = vec![(String::new(), None::<String>)];
     let mut escaped = false;
@@ -71,7 +70,7 @@ pub(super) fn delay_max_ms(parameters: &Parameters) -> u64 {
     parameters.get("pcmk_delay_max").and_then(|v| parse_interval_ms(v)).unwrap_or(0)
 }
 
-/// Base and bound as they act: base > max > 0 makes base = max, and max = 0 makes max = base [CT-9.5].
+/// The effective base and maximum delay. The base is capped at the maximum; a maximum of 0 means the base [CT-9.5].
 pub(super) fn delay_bounds(base: u64, max: u64) -> (u64, u64) {
     if max == 0 { (base, base) } else { (base.min(max), max) }
 }
@@ -140,7 +139,7 @@ pub(super) fn lines(
         }
     }
     for (name, value) in parameters.iter().filter(|(name, _)| !is_own(name)) {
-        // `dynamic` asks for the target's alias, which stands there already.
+        // `dynamic` stands for the target's alias, which is already set.
         if !(value.eq_ignore_ascii_case("dynamic") && lines.contains_key(name)) {
             lines.insert(name.clone(), value.clone());
         }
@@ -164,7 +163,7 @@ mod tests {
     fn maps_and_lists() {
         assert_eq!(host_map("n1:7;n2=8 bad n3:"), [("n1".into(), "7".into()), ("n2".into(), "8".into())]);
         let pairs = |text: &str| host_map(text).into_iter().map(|(n, p)| format!("{n}|{p}")).collect::<Vec<_>>();
-        // As recorded with the released fencer.
+        // As recorded with Pacemaker's fencer.
         assert_eq!(pairs("n1:rack\\ 1;n2:a\\b;n3:x\\;y;n4:w\\:v"), ["n1|rack 1", "n2|ab", "n3|x;y", "n4|w:v"]);
         assert_eq!(pairs("n6:a\\\\b;n7:p q;n8:x:y"), ["n6|ab", "n7|p", "n8|x:y"]);
         assert_eq!(host_list("n1, n2;n3\\ninvalid n4\nn5+x on OFF"), strings(&["n1", "n2", "n3", "n5"]));

@@ -20,7 +20,7 @@ impl Fencer {
                 Choice::Wait => return,
                 Choice::Ask { peer, device } => return self.ask(now, id, &peer, device.as_deref()),
                 Choice::Nobody if owned.phase == Phase::On => {
-                    // The target is off, which is what counts.
+                    // The target is off, so fencing has succeeded even if it cannot be powered on again.
                     if !self.next_part(now, id) {
                         return;
                     }
@@ -45,11 +45,12 @@ impl Fencer {
     ) {
         let Some(operation) = self.operations.get_mut(id) else { return };
         let Some(owned) = operation.owned.as_mut() else { return };
+        // A late reply from an earlier peer or device must not count as the result of the current step.
         let expected = owned.asked.as_ref().is_some_and(|(peer, asked)| peer == from && asked.as_deref() == device);
         if !expected {
             return;
         }
-        // A node that falls by its watchdog says so before it falls: only time makes it sure.
+        // The target acknowledges before it resets, so only the watchdog timeout proves that it is down.
         if owned.watchdog.is_some() && result.is_ok() {
             return self.start_countdown(now, id);
         }
@@ -73,6 +74,7 @@ impl Fencer {
         let timeout = result.status == ExecutionStatus::Timeout;
         owned.failure = Some(result.clone());
         if owned.has_topology() {
+            // A level needs all of its devices, so one failure abandons it, unless the target is already off.
             let goes_on = if owned.phase == Phase::On { self.next_part(now, id) } else { self.next_level(now, id) };
             if goes_on {
                 self.advance(now, id);
@@ -144,7 +146,7 @@ impl Fencer {
         false
     }
 
-    /// The peer did not answer in time: another one may, without delay.
+    /// Handles a peer's timeout by trying another peer, without the requested delay.
     pub(super) fn peer_silent(&mut self, now: Duration, id: &OperationId) {
         let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) else { return };
         let Some((peer, _)) = owned.asked.take() else { return };
@@ -152,12 +154,13 @@ impl Fencer {
         let reason = format!("Peer {peer} did not return fencing result within timeout");
         owned.failure = Some(FenceResult::failed(1, ExecutionStatus::Timeout, reason));
         self.disarm(id, |timer| matches!(timer, Timer::Peer(_)));
-        // The same device may be had on another peer; without one, choosing goes to the next level.
+        // Another peer may offer the same device. Otherwise the next level is tried.
         self.advance(now, id);
     }
 
     pub(super) fn total_over(&mut self, now: Duration, id: &OperationId) {
         let Some(owned) = self.operations.get(id).and_then(|o| o.owned.as_ref()) else { return };
+        // The `on` phase starts only after every device has confirmed `off`, so the target is fenced.
         let result = if owned.phase == Phase::On {
             FenceResult::ok()
         } else {
@@ -174,7 +177,7 @@ impl Fencer {
             && restricted.is_none_or(|device| device.lists(target))
     }
 
-    /// Is it the target itself that is asked, to fall by its watchdog?
+    /// Whether this step asks the target to self-fence with its watchdog.
     pub(super) fn watchdog_falls(&self, id: &OperationId, peer: &str, device: Option<&str>) -> bool {
         let Some(operation) = self.operations.get(id) else { return false };
         let Some(owned) = operation.owned.as_ref() else { return false };
@@ -186,7 +189,7 @@ impl Fencer {
         peer.eq_ignore_ascii_case(target) && device_is_it && self.watchdog_applies(target, owned.phase_action())
     }
 
-    /// Nobody can do the present part: a target with a watchdog falls by itself [CT-9.8].
+    /// Falls back to the target's watchdog when no peer can perform the current step [CT-9.8].
     fn watchdog_alone(&mut self, now: Duration, id: &OperationId) -> bool {
         let Some(wait) = self.watchdog else { return false };
         let Some(operation) = self.operations.get(id) else { return false };
@@ -216,6 +219,7 @@ impl Fencer {
     }
 
     pub(super) fn watchdog_fired(&mut self, now: Duration, id: &OperationId) {
+        // Check again: the watchdog may have been disabled during the wait.
         let sure = self.operations.get(id).is_some_and(|operation| self.has_watchdog(&operation.record.target));
         if !sure {
             let reason = "It can no longer be relied on that the target's watchdog has reset it";
@@ -229,7 +233,7 @@ impl Fencer {
         self.part_succeeded(now, id);
     }
 
-    /// The owner broadcasts the end. Only that makes it final.
+    /// Broadcasts the result as the owner. It becomes final when the broadcast is delivered.
     pub(super) fn conclude(&mut self, now: Duration, id: &OperationId, result: FenceResult) {
         self.disarm(id, |_| true);
         let Some(operation) = self.operations.get_mut(id) else { return };
@@ -245,11 +249,11 @@ impl Fencer {
         self.send(Destination::All, Message::Finished { record, merged });
     }
 
-    /// The broadcast of an end: stored, told, and the askers answered.
+    /// Handles a result broadcast: records it, notifies, and answers local requests.
     pub(super) fn finished(&mut self, now: Duration, record: Record, merged: bool) {
         let id = record.id.clone();
         if self.operations.get(&id).is_some_and(|o| o.record.state.is_final()) {
-            // Told before, unless it is this node's own manual confirmation coming back.
+            // A duplicate, unless it is this node's own manual confirmation coming back.
             let asked = self.operations.get_mut(&id).and_then(|o| o.asker.take());
             if asked.is_none() {
                 return;
@@ -273,8 +277,7 @@ impl Fencer {
         self.trim_history();
     }
 
-    /// Owners that are gone will never tell how their operations ended: these have failed, and with them those that
-    /// waited for them [CT-9.6].
+    /// Fails the operations whose owner has left, and those that were merged with them [CT-9.6].
     pub(super) fn owners_lost(&mut self, now: Duration) {
         let lost: Vec<OperationId> = self
             .operations
@@ -286,12 +289,13 @@ impl Fencer {
             .collect();
         for id in lost {
             let Some(operation) = self.operations.get_mut(&id) else { continue };
+            // The outcome is unknown. Assuming success could start resources while the target still runs them.
             let result = FenceResult::failed(1, ExecutionStatus::NotConnected, "The node that asked is gone");
             operation.record.state = OperationState::Failed;
             operation.record.result = Some(result);
             operation.duplicate_of = None;
             let record = operation.record.clone();
-            // A request of this node that the lost one had taken over will get no other answer.
+            // A request that this node relayed to the lost owner will get no other answer.
             let asker = operation.asker.take();
             self.answer(&record, asker);
             self.disarm(&id, |_| true);

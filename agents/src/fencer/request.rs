@@ -17,15 +17,15 @@ pub struct Request {
     pub timeout_s: u64,
     /// `priority-fencing-delay`, whole seconds; `None` = no delays at all, not even a device's own.
     pub delay_s: Option<u64>,
-    /// If the same was done successfully in the last so many seconds, that counts. 0: it is done again in any case.
+    /// Skips fencing if the same action succeeded within this many seconds. 0 always fences.
     pub tolerance_s: u64,
-    /// Who asks: requests of different clients merge.
+    /// The requesting client. Identical requests of different clients are merged.
     pub client: String,
     /// The target may fence itself if nobody else is there.
     pub allow_self: bool,
     /// A human confirms that the target is down: nothing runs.
     pub manual: bool,
-    /// Anything the caller wants to find again in the answer.
+    /// An opaque value that is returned in the [`Verdict`].
     pub token: String,
 }
 
@@ -88,9 +88,9 @@ pub enum Output {
     },
     /// Send a message.
     Send {
-        /// To whom.
+        /// The recipients.
         to: Destination,
-        /// What.
+        /// The message.
         message: Message,
     },
     /// A request made here is answered.
@@ -114,7 +114,7 @@ pub enum Output {
         /// `off` or `reboot`.
         action: String,
     },
-    /// The total time of a requester's operation changed: it should wait at least so long from now.
+    /// The operation's total timeout has changed. The requester should wait at least this long.
     TimeoutUpdate {
         /// The operation.
         operation: OperationId,

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 /// How long an agent's list is valid.
 const LIST_AGE: Duration = Duration::from_secs(60);
-/// For `list` and `status`, where the device says nothing.
+/// The default timeout of `list` and `status`.
 const CHECK_TIMEOUT_MS: u64 = 60_000;
 
 /// What a search is for.
@@ -66,7 +66,7 @@ impl Fencer {
         self.search_over(now, id);
     }
 
-    /// Judges one device for a search, or starts what is needed to judge it.
+    /// Checks whether a device is capable, or starts the agent run that finds out.
     fn judge(&mut self, now: Duration, id: u64, device: &str) {
         let Some(search) = self.searches.get(&id) else { return };
         match self.able(now, device, &search.target, &search.action, search.allow_self) {
@@ -145,7 +145,7 @@ impl Fencer {
         if capabilities.on_target.contains(action) || device.is_watchdog() { me } else { !me || allow_self }
     }
 
-    /// A device was judged.
+    /// Records whether a device is capable.
     pub(super) fn answered(&mut self, now: Duration, id: u64, device: &str, able: bool) {
         let Some(search) = self.searches.get_mut(&id) else { return };
         if search.waiting.remove(device) && able {
@@ -205,8 +205,8 @@ impl Fencer {
         }
     }
 
-    /// A device's list came, or not: an old list goes on to be used; without one, and if no check is configured,
-    /// targets are asked for one by one.
+    /// Handles the result of `list`. On failure the previous list stays in use. If there is none and no host check is
+    /// configured, the device falls back to `status`.
     pub(super) fn listed(&mut self, now: Duration, id: &str, result: &FenceResult) {
         let Some(device) = self.devices.get_mut(id) else { return };
         device.listing = false;

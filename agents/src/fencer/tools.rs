@@ -1,5 +1,4 @@
-//! Questions of administrators to a fencer: which devices there are, which nodes they can fence, and whether they
-//! answer.
+//! Administrative queries: which devices exist, which nodes they can fence, and whether they respond.
 
 use super::job::Goal;
 use super::message::FenceResult;
@@ -8,7 +7,7 @@ use super::{Fencer, Level, LevelError, LevelTarget};
 use crate::standard::ExecutionStatus;
 use core::time::Duration;
 
-/// The answer to a question that took time.
+/// The result of an asynchronous query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Found {
@@ -26,8 +25,7 @@ impl Fencer {
         self.settle(now);
     }
 
-    /// Has a device's agent do `list`, `monitor` or `status`. The answer comes out of [`Fencer::poll_found`] with this
-    /// number.
+    /// Runs `list`, `monitor` or `status` on a device. [`Fencer::poll_found`] returns the result with this number.
     pub fn ask_device(&mut self, now: Duration, number: u64, device: &str, action: &str, timeout_s: u64) {
         if self.devices.contains_key(device) {
             let timeout_ms = timeout_s.saturating_mul(1000);
@@ -40,7 +38,7 @@ impl Fencer {
         }
     }
 
-    /// The next answer to a question that took time.
+    /// Returns the next query result.
     pub fn poll_found(&mut self) -> Option<(u64, Found)> {
         self.found.pop_front()
     }
@@ -56,7 +54,7 @@ impl Fencer {
         Ok(())
     }
 
-    /// Takes back what [`Fencer::register_level`] added for a target: one level, or all.
+    /// Removes one or all of the levels that [`Fencer::register_level`] added for a target.
     pub fn remove_level(&mut self, target: &LevelTarget, index: Option<u32>) {
         self.own_levels.retain(|level| level.target != *target || index.is_some_and(|index| index != level.index));
     }

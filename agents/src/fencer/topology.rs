@@ -85,8 +85,7 @@ impl Fencer {
     }
 }
 
-/// A pattern, bounded in size. Extended regular expressions are a subset of what is read here, but for back references,
-/// which they do not promise.
+/// Compiles a pattern with a size limit. The syntax covers POSIX extended expressions, which have no back references.
 fn expression(text: &str) -> Result<Regex, regex::Error> {
     RegexBuilder::new(text).case_insensitive(true).size_limit(1 << 20).build()
 }

@@ -1,4 +1,4 @@
-//! Failures on cue.
+//! Fault injection.
 
 use crate::standard::{Call, Exit};
 use core::time::Duration;
@@ -38,7 +38,8 @@ pub enum Fault {
     Missing,
 }
 
-/// Which runs misbehave, and how; a field that is `None` matches everything.
+/// An injected fault, and the runs that it applies to. A field that is `None` matches everything.
+#[doc(alias = "InjectedFault")]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cue {
     /// On this node.
@@ -51,7 +52,7 @@ pub struct Cue {
     pub from: Duration,
     /// Only before this instant.
     pub until: Option<Duration>,
-    /// Only so many runs.
+    /// The maximum number of affected runs.
     pub times: Option<u32>,
     /// What goes wrong.
     pub fault: Fault,
@@ -84,7 +85,7 @@ impl Cue {
         self
     }
 
-    /// Only so many runs.
+    /// Limits the number of affected runs.
     #[must_use]
     pub fn times(mut self, times: u32) -> Self {
         self.times = Some(times);
@@ -110,7 +111,7 @@ impl Cue {
     }
 }
 
-/// The fault of the first cue that matches, which is used up by one.
+/// Returns the first matching fault, and decrements its count.
 pub(super) fn take(cues: &mut Vec<Cue>, now: Duration, node: &str, call: &Call) -> Option<Fault> {
     let at = cues.iter().position(|cue| cue.matches(now, node, call))?;
     let cue = cues.get_mut(at)?;
@@ -125,7 +126,7 @@ pub(super) fn take(cues: &mut Vec<Cue>, now: Duration, node: &str, call: &Call) 
 }
 
 impl Fault {
-    /// How long the run lasts that would naturally last `natural`.
+    /// The duration of a run that would take `natural` without the fault.
     pub(super) fn lasts(&self, natural: Duration) -> Option<Duration> {
         match self {
             Self::Hang | Self::Stuck => None,

@@ -21,7 +21,7 @@ fn role_of(scene: &Scene<'_>) -> Option<Role> {
     Some(if value == "promoted" { Role::Promoted } else { Role::Started })
 }
 
-/// How far a node's copy of the data has come, which is stored on its disk.
+/// The replication position stored on a node's disk.
 fn position(scene: &Scene<'_>, node: &str) -> u64 {
     let key = format!("data:{}", scene.call.resource);
     scene.state.shared.disks.get(node).and_then(|d| d.get(&key)).and_then(|v| v.parse().ok()).unwrap_or(0)
@@ -64,7 +64,7 @@ fn plain(scene: &mut Scene<'_>) -> Option<Exit> {
     }
 }
 
-/// `mysql`: read-only copies and one that is written to.
+/// `mysql`: one writable primary with read-only replicas.
 pub(super) struct Mysql;
 
 impl Behaviour for Mysql {
@@ -127,7 +127,7 @@ impl Behaviour for Mysql {
     }
 }
 
-/// `mariadb`: the copy that holds most is to be promoted, once all have said what they hold.
+/// `mariadb`: the most advanced replica is promoted, once all have published their positions.
 pub(super) struct Mariadb;
 
 impl Mariadb {
@@ -135,7 +135,7 @@ impl Mariadb {
         format!("{}-gtid", scene.call.resource)
     }
 
-    /// Gives the score to the node that holds most, if enough have published.
+    /// Gives the promotion score to the most advanced node, if enough have published their positions.
     fn choose(scene: &mut Scene<'_>) {
         let attribute = Self::gtid(scene);
         let (here, all) = (scene.node.to_owned(), scene.param("node_list").unwrap_or_default().to_owned());
@@ -235,7 +235,7 @@ impl Pgsql {
         scene.publish_for(node, &name, Some(super::scene::score_text(score)), None, false);
     }
 
-    /// The primary judges every standby by its connection.
+    /// The primary scores each standby by its connection.
     fn primary(scene: &mut Scene<'_>) {
         let node = scene.node.to_owned();
         replicate(scene);
@@ -263,7 +263,7 @@ impl Pgsql {
         }
     }
 
-    /// A standby without primary: the one with the newest log may be promoted, after three looks that agree.
+    /// A standby without a primary: the one with the newest log may be promoted after three consistent monitors.
     fn standby(scene: &mut Scene<'_>) {
         let node = scene.node.to_owned();
         let process = process(scene);
@@ -380,7 +380,7 @@ impl Behaviour for Pgsql {
     }
 }
 
-/// `redis` and `galera`: two roles, and a score for whoever knows the data best.
+/// `redis` and `galera`: two roles, with a higher score for the node with the newest data.
 pub(super) struct Scored {
     /// For the last known primary (or the node to bootstrap from), and for others.
     pub(super) scores: (i64, i64),

@@ -161,8 +161,7 @@ fn call(run: u64, agent: &str, action: &str) -> Call {
     }
 }
 
-/// Wrong codes, lies, hangs, slow starts, crashes, floods, missing files: each on cue, for each agent, and only as
-/// often as wanted.
+/// Every kind of fault can be injected into every agent, for exactly the requested number of runs.
 #[test]
 fn every_model_fails_on_cue() {
     let ocf = OCF.iter().map(|name| format!("ocf:{name}"));
@@ -209,7 +208,7 @@ fn every_model_fails_on_cue() {
                 },
                 Fault::Missing => assert!(matches!(end, Some(Exit::NotStarted(_))), "{what}"),
             }
-            // Used up: the next one is as good as ever.
+            // The fault is used up, so the next run is normal.
             s.now += Duration::from_secs(10_000);
             let next = Call { run: RunId(2), ..call };
             let plan = s.world.start(s.now, "n1", &next, &mut s.rng);

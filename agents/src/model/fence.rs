@@ -104,8 +104,8 @@ impl Behaviour for Power {
 }
 
 impl Power {
-    /// The test agent passes, fails, or leaves it to chance; without a mode it passes here, so that a seed decides only
-    /// where asked.
+    /// The test agent passes, fails or decides randomly. Here the default is to pass, so the seed matters only on
+    /// request.
     fn simulated(&self, scene: &Scene<'_>) -> bool {
         let mode = if scene.call.action == "monitor" { scene.param("monitor_mode") } else { scene.param("mode") };
         match mode {
@@ -213,9 +213,9 @@ impl Behaviour for Sbd {
     }
 }
 
-/// Plugins of the older kind, by what they do with a target.
+/// Legacy STONITH plugins.
 pub(super) enum Plugin {
-    /// `null`: says yes and does nothing.
+    /// `null`: reports success and does nothing.
     Null,
     /// `meatware`: waits for a human ([`super::World::confirm_down`]).
     Meatware,
@@ -247,7 +247,7 @@ impl Behaviour for Plugin {
         let reset = scene.call.action == "reboot";
         match self {
             Self::Ssh if reset => Duration::from_secs(4),
-            // Nobody can tell when a human comes: the timeout ends it, unless the confirmation is there.
+            // Without a manual confirmation, it runs until the timeout.
             Self::Meatware if reset && !target(scene).is_some_and(|n| scene.state.shared.confirmed.contains(&n)) => {
                 Duration::from_secs(3600)
             }

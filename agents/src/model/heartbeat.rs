@@ -1,4 +1,4 @@
-//! Small agents of provider `heartbeat`: pseudo resources and single things [RA-12.1].
+//! Small agents of the provider `heartbeat`: pseudo resources and single objects such as routes [RA-12.1].
 
 use super::behaviour::{Behaviour, usual_duration};
 use super::scene::{Scene, because, exit};
@@ -6,7 +6,7 @@ use super::state::Role;
 use crate::standard::Exit;
 use core::time::Duration;
 
-/// Whether a thing exists on a node.
+/// Whether an object exists on a node.
 pub(super) fn has(scene: &Scene<'_>, thing: &str) -> bool {
     scene.here().things.contains_key(thing)
 }
@@ -21,7 +21,7 @@ pub(super) fn take(scene: &mut Scene<'_>, thing: &str) {
     scene.here_mut().things.remove(thing);
 }
 
-/// Start, stop and monitor of a thing; `None` for other actions.
+/// Starts, stops or monitors an object; `None` for other actions.
 pub(super) fn simple(scene: &mut Scene<'_>, thing: &str) -> Option<Exit> {
     Some(match scene.call.action.as_str() {
         "start" => {
@@ -117,7 +117,7 @@ impl Behaviour for Delay {
     }
 }
 
-/// A pseudo resource with parameters that it cannot do without, and the codes it answers when one is missing.
+/// A pseudo resource with required parameters, and its exit codes when one is missing.
 pub(super) struct Pseudo {
     pub(super) prefix: &'static str,
     pub(super) required: &'static [&'static str],

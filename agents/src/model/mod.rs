@@ -9,8 +9,8 @@
 //!    (node attributes, power);
 //! 3. [`World::kill`] is SIGKILL, [`World::node_down`] a node that lost power.
 //!
-//! Every agent of the specification's models [RA-10]..[RA-14] has its behaviour here; any other OCF agent is taken for
-//! a plain service with two roles. Each can be made to fail on cue: [`World::cue`].
+//! Every agent in [RA-10]..[RA-14] has a model. Any other OCF agent is modelled as a plain service with two roles.
+//! Inject faults with [`World::cue`].
 //!
 //! ```
 //! use agents::model::{Cue, Fault, World};
@@ -119,12 +119,14 @@ impl World {
         self.calls.as_deref().unwrap_or_default()
     }
 
-    /// Makes matching runs that start from now on misbehave.
+    /// Injects a fault into matching runs that start from now on.
+    #[doc(alias = "inject_fault")]
     pub fn cue(&mut self, cue: Cue) {
         self.cues.push(cue);
     }
 
-    /// Removes all cues.
+    /// Removes all injected faults.
+    #[doc(alias = "clear_faults")]
     pub fn clear_cues(&mut self) {
         self.cues.clear();
     }
@@ -181,7 +183,8 @@ impl World {
         Ended { exit, effects }
     }
 
-    /// For a run whose agent has no model here: the fault of the first cue that matches it.
+    /// Takes the first injected fault that matches a run whose agent has no model here.
+    #[doc(alias = "take_fault")]
     pub fn take_cue(&mut self, now: Duration, node: &str, call: &Call) -> Option<Fault> {
         cue::take(&mut self.cues, now, node, call)
     }
@@ -300,7 +303,7 @@ impl World {
         self.state.changes += 1;
         let call = Call { action: "stop".to_owned(), interval_ms: 0, ..call };
         let mut scene = Scene::new(now, node, &call, 0, &mut self.state);
-        // Nobody is left to take back scores and other attributes: the effects are lost.
+        // A crashed service cannot clear its scores and other attributes, so the effects are discarded.
         catalogue::of(&call.agent).crash(&mut scene);
         true
     }
@@ -315,13 +318,12 @@ impl World {
         self.state.nodes.values().any(|node| node.incoming.contains(resource))
     }
 
-    /// A number that grows whenever [`instances`](Self::instances) gives something else than before, and at times
-    /// without that.
+    /// A counter that increases whenever [`instances`](Self::instances) changes, and sometimes spuriously.
     pub fn changes(&self) -> u64 {
         self.state.changes
     }
 
-    /// The shared things that are used in a way that destroys data or service.
+    /// The shared resources that are in conflicting use, such as a file system that is mounted twice.
     pub fn conflicts(&self) -> Vec<Conflict> {
         self.state.conflicts()
     }

@@ -18,7 +18,7 @@ fn thing(scene: &Scene<'_>) -> String {
 /// What an observer publishes, and its exit; called when it is (or becomes) active.
 type Update = fn(&mut Scene<'_>) -> Exit;
 
-/// An observer: a state file, and something published with each look.
+/// A monitoring agent: it has a state file, and publishes an attribute on each monitor.
 pub(super) struct Observer {
     pub(super) update: Update,
     /// The attribute that stop deletes.

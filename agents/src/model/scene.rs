@@ -1,4 +1,4 @@
-//! One run in the world: what the agent sees, and what it changes.
+//! The context of one simulated run: what the agent sees and changes.
 
 use super::state::{Node, State};
 use crate::standard::{Call, Exit};
@@ -61,7 +61,7 @@ impl<'a> Scene<'a> {
     }
 
     pub(super) fn here(&self) -> &Node {
-        // The world makes the node before it makes a scene on it.
+        // The world creates the node before any run on it.
         &self.state.nodes[self.node]
     }
 

@@ -25,7 +25,7 @@ pub struct Instance<'a> {
     pub role: Role,
 }
 
-/// A use of shared things that destroys data or service.
+/// A conflicting use of a shared resource, which destroys data or disrupts service.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Conflict {
     /// One address on several nodes.
@@ -71,7 +71,7 @@ pub(super) struct Mount {
     pub(super) shared: bool,
 }
 
-/// What a node loses with its power.
+/// The volatile state of a node.
 #[derive(Debug, Default)]
 pub(super) struct Node {
     /// Files in directories that do not outlive a boot: state files, pid files, pseudo resources.
@@ -82,7 +82,7 @@ pub(super) struct Node {
     pub(super) mounts: BTreeMap<String, Mount>,
     /// Virtual machines that run.
     pub(super) domains: BTreeSet<String>,
-    /// Other things that can exist on a node, by kind and name (`route:...`, `export:...`), with a value.
+    /// Other objects that can exist on a node, by kind and name (`route:...`, `export:...`), with a value.
     pub(super) things: BTreeMap<String, String>,
     /// What is active, by resource id, with the call that was last seen of it.
     pub(super) instances: BTreeMap<String, (Role, Call)>,

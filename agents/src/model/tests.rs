@@ -1,11 +1,11 @@
-//! State before, action, exit: the recorded sequences [RA-15.6], and what shared things do.
+//! The recorded action sequences [RA-15.6], and conflicts on shared resources.
 
 use super::*;
 use crate::standard::{AgentName, Answer};
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 
-/// A world with one agent at hand.
+/// A world in which tests run agents.
 pub(super) struct Stage {
     pub(super) world: World,
     pub(super) rng: ChaCha8Rng,

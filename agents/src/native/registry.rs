@@ -1,4 +1,4 @@
-//! The native agents that there are, and their runs that have not ended.
+//! The registered native agents, and their pending runs.
 
 use super::{Agent, Context, FenceAgent, Progress, fence, perform};
 use crate::standard::{AgentName, Call, Exit, RunId, Standard};
@@ -118,7 +118,7 @@ impl Registry {
     fn note(&mut self, now: Duration, call: Call, since: Duration, progress: Progress) {
         match progress {
             Progress::Done(answer) => self.done.push_back((call.run, Exit::Answered(answer))),
-            // At least a moment, so that a poll at one instant ends.
+            // Strictly later than now, or `poll` would loop forever.
             Progress::Later(next) => {
                 let next = next.max(now.saturating_add(Duration::from_millis(1)));
                 self.going.insert(call.run, Going { call, since, next });

@@ -1,5 +1,4 @@
-//! Work that may wait for a disk, a share or a name service gets a thread of its own, so that other users of the
-//! runtime are not held up.
+//! Runs work that may block on a disk, a network share or a name service in its own thread, off the runtime.
 //!
 //! Starting a program is such work: its file, its secrets and its user are looked up, and then the parent is blocked
 //! until the system has read the program from its disk.
@@ -13,11 +12,11 @@ use thread_priority::{
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
-/// Does some work in a thread of its own, inside the same runtime. A result that nobody waits for any more goes to
+/// Runs blocking work in a new thread, within the same runtime context. If the caller is cancelled, the result goes to
 /// `unwanted`.
 ///
 /// # Errors
-/// There is no room for a thread.
+/// The thread cannot be created.
 pub(super) async fn apart<T: Send + 'static>(
     act: impl FnOnce() -> T + Send + 'static,
     unwanted: impl FnOnce(T) + Send + 'static,

@@ -1,4 +1,4 @@
-//! Runs commands that are no agents, such as the heuristics of a quorum device.
+//! Runs commands other than agents, such as the heuristics of a quorum device.
 
 use super::observe::{Examiners, Observation};
 use super::redact::Redactor;

@@ -22,7 +22,7 @@ use tokio::task::JoinHandle;
 
 /// How long to read output after the end of its process: a leftover child may hold the pipes open for ever.
 const TRAIL: Duration = Duration::from_millis(200);
-/// How long to wait before trying again to start a program for which the machine had no room.
+/// The delay before retrying a start that failed for lack of system resources.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
 /// The longest string that Linux passes to a program: execve(2), "Limits on size of arguments and environment".
 const LONGEST: usize = 131_072;
@@ -101,7 +101,7 @@ impl Readers {
         ])
     }
 
-    /// Gives each so much time to reach the end of its pipe.
+    /// Waits a limited time for each pipe to reach end of file.
     pub(super) async fn finish(self, limit: Duration) {
         for mut task in self.0.into_iter().flatten() {
             if tokio::time::timeout(limit, &mut task).await.is_err() {
@@ -139,7 +139,7 @@ async fn begin(
     apart(begin, stop).await.unwrap_or_else(|error| Ok(Err(error)))
 }
 
-/// The end of a run for which the system had no room to look for the agent.
+/// The exit of a run whose agent could not be looked up for lack of system resources.
 pub(super) fn refused(error: &io::Error) -> Exit {
     Exit::NotStarted(OsError { kind: OsErrorKind::Other, file: String::new(), text: error.to_string() })
 }
@@ -177,7 +177,7 @@ fn start(program: &Path, it: &Invocation, places: &Places, user: Option<&User>) 
         command
     };
     match prepare(descriptors::command(program)).spawn() {
-        // A text without an interpreter line is for /bin/sh, as the C library has it.
+        // Like execvp(3), run a script without a shebang line with /bin/sh.
         Err(error) if error.raw_os_error() == Some(ENOEXEC) => {
             let mut command = Command::new("/bin/sh");
             command.arg(program);
@@ -213,8 +213,8 @@ fn too_long(it: &Invocation) -> String {
     what.unwrap_or_else(|| "all parameters together are longer than what a program can be given".to_owned())
 }
 
-/// In the released programs it is the child that finds out that a file cannot be run; it exits with the number of its
-/// standard [RA-1.6].
+/// In Pacemaker, the child process detects that a file cannot be executed, and exits with the code for its standard
+/// [RA-1.6].
 fn not_started(call: &Call, program: &Path, it: &Invocation, error: &io::Error) -> Exit {
     let lsb = matches!(call.agent.standard, Standard::Lsb | Standard::Service);
     let init_status = lsb && matches!(call.action.as_str(), "monitor" | "status");

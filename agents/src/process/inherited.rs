@@ -1,11 +1,11 @@
-//! What agents get of the environment in which an administrator starts their service [RA-2.3].
+//! The environment variables that agents inherit from the cluster service [RA-2.3].
 
 use super::Places;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::Path;
 
-/// Beginnings of the names that agents do not get.
+/// Prefixes of the variables that are not inherited.
 const WITHHELD: [&str; 26] = [
     // systemd tells these to the process that it starts (systemd.exec(5), "Environment Variables Set or Propagated by
     // the Service Manager"). An agent that had them would speak to systemd in the name of that process.
@@ -41,9 +41,8 @@ const WITHHELD: [&str; 26] = [
 ];
 
 impl Places {
-    /// Lets agents have these variables of a service's environment, such as `https_proxy` and `HOME`. What is set
-    /// already stays as it is. Folders in `PATH` come after those that are already there. Variables that are no text,
-    /// or only for the service itself, are left out.
+    /// Passes these variables, such as `https_proxy` and `HOME`, on to agents. Existing values are kept, and `PATH`
+    /// entries are appended. Variables that are not UTF-8, or are meant only for the service itself, are skipped.
     pub fn inherit(&mut self, variables: impl IntoIterator<Item = (OsString, OsString)>) {
         let texts =
             variables.into_iter().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));

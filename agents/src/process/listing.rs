@@ -64,7 +64,7 @@ impl<'a> Listing<'a> {
         names(&self.places.init_dir, is_program)
     }
 
-    /// Plugins of the older kind, `external` standing for all of its own, then fence agents.
+    /// Legacy plugins (with `external` expanded to its own), then fence agents.
     fn fence_agents(&self) -> Vec<String> {
         let plugins = names(&self.places.plugin_dir.join("stonith2"), |path| path.is_file());
         let plugins = plugins.iter().filter_map(|name| name.strip_suffix(".so"));

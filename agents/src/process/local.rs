@@ -1,4 +1,4 @@
-//! The agents of this machine, behind one call.
+//! A high-level interface that runs agents on this machine.
 
 use super::Places;
 use super::serve::{Command, Delivery, serve};

@@ -8,12 +8,12 @@ use std::path::PathBuf;
 const OFFERED: usize = 3;
 
 impl Places {
-    /// Where an agent was looked for and which installed ones are like it, in words; `None` if it is there.
+    /// Describes where a missing agent was searched for, and suggests similar ones. `None` if the agent exists.
     pub fn why_missing(&self, agent: &AgentName) -> Option<String> {
         self.why_missing_among(agent, Vec::new())
     }
 
-    /// The same with further agents that are no files.
+    /// The same, with additional agents that are not files.
     pub(super) fn why_missing_among(&self, agent: &AgentName, mut known: Vec<AgentName>) -> Option<String> {
         let is_there = match self.find(agent) {
             Found::Missing(_) => known.contains(agent),

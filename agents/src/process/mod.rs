@@ -44,9 +44,7 @@ pub use listing::Listing;
 pub use local::{Local, RunError, Watch};
 pub use meta::MetadataError;
 pub use places::{Found, Places};
-#[doc(hidden)]
 pub use redact::SECRET_NAMES;
-#[doc(hidden)]
 pub use tail::kept_lines;
 
 use crate::executor::KillScope;
@@ -73,12 +71,12 @@ type Living = Arc<Mutex<BTreeMap<RunId, Life>>>;
 /// Takes the process id of each run.
 type Processes = UnboundedSender<(RunId, u32)>;
 
-/// How far a run has got.
+/// The state of a run's process.
 #[derive(Debug, Clone, Copy)]
 enum Life {
     /// Its process has not been started yet (or it has none).
     Coming,
-    /// It was to be killed before its process was started: it is killed as soon as it is.
+    /// A kill arrived before the process started, and is applied as soon as it does.
     Doomed(KillScope),
     /// Its process, which leads a group of its own and is not yet reaped.
     There(i32),
@@ -117,7 +115,6 @@ impl Runner {
     }
 
     /// A channel for the process id of each later run that has a process. That process leads a group of its own.
-    #[doc(hidden)]
     pub fn report_processes(&mut self) -> UnboundedReceiver<(RunId, u32)> {
         let (processes, received) = unbounded_channel();
         self.processes = Some(processes);
@@ -126,7 +123,6 @@ impl Runner {
 
     /// A channel for those transcripts of later runs that a [`LogFilter`](crate::transcript::LogFilter) admits. Each is
     /// sent before the end of its run. From now on, secrets are hidden in exit reasons, too.
-    #[doc(hidden)]
     pub fn report_transcripts(&mut self) -> Receiver<Transcript> {
         let (transcripts, received) = channel(TRANSCRIPTS);
         self.transcriber = Some(Arc::new(Transcriber::new(self.places.clone(), transcripts)));
@@ -169,7 +165,7 @@ impl Runner {
             };
             lock(&living).remove(&run);
             lock(&observations).remove(&run);
-            // Nobody listens any more: the driver is gone.
+            // An error means that the driver is gone.
             let _ = ends.send((run, exit));
         });
     }
@@ -198,7 +194,7 @@ impl Life {
             return;
         };
         let Some(pid) = Pid::from_raw(pid) else { return };
-        // It may have ended by now, which is just as good.
+        // The process may have exited already.
         let _ = match scope {
             KillScope::Group => kill_process_group(pid, Signal::KILL),
             KillScope::Process => kill_process(pid, Signal::KILL),
@@ -206,7 +202,7 @@ impl Life {
     }
 }
 
-/// A run's process is there; if the run was to be killed before, it is killed now.
+/// Records a run's process ID, and applies a pending kill.
 fn born(living: &Living, run: RunId, pid: i32) {
     let mut living = lock(living);
     let mut life = Life::There(pid);
@@ -229,7 +225,7 @@ enum Prepared {
     Ended(Exit),
 }
 
-/// Prepares a call in a thread of its own, as soon as the system has room for one.
+/// Prepares a call in its own thread, retrying until one can be created.
 async fn prepare_apart(call: &Call, places: &Arc<Places>, living: &Living) -> Prepared {
     loop {
         let (copy, places) = (call.clone(), places.clone());

@@ -74,12 +74,12 @@ impl Default for Places {
     }
 }
 
-/// What stands behind an agent's name on this host.
+/// The result of looking up an agent on this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Found {
     /// A file to be run.
     Program(PathBuf),
-    /// A fencing plugin of the older kind, to be called through this program.
+    /// A legacy fencing plugin, which is called through this wrapper.
     Plugin(PathBuf),
     /// A unit of the service manager.
     Unit,
@@ -118,7 +118,7 @@ impl Places {
         }
     }
 
-    /// A plugin of the older kind, if the program that calls them is installed, too.
+    /// Finds a legacy plugin, if its wrapper is installed too.
     fn plugin(&self, name: &str) -> Found {
         let wrapper = self.fence_dir.join("fence_legacy");
         let there = match name.strip_prefix("external/") {

@@ -4,8 +4,7 @@ use regex::bytes::Regex;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// Matches the names of secrets, in any letter case.
-#[doc(hidden)]
+/// A regular expression for the names of secret parameters, to be matched case-insensitively.
 pub const SECRET_NAMES: &str = concat!(
     "passw|passphrase|secret|token|community|credential|api[_-]?key|access[_-]?key|auth[_-]?key|private[_-]?key",
     "|_pwd?$|^pw$|^pin$|_pass$|^pass$",
@@ -18,7 +17,7 @@ fn regex(text: &str) -> Regex {
     Regex::new(&format!("(?i-u){text}")).expect("a constant")
 }
 
-/// The name of a file or script that has a secret is none.
+/// Whether a parameter is secret. One that names a file or script containing a secret is not.
 pub(super) fn is_secret_name(name: &[u8]) -> bool {
     static NAMES: LazyLock<Regex> = LazyLock::new(|| regex(SECRET_NAMES));
     static PATHS: LazyLock<Regex> = LazyLock::new(|| regex("^/|(?:file|script|path|dir)$"));

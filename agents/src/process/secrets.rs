@@ -9,13 +9,13 @@ use std::path::Path;
 
 /// The value that stands for a secret.
 pub(super) const SECRET: &str = "lrm://";
-/// No secret is longer.
+/// The maximum size of a secret.
 const LONGEST: u64 = 64 * 1024;
 
 /// Puts the values of secrets into a call. A stop continues without those that cannot be read, since the resource must
 /// be brought down.
 ///
-/// The digest is that of the value without its trailing white space, as `cibsecret` of the released programs checks it.
+/// The digest covers the value without trailing white space, as in Pacemaker's `cibsecret`.
 ///
 /// # Errors
 /// The end of the operation, if a secret cannot be read.

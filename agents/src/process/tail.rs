@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 /// The most lines, and the most bytes of each.
 const MAX_LINES: usize = 18;
 const MAX_BYTES: usize = 400;
-/// So many of the first warnings stay when later lines need room: the first error often explains the others.
+/// How many of the first warnings are never evicted: the first error often explains the others.
 const PINNED: usize = 5;
 /// The most lines of one read that are looked at, so that a flood of short lines costs little.
 const MAX_PER_READ: usize = 512;
@@ -71,8 +71,7 @@ impl Tail {
     }
 }
 
-/// The lines that are kept of an output, without a secret: for the fuzzer.
-#[doc(hidden)]
+/// Returns the lines that a transcript would keep of this output, with the secret redacted. Used for fuzzing.
 pub fn kept_lines(output: &[u8], secret: &str) -> Vec<String> {
     let (mut tail, mut redactor) = (Tail::default(), Redactor::default());
     redactor.add(secret);

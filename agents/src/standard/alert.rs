@@ -42,7 +42,7 @@ impl AlertTarget {
     }
 }
 
-/// Calendar time of an event.
+/// The wall-clock time of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Moment {
     /// Seconds since 1970.
@@ -138,7 +138,7 @@ impl AlertEvent {
             Self::Fencing { target, result, .. } => vec![
                 ("node", target.clone()),
                 ("desc", self.fencing_text()),
-                // The name of the notification, as in the released programs; the action is in the description.
+                // The name of the notification, as in Pacemaker. The action is in the description.
                 ("task", "st_notify_fence".to_owned()),
                 ("rc", result.errno().to_string()),
             ],

@@ -67,9 +67,8 @@ pub fn check_parameters(id: &str, agent: &AgentName, metadata: &Metadata, given:
 
 /// Checks operations: unknown actions, timeouts below the advised, intervals.
 ///
-/// The findings come as the released `crm` prints them (seen with 4.4.1): the intervals of all monitors, their
-/// timeouts, then every other operation in order, its interval before its timeout. `start` and `stop` of fence devices
-/// are not actions of an agent, and are never checked.
+/// Findings are in the order of crmsh 4.4.1: the intervals of all monitors, their timeouts, then every other operation,
+/// its interval before its timeout. `start` and `stop` of fence devices are not agent actions, and are never checked.
 pub fn check_operations(
     id: &str,
     agent: &AgentName,

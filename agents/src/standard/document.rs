@@ -238,6 +238,8 @@ fn element(start: &BytesStart<'_>, at: u64) -> Result<Element, DocumentError> {
 
 /// Escapes text for a document; in an attribute also quotes and control characters [RA-2.8].
 pub fn escape(text: &str, attribute: bool) -> String {
+    // `quick_xml::escape` cannot produce Pacemaker's output: it escapes `"` only together with `'`, always writes a
+    // carriage return as `&#13;`, and leaves other control characters as they are.
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
         match c {

@@ -1,4 +1,4 @@
-//! Results as error numbers, where there is no room for a full result [RA-6.5], [CT-9.15].
+//! Maps results to error numbers, for interfaces that cannot carry a full result [RA-6.5], [CT-9.15].
 
 use super::{Answer, ExecutionStatus, ExitStatus};
 

@@ -173,8 +173,8 @@ pub fn fence_metadata(mut document: Element) -> Element {
     document
 }
 
-/// The meta-data of a fencing plugin of the older kind: its own descriptions and parameters (`said`, by the tool that
-/// calls plugins), and the actions of all.
+/// The meta-data of a legacy fencing plugin: the descriptions and parameters that `stonith` has `reported`, and the
+/// actions common to all plugins.
 pub fn plugin_metadata(name: &str, said: &Element) -> String {
     let text = |name: &str| escape(said.child(name).map(Element::text).unwrap_or_default().trim(), false);
     let (long, short) = (text("longdesc"), text("shortdesc"));

@@ -24,7 +24,7 @@ fn name_of(table: &Value) -> AgentName {
     AgentName::new(text("class").expect("class"), text("provider"), text("type").expect("type"))
 }
 
-/// The facts about parameters and actions as the tables tell them.
+/// The parameters and actions, in the format of the tables.
 fn facts(metadata: &Metadata) -> Value {
     let parameters: Vec<Value> = metadata
         .parameters

@@ -1,4 +1,4 @@
-//! Agents that do what they should not: whatever it is, it is bounded, recorded, and nothing is stuck.
+//! Misbehaving agents: their effects are bounded and reported, and nothing hangs.
 use crate::common::{Local, op, own_agent, own_places, script};
 use agents::executor::{OUTPUT_LIMIT, Operation};
 use agents::process::{Places, run_once};
@@ -98,7 +98,7 @@ async fn a_kill_right_after_the_start_is_not_lost() {
     let monitor = op(&agent, "t", "monitor", &[]).interval_ms(1000).timeout_ms(0);
     let call = local.executor.request(now, monitor).unwrap();
     local.executor.cancel(now, "t", "monitor", 1000).unwrap();
-    // Start and kill are carried out in one breath, before the process is there.
+    // Start and kill are handled together, before the process exists.
     local.drain();
     let stop = local.run(op(&agent, "t", "stop", &[])).await;
     assert_eq!((stop.rc.0, stop.status), (0, ExecutionStatus::Done));
@@ -146,7 +146,7 @@ async fn meta_data_that_is_none() {
         let text = places.metadata(&agent).await.expect("it was said, whatever it is");
         assert!(Metadata::parse(&text).is_err(), "{what}: {:?}", Metadata::parse(&text));
     }
-    // What is no text becomes text, and is then as good as any other.
+    // Invalid UTF-8 is replaced, and then parsed as usual.
     tell(b"<resource-agent name='\xff\xfe'/>", "0");
     let text = places.metadata(&agent).await.unwrap();
     assert_eq!(Metadata::parse(&text).unwrap().name, "\u{fffd}\u{fffd}");

@@ -1,4 +1,4 @@
-//! What the crate promises, tried from outside. One program: each further one would link the whole crate again.
+//! Integration tests. They are one binary, because each additional one would link the whole crate again.
 
 #[cfg(feature = "process")]
 mod agent_tables;

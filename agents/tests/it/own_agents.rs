@@ -158,7 +158,7 @@ async fn recurring_monitors_and_stop() {
     assert_eq!((cancelled.rc.0, cancelled.status), (0, ExecutionStatus::Cancelled));
 }
 
-/// The whole way: fencer, device, agent on the fence agents' protocol.
+/// End to end: fencer, device and fence agent.
 #[tokio::test]
 async fn a_fencer_drives_a_fence_agent() {
     use agents::fencer::{Destination, Fencer, Options, Output, Request, Source};
@@ -312,7 +312,7 @@ async fn an_alert_needs_its_user_and_its_file() {
     }
 }
 
-/// A plugin of the older kind is called through `fence_legacy`, which gets its name as `plugin`.
+/// A legacy plugin is called through `fence_legacy`, which gets its name as `plugin`.
 #[tokio::test]
 async fn plugins_go_through_their_wrapper() {
     let dir = TempDir::new().unwrap();

@@ -1,5 +1,4 @@
-//! What is told of agents beside what the released `crm ra` tells, for agents that are installed here: lists, and each
-//! agent's own text.
+//! Compares the lists and descriptions of installed agents with the output of crmsh's `crm ra`.
 //!
 //! Without `crm` it prints that it is skipped. Starting `crm` takes a while, so only every 40th agent is asked for;
 //! `METRONOME_RA_EVERY=1` asks for all.
@@ -7,7 +6,7 @@ use agents::process::{Listing, Places};
 use agents::standard::{AgentName, Metadata, Standard, info};
 use std::process::Command;
 
-/// The text of a program, without colours.
+/// A program's output, without colours.
 fn said(program: &str, arguments: &[&str]) -> Option<String> {
     let output = Command::new(program).args(arguments).env("COLUMNS", "80").output().ok()?;
     let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
@@ -24,7 +23,7 @@ fn crm(arguments: &[&str]) -> Option<String> {
     said("crm", arguments)
 }
 
-/// The text of this project.
+/// Metronome's output.
 async fn own(places: &Places, name: &str) -> String {
     let agent = AgentName::parse(name).expect("a name");
     match places.metadata(&agent).await {
@@ -33,8 +32,8 @@ async fn own(places: &Places, name: &str) -> String {
     }
 }
 
-/// What must be equal: of the fencer's own parameters the heads, because each program describes them in its own words;
-/// times of init scripts and older plugins without the unit that newer releases write.
+/// Normalizes output: keeps only the headings of the fencer's parameters, which each program describes differently, and
+/// drops the time unit that newer releases print for init scripts and legacy plugins.
 fn comparable(text: &str, name: &str) -> String {
     let mut lines = Vec::new();
     let mut described = false;

@@ -23,7 +23,7 @@ use zbus::{Connection, MessageStream, ObjectPath, Variant, connection};
 const MANAGER: &str = "org.freedesktop.systemd1.Manager";
 const MANAGER_PATH: &str = "/org/freedesktop/systemd1";
 
-/// A bus of the test's own; it goes with the test.
+/// A private bus, which stops when dropped.
 struct Daemon {
     child: Child,
     address: String,
@@ -65,7 +65,7 @@ struct Script {
     calls: Vec<String>,
     /// `ActiveState`, one after the other; the last one stays.
     states: BTreeMap<String, VecDeque<&'static str>>,
-    /// How jobs end; `done` where nothing stands. One that is `lost` is done without a signal.
+    /// Job results, `done` by default. A `lost` job completes without a signal.
     jobs: BTreeMap<String, &'static str>,
     /// Method and unit, and the D-Bus error (name without `org.freedesktop.`, text) that answers it.
     errors: BTreeMap<(&'static str, String), (&'static str, &'static str)>,
@@ -240,7 +240,7 @@ impl Stage {
         let daemon = Daemon::start(dir.path())?;
         let manager = Manager::default();
         let served = manager.clone().serve(daemon.address.clone()).await;
-        // Without the mark of this one daemon, so that another one may take its place.
+        // Without this daemon's GUID, so that another daemon can replace it.
         let bus = format!("unix:path={}/bus", dir.path().display());
         let places = Places { bus: Some(bus), ..own_places(&dir) };
         let local = Local::new(places.clone());
@@ -294,7 +294,7 @@ async fn starting_and_stopping_wait_for_their_jobs() {
         ["LoadUnit(httpd.service)", "Reload()", "StopUnit(httpd.service, replace)", "ActiveState(httpd.service)"];
     assert_eq!(stage.manager.calls(), calls);
     assert!(!stage.override_file("httpd.service").exists());
-    // Nothing to take back, nothing to read again.
+    // There is no override to remove, so no reload.
     stage.run("httpd", "stop").await;
     assert_eq!(stage.manager.calls()[..2], ["LoadUnit(httpd.service)", "StopUnit(httpd.service, replace)"]);
     for (result, status, reason) in [

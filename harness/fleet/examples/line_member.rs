@@ -9,8 +9,8 @@
 //! keys            the keys of all entries that are intact
 //! drain           takes all messages from the queue
 //! words           the replicated state
-//! token           the fencing token, if this member holds the turn
-//! view            who is here
+//! token           the fencing token, if this member is the leader
+//! view            the membership
 //! ```
 //!
 //! At the end of its input it leaves. `.ci/fleet_processes.py` also compiles it against an older release, so it may

@@ -1,4 +1,4 @@
-//! Backups of a running fleet, and new fleets that begin with one.
+//! Backs up a running fleet, and bootstraps a new fleet from a backup.
 
 use super::roster::Roster;
 use super::store::{Store, replace};
@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 use totem_core::services::{Malformed, Restored};
 
-/// Why there is no backup, or nothing was restored.
+/// An error from [`Fleet::backup`] or [`Fleet::restore`].
 #[derive(Error)]
 #[non_exhaustive]
 pub enum BackupError {
-    /// This member cannot make sure that its copy is current.
+    /// This member cannot confirm that its replica is up to date.
     #[error("no backup was made: {0}")]
     Refused(#[from] Refusal),
-    /// The file is not exactly what [`Fleet::backup`] has written.
+    /// The file is corrupt, or was not written by [`Fleet::backup`].
     #[error("{}: {error}. Nothing was restored: use another backup", path.display())]
     #[non_exhaustive]
     Invalid {
@@ -28,10 +28,10 @@ pub enum BackupError {
     /// There is no directory to restore into.
     #[error("a backup is restored into a directory: give the Config a .state_dir(...)")]
     NoStateDir,
-    /// A backup overwrites nothing.
+    /// The state directory is not empty. A restore never overwrites state.
     #[error("{}: it has a state already. Move the directory away, and restore again", .0.display())]
     NotEmpty(PathBuf),
-    /// The fleet cannot be as it was described.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// A file or directory cannot be used.
@@ -40,13 +40,14 @@ pub enum BackupError {
 }
 
 impl Fleet {
-    /// Writes all maps, queues, timers and states to a file, as they are at one position, which is returned. It has
-    /// every change that was done before the call, and the fleet goes on meanwhile. The file is not encrypted.
+    /// Writes a consistent snapshot of all maps, queues, timers and states to a file, and returns its position.
     ///
-    /// An existing file is replaced whole or not at all, also if this future is cancelled.
+    /// It includes every change committed before the call. The fleet keeps running. The file is not encrypted.
+    ///
+    /// An existing file is replaced atomically, even if this future is cancelled.
     ///
     /// # Errors
-    /// More than half of the members cannot be reached, or the file cannot be written.
+    /// No majority is reachable, or the file cannot be written.
     pub async fn backup(&self, file: impl AsRef<Path>) -> Result<Position, BackupError> {
         self.current().await?;
         let backup = self.look(|services| services.backup()).await.ok_or(Refusal::Withdrawn)?;
@@ -62,14 +63,15 @@ impl Fleet {
         Ok(at)
     }
 
-    /// Verifies a [backup](Fleet::backup), and makes it the state in the empty state directory of `config`. Do so at
-    /// one member or more, give the others empty directories, and [join](Fleet::join) with all of them.
+    /// Verifies a [backup](Fleet::backup) and restores it into the empty state directory of `config`.
     ///
-    /// They are a new fleet, whose members may have other names and addresses. Nobody holds a lock in it, and its
-    /// tokens are higher than earlier ones if the calendars are right. Make sure first that the old fleet is off.
+    /// Restore it on at least one member, give the others empty directories, then [join](Fleet::join) with all of them.
+    ///
+    /// The result is a new fleet, whose members may have different names and addresses. No locks are held in it, and
+    /// its fencing tokens exceed earlier ones provided the wall clocks are correct. Shut down the old fleet first.
     ///
     /// # Errors
-    /// The backup is damaged, or the directory has a state or cannot be written.
+    /// The backup is corrupt, or the directory already holds state or cannot be written.
     pub async fn restore(config: &Config, file: impl AsRef<Path>) -> Result<Position, BackupError> {
         config.check()?;
         let (config, path) = (config.clone(), file.as_ref().to_owned());
@@ -88,6 +90,7 @@ fn restore(config: &Config, path: PathBuf) -> Result<Position, BackupError> {
     if !found.state.is_empty() {
         return Err(BackupError::NotEmpty(directory.clone()));
     }
+    // Ring sequence first: after a crash in between, new positions must not fall below those in the state.
     store.write_ring(found.ring.max(restored.position.ring))?;
     store.write_state(&[(totem_core::services::Write::Replace(restored.state), restored.commit)])?;
     Ok(restored.position)

@@ -1,13 +1,13 @@
-//! A TCP connection to a member, for those who know the fleet's secret. [SV-17.6]
+//! An encrypted TCP connection to a member, authenticated with the fleet's secret. [SV-17.6]
 //!
 //! ```text
 //! both sides   "mfd", the format (1), 32 random bytes
 //! then frames  length (u32, big endian), sealed: kind (u8), content
 //! ```
 //!
-//! Each direction has a key of its own, by HKDF-SHA-256 from the secret, the fleet's name and both greetings. Frames
-//! are sealed with AES-256-GCM-SIV, which survives a machine that is set back, and with their number as nonce: none can
-//! be repeated, left out or taken from another connection.
+//! Each direction has its own key, derived with HKDF-SHA-256 from the secret, the fleet's name and both handshake
+//! messages. Frames are sealed with AES-256-GCM-SIV, which tolerates nonce reuse after a VM snapshot rollback. The
+//! nonce is the frame number, so frames cannot be replayed, dropped or moved to another connection.
 
 use super::Config;
 use bytes::Bytes;
@@ -24,25 +24,25 @@ use tokio::time::timeout;
 use totem_core::link::Siv;
 
 const MARK: &[u8; 4] = b"mfd\x01";
-/// Bytes of the first frame, before the other side has shown that it knows the secret.
+/// Size limit of the first frame, before the peer is authenticated.
 const FIRST: usize = 1024;
-/// Bytes of later ones: a portion with the largest request fits.
+/// Size limit of later frames: enough for a chunk that contains the largest request.
 const LARGEST: usize = 32 << 20;
-/// How long the other side may take to connect, and to greet.
+/// Timeout for connecting and for the handshake.
 pub(super) const GREETING: Duration = Duration::from_secs(2);
 
-/// What travels.
+/// A message on the connection.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Frame {
-    /// The member says who it is.
+    /// The member's name.
     Name(String),
-    /// The watcher has the state up to this bookmark, and wants the rest.
+    /// The watcher has the state up to this bookmark, and requests the rest.
     From(Bytes),
-    /// A portion of the state, and whether that is all for the moment.
+    /// A chunk of the state, and whether the watcher has caught up with it.
     Portion(Bytes, bool),
-    /// The watcher asks to be brought up to date; the member says that it is.
+    /// A read barrier: requested by the watcher, confirmed by the member.
     Current,
-    /// The member cannot serve, for this reason.
+    /// The member refuses to serve the watcher, for this reason.
     Sorry(String),
 }
 
@@ -103,7 +103,7 @@ impl<S> Half<S> {
 }
 
 impl Reader {
-    /// The next frame. If this is cancelled, the connection is of no more use.
+    /// Reads the next frame. Not cancel safe: cancellation leaves the connection unusable.
     pub(super) async fn read(&mut self) -> io::Result<Frame> {
         let length = self.stream.read_u32().await? as usize;
         if length > if self.frames == 0 { FIRST } else { LARGEST } {
@@ -126,13 +126,13 @@ impl Writer {
     }
 }
 
-/// Exchanges greetings on a new connection.
+/// Performs the handshake on a new connection.
 pub(super) async fn greet(mut stream: TcpStream, config: &Config) -> io::Result<(Reader, Writer)> {
     stream.set_nodelay(true)?;
     let (own, mut other) = ([&MARK[..], &random()?].concat(), [0; 36]);
     stream.write_all(&own).await?;
     stream.read_exact(&mut other).await?;
-    // An echo would give both directions one key.
+    // A reflected handshake would give both directions the same key.
     if !other.starts_with(MARK) || own == other {
         return Err(foreign());
     }
@@ -140,7 +140,7 @@ pub(super) async fn greet(mut stream: TcpStream, config: &Config) -> io::Result<
     Ok((Half::new(reader, config, &other, &own), Half::new(writer, config, &own, &other)))
 }
 
-/// Connects to a member, and learns its name.
+/// Connects to a member and returns its name.
 pub(super) async fn call(at: SocketAddr, config: &Config) -> io::Result<(String, Reader, Writer)> {
     let call = async {
         let (mut reader, writer) = greet(TcpStream::connect(at).await?, config).await?;

@@ -18,24 +18,22 @@ const CLOCK: ClockId = ClockId::CLOCK_BOOTTIME;
 #[cfg(target_os = "macos")]
 const CLOCK: ClockId = ClockId::from_raw(nix::libc::CLOCK_MONOTONIC_RAW);
 
-/// The time since this machine was started, the time that it was suspended included: a lease must not last longer
-/// because its holder slept. [SV-12.10]
+/// The time since boot, including time spent suspended: a suspend must not extend a lease. [SV-12.10]
 pub(super) fn now() -> Duration {
     clock_gettime(CLOCK).expect("Linux has had this clock since 2.6.39, macOS since 10.12").into()
 }
 
-/// What a member and its handles read.
+/// The time source of a member and its handles.
 #[derive(Clone, Debug)]
 pub(super) enum Clock {
     /// [`now`].
     Machine,
-    /// The last time that a simulation has set, in nanoseconds.
+    /// Virtual time in nanoseconds, set by the simulator.
     #[cfg(feature = "sim")]
     Set(Arc<AtomicU64>),
 }
 
 impl Clock {
-    /// Its reading.
     pub(super) fn now(&self) -> Duration {
         match self {
             Clock::Machine => now(),
@@ -44,8 +42,7 @@ impl Clock {
         }
     }
 
-    /// Waits for this reading. The runtime's timers stand while the machine is suspended, and after a pause it may run
-    /// a task before it has looked at them. So the clock is read whenever this is polled.
+    /// Sleeps until `at`.
     pub(super) async fn sleep_until(&self, at: Duration) {
         loop {
             let left = at.saturating_sub(self.now());
@@ -53,6 +50,8 @@ impl Clock {
                 return;
             }
             let mut timer = std::pin::pin!(tokio::time::sleep_until(Instant::now() + left));
+            // Read the clock on every poll: tokio's timers stop during a suspend, and after a pause the runtime may run
+            // this task before it fires them.
             std::future::poll_fn(
                 |context| if self.now() >= at { Poll::Ready(()) } else { timer.as_mut().poll(context) },
             )
@@ -66,7 +65,7 @@ mod tests {
     use super::*;
     use std::task::{Context, Waker};
 
-    /// Otherwise work that is woken together with the end of its turn takes one more step.
+    /// Otherwise work that is woken just as its lease expires would run one more step.
     #[tokio::test]
     async fn a_time_has_come_before_the_runtime_knows_it() {
         let pause = Duration::from_millis(50);

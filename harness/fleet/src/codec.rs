@@ -13,7 +13,7 @@ const FORMAT: u8 = 1;
 #[derive(Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum CodecError {
-    /// It cannot be written, or could not be read again.
+    /// The value cannot be serialized, or does not survive a round trip.
     #[error("cannot encode {type_name}: {reason}")]
     #[non_exhaustive]
     Encode {
@@ -33,17 +33,17 @@ pub enum CodecError {
     },
 }
 
-/// Why a typed request has no result.
+/// An error from a typed request.
 #[derive(Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RequestError {
-    /// This call has no effect.
+    /// The request was refused and had no effect.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// It may have taken effect, or still may.
+    /// The request may have taken effect, or still may.
     #[error("{}", NotDone::Unknown)]
     Unknown,
-    /// It was not sent.
+    /// The request could not be encoded and was not sent.
     #[error(transparent)]
     Codec(#[from] CodecError),
     /// The command was applied, but this program cannot read the reply.
@@ -65,7 +65,7 @@ pub(super) fn encode_unchecked<T: Serialize>(value: &T) -> Result<Bytes, CodecEr
     Ok(bytes.into())
 }
 
-/// Encodes a value that is to be stored. What its own writer cannot read again would be lost.
+/// Encodes a value for storage, and checks that it can be decoded again.
 pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, CodecError> {
     let bytes = encode_unchecked(value)?;
     decode_lossless::<T>(&bytes).map_err(unencodable::<T>)?;
@@ -81,7 +81,7 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError>
     if rest.is_empty() { Ok(value) } else { Err(undecodable::<T>("bytes follow the value")) }
 }
 
-/// Also fails if data is in fields that `T` lacks: serde skips those, and a replica that went on would diverge.
+/// Also fails on data in fields that `T` lacks: serde skips those, so the replica would diverge.
 pub(super) fn decode_lossless<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
     let value = decode(bytes)?;
     let kept = encode_unchecked(&value)?;

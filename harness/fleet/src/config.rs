@@ -1,4 +1,4 @@
-//! What a process says about its fleet, checked before anything starts.
+//! The configuration of a fleet, and its validation.
 
 use super::engine::Log;
 use super::plan::Endpoint;
@@ -11,27 +11,29 @@ use std::time::Duration;
 use thiserror::Error;
 use totem_core::wire::NodeId;
 
-/// The port of the first link where nothing else is said; a second link has the next one.
+/// The default port of the first link. Each further link uses the next port.
 pub const PORT: u16 = 5505;
-/// Links that a member can have.
+/// Maximum number of links per member.
 const LINKS: usize = 8;
-/// Members that a ring can have without a rotation taking longer than its timers allow.
+/// With more members, a token rotation would take longer than the ring's timers allow.
 const MEMBERS: usize = 64;
-/// Bytes that a secret must have: fewer could be guessed.
+/// Minimum length of a secret, in bytes.
 const SECRET: usize = 16;
 /// Limits of [`Config::suspect_after`].
 const SILENCE: std::ops::RangeInclusive<Duration> = Duration::from_millis(200)..=Duration::from_secs(60);
 /// Limits of [`Config::clock_drift`].
 const DRIFT: std::ops::RangeInclusive<f64> = 0.0..=0.25;
 
-/// Watchers that a member serves where the way to name the members implies some.
+/// The watcher limit that [`Config::stateful_set`] and [`Config::members_at`] imply.
 const WATCHERS: u16 = 256;
 
-/// Finds the addresses of a host name.
+/// Resolves a host name.
 type Resolver = Arc<dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync>;
 
-/// Where a member can be reached: one address for each link. An address is an IP address or a host name, with a port
-/// where it is not the usual one: `10.0.0.1`, `db1.example.org`, `127.0.0.1:7001`, `[fd00::1]:7001`.
+/// The addresses of a member, one per link.
+///
+/// Each is an IP address or a host name with an optional port: `10.0.0.1`, `db1.example.org`, `127.0.0.1:7001`,
+/// `[fd00::1]:7001`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Addresses(pub(super) Vec<String>);
 
@@ -59,18 +61,18 @@ impl<T: ToString> From<Vec<T>> for Addresses {
     }
 }
 
-/// Why a fleet cannot be as it was described.
+/// An invalid [`Config`].
 #[derive(Clone, PartialEq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// Nobody is named.
+    /// The member list is empty.
     #[error("the fleet has no members: name all its processes with .members([(\"n1\", \"10.0.0.1\"), ...])")]
     NoMembers,
-    /// More than a ring can have.
+    /// There are more members than a ring supports.
     #[error("{0} members are too many: {max} is the most. Let three or five decide, and make the others \
         read_only", max = MEMBERS)]
     TooManyMembers(usize),
-    /// This process is not in the list.
+    /// This process is not in the member list.
     #[error(
         "this process is called '{name}', which is none of the members {members}: give Config::new one of these names, \
          or list it in every process"
@@ -81,19 +83,19 @@ pub enum ConfigError {
         /// The names in the list.
         members: String,
     },
-    /// A name that cannot be one.
+    /// A member or cluster name is invalid.
     #[error(
         "'{0}' cannot be the name of a member: use letters, digits, '-', '_' and '.', 64 of them at most, and no IP \
          address"
     )]
     Name(String),
-    /// Two members have one name.
+    /// Two members have the same name.
     #[error("two members are called '{0}': give each its own name")]
     Twice(String),
-    /// Two names come to one number.
+    /// Two names hash to the same node ID.
     #[error("the names '{0}' and '{1}' come to the same member number: change one of them a little")]
     Collision(String, String),
-    /// Text that is no address.
+    /// An address cannot be parsed.
     #[error(
         "'{text}' is no address for {member}: write an IP address or a host name, with a port if it is a special one, \
          like 10.0.0.1 or 127.0.0.1:7001"
@@ -104,7 +106,7 @@ pub enum ConfigError {
         /// The text.
         text: String,
     },
-    /// Two members cannot be told apart.
+    /// Two members have the same address.
     #[error(
         "{first} and {second} have the same address {address}: on one machine, give each its own port, like \
          127.0.0.1:7001 and 127.0.0.1:7002"
@@ -117,40 +119,40 @@ pub enum ConfigError {
         /// The address.
         address: String,
     },
-    /// One member has more links than another.
+    /// The members have different numbers of links, or an unsupported number.
     #[error("{member} has {found} addresses and the others {expected}: every member needs one for each link, {max} at \
         most", max = LINKS)]
     Links {
         /// The member.
         member: String,
-        /// How many it has.
+        /// Its number of links.
         found: usize,
-        /// How many the first has.
+        /// The first member's number of links.
         expected: usize,
     },
     /// Some addresses are IPv4 and others IPv6.
     #[error("the members' addresses on link {0} are partly IPv4 and partly IPv6: choose one of them for all")]
     Families(usize),
-    /// Members on other machines, and no secret.
+    /// There are non-loopback addresses, but no secret.
     #[error(
         "the members speak over a network, and have no secret: anybody there could join. Give all the same \
          .secret(...); `openssl rand -hex 32` makes one"
     )]
     NoSecret,
-    /// A secret that can be guessed.
+    /// The secret is too short.
     #[error("a secret of {0} bytes can be guessed: {min} is the least; `openssl rand -hex 32` makes a good \
         one", min = SECRET)]
     Secret(usize),
-    /// Placed services need a place for their configuration.
+    /// `Placement` requires a state directory.
     #[error(
         "services that are placed share a configuration, which every member keeps: give each a .state_dir(...) of its \
          own"
     )]
     NoStateDir,
-    /// A silence that no ring can keep, or that nobody wants to wait for.
+    /// The failure detection timeout, [`Config::suspect_after`], is out of range.
     #[error("suspect_after is {0:?}: between {min:?} and {max:?} is possible", min = SILENCE.start(), max = SILENCE.end())]
     Silence(Duration),
-    /// A drift that no clock has.
+    /// [`Config::clock_drift`] is out of range.
     #[error("clock_drift is {0}: it is a part of the rate, between {min} and {max}; 0.001 is a thousandth", min = DRIFT.start(), max = DRIFT.end())]
     Drift(f64),
     /// A host name that does not resolve.
@@ -160,13 +162,13 @@ pub enum ConfigError {
         member: String,
         /// The host name.
         host: String,
-        /// What the name service said.
+        /// The resolver's error.
         reason: String,
     },
-    /// The engine refused what came out; its words say why.
+    /// The cluster engine rejected the resulting configuration.
     #[error("{0}")]
     Engine(String),
-    /// A read-only process has the name of one that votes.
+    /// A read-only process has the name of a voting member.
     #[error(
         "'{0}' is read_only, and one of the members that vote: give it a name of its own, or take it out of \
          .members(...)"
@@ -174,7 +176,7 @@ pub enum ConfigError {
     Votes(String),
 }
 
-/// A fleet as one of its processes describes it. All processes say the same, but for their own name and directory.
+/// The configuration of one process. All processes use the same settings, except for their name and state directory.
 ///
 /// ```
 /// use harness::fleet::Config;
@@ -201,7 +203,7 @@ pub struct Config {
     pub(super) log: Log,
     pub(super) patience: Duration,
     pub(super) resolver: Resolver,
-    /// All members go by one host name.
+    /// All members share one host name.
     pub(super) pooled: bool,
     pub(super) read_only: bool,
     /// `None`: no TCP port is opened.
@@ -231,7 +233,7 @@ impl std::fmt::Debug for Config {
 }
 
 impl Config {
-    /// This process, by its name in the list of members.
+    /// Creates the configuration for the member called `name`.
     pub fn new(name: impl Into<String>) -> Self {
         Config {
             name: name.into(),
@@ -253,12 +255,13 @@ impl Config {
         }
     }
 
-    /// All processes of the fleet, this one included, with their addresses; several addresses for one are several
-    /// links, which stand in for each other. More than half of the members must reach each other for anything to be
-    /// granted or changed: with three, one may be missing; with two, none.
+    /// Sets the names and addresses of all members, including this one. Several addresses per member are redundant
+    /// links.
     ///
-    /// Host names need not resolve yet. That of a member which is missing is looked up twice a second, so it may come
-    /// back at another address.
+    /// Locks and writes need a majority: three members tolerate one failure, two tolerate none.
+    ///
+    /// Host names need not resolve yet. A missing member's name is resolved twice a second, so it may come back at a
+    /// different address.
     #[must_use]
     pub fn members<N: Into<String>, A: Into<Addresses>>(mut self, members: impl IntoIterator<Item = (N, A)>) -> Self {
         self.members = members.into_iter().map(|(name, at)| (name.into(), at.into())).collect();
@@ -266,10 +269,11 @@ impl Config {
         self
     }
 
-    /// The members are the first pods of a `StatefulSet` of Kubernetes, and this process is named after its pod. With
-    /// the name `billing-1`, the headless service `billing` and 3 voters they are `billing-0` at `billing-0.billing`,
-    /// and so on. Pods with higher numbers are [read-only](Self::read_only), so the set may be scaled to any size from
-    /// `voters` up.
+    /// Uses the first `voters` pods of a Kubernetes `StatefulSet` as members. This process must be named after its pod.
+    ///
+    /// With the name `billing-1`, the headless service `billing` and 3 voters, the members are `billing-0` at
+    /// `billing-0.billing`, and so on. Pods with higher ordinals are [read-only](Self::read_only), so the set can be
+    /// scaled to any size from `voters` up.
     ///
     /// The service needs `publishNotReadyAddresses: true`, and the set `podManagementPolicy: Parallel`: no member is
     /// ready before it has found others.
@@ -283,63 +287,72 @@ impl Config {
         self.members((0..voters).map(|n| (format!("{set}-{n}"), format!("{set}-{n}.{service}"))))
     }
 
-    /// The members are somewhere among the addresses of one host name. Each takes the one of its own machine, and asks
-    /// at the others who is there, over TCP at the fleet's [`port`](Self::port). Their names are still needed: a
-    /// majority of whatever a name server says at the moment could exist twice.
+    /// Discovers the members among the addresses of a single host name.
+    ///
+    /// Each member binds the address of its own machine, and identifies the others over TCP on the fleet's
+    /// [`port`](Self::port). The names are still required: if DNS defined the membership, different answers could
+    /// produce two majorities.
     #[must_use]
     pub fn members_at<N: Into<String>>(mut self, host: &str, names: impl IntoIterator<Item = N>) -> Self {
         self.watchers.get_or_insert(WATCHERS);
         Config { pooled: true, ..self.members(names.into_iter().map(|name| (name, host))) }
     }
 
-    /// Finds the addresses of host names in the place of the system, for a registry of your own. It may block.
+    /// Replaces the system resolver, for example with a service registry. The function may block.
     #[must_use]
     pub fn resolver(mut self, resolver: impl Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync + 'static) -> Self {
         self.resolver = Arc::new(resolver);
         self
     }
 
-    /// This process only watches. It is none of the [`members`](Self::members), needs no address and no directory, and
-    /// may come, go or hang without anybody waiting for it. It follows one of the members that serve
-    /// [`watchers`](Self::watchers), and another when that one fails.
+    /// Makes this process a read-only replica (a watcher).
     ///
-    /// It reads maps and states, [current](super::Fleet::current) ones too, and hears changes, events and views.
-    /// Changes and locks are refused with [`Refusal::ReadOnly`](super::Refusal::ReadOnly); its turn and its next
-    /// message never come. It knows the secret, so this is no protection against it.
+    /// It is not one of the [`members`](Self::members), needs no address or state directory, and may start, stop or
+    /// hang without delaying the fleet. It follows a member that serves [`watchers`](Self::watchers), and fails over to
+    /// another.
+    ///
+    /// It can read maps and states, including [linearizable reads](super::Fleet::current), and receives changes, events
+    /// and views. Writes and locks fail with [`Refusal::ReadOnly`](super::Refusal::ReadOnly); it never becomes leader
+    /// or receives a queue message. It knows the secret, so this is not a security boundary.
     #[must_use]
     pub fn read_only(mut self) -> Self {
         self.read_only = true;
         self
     }
 
-    /// This member feeds up to so many [read-only](Self::read_only) ones, over TCP at its first address and port. None
-    /// unless set, or 256 with [`stateful_set`](Self::stateful_set) and [`members_at`](Self::members_at).
+    /// Serves up to `limit` [read-only](Self::read_only) replicas over TCP, on this member's first address and port.
+    ///
+    /// The default is none, or 256 with [`stateful_set`](Self::stateful_set) and [`members_at`](Self::members_at).
     #[must_use]
-    pub fn watchers(mut self, most: u16) -> Self {
-        self.watchers = Some(most);
+    pub fn watchers(mut self, limit: u16) -> Self {
+        self.watchers = Some(limit);
         self
     }
 
-    /// How long a change waits for its outcome, and a [lock](super::Fleet::lock) for a fleet that cannot act; 30
-    /// seconds unless set.
+    /// Sets the request timeout. The default is 30 seconds.
+    ///
+    /// It limits how long a write waits for its outcome, and how long a [lock](super::Fleet::lock) waits for quorum.
+    #[doc(alias("timeout", "request_timeout"))]
     #[must_use]
     pub fn patience(mut self, patience: Duration) -> Self {
         self.patience = patience;
         self
     }
 
-    /// The version of this program's replicated states; 0 unless set. Raise it when they learn a new command, and send
-    /// that with [`command_since`](super::Replicated::command_since).
+    /// Sets the version of this program's replicated states. The default is 0.
+    ///
+    /// Raise it when you add a command, and send that command with [`command_since`](super::Replicated::command_since).
     #[must_use]
     pub fn state_version(mut self, version: u32) -> Self {
         self.state_version = version;
         self
     }
 
-    /// The fleet has been founded already. Without a state of its own, this member waits for one that has it, and gives
-    /// no turns before. Members that replace lost ones after
-    /// [`go_on_without_majority`](super::Fleet::go_on_without_majority) need this; it is right for every start but the
-    /// first.
+    /// Joins an existing fleet, and never bootstraps a new one.
+    ///
+    /// If this member has no stored state, it grants no leases until it reaches a member that has. This is required for
+    /// replacements after [`go_on_without_majority`](super::Fleet::go_on_without_majority), and correct for every start
+    /// but the first.
     #[must_use]
     pub fn existing_fleet(mut self) -> Self {
         self.existing = true;
@@ -351,75 +364,80 @@ impl Config {
         self.state_dir.clone().unwrap_or_default().join(name)
     }
 
-    /// What only members know: everything between them is encrypted with it. Not needed where all members are on this
-    /// machine.
+    /// Sets the shared secret that encrypts all traffic between members. Optional if all addresses are on loopback.
     #[must_use]
     pub fn secret(mut self, secret: impl AsRef<[u8]>) -> Self {
         self.secret = Some(secret.as_ref().to_vec());
         self
     }
 
-    /// Where this member remembers what must outlive it. Each member needs a directory of its own, which is made if it
-    /// is missing. Without one, replicated state is lost when more than half of the members end at once, and a
-    /// restarted member counts as new. With one, nothing is kept before every member has been here once
-    /// ([`View::awaited`](super::View)): new directories look like lost ones.
+    /// Sets the directory for durable state. Each member needs its own; it is created if missing.
+    ///
+    /// Without one, replicated state is lost when a majority stops at the same time, and a restarted member counts as
+    /// new. With one, writes are refused until every member has joined once ([`View::awaited`](super::View)), because a
+    /// new directory cannot be distinguished from a lost one.
     #[must_use]
     pub fn state_dir(mut self, directory: impl Into<PathBuf>) -> Self {
         self.state_dir = Some(directory.into());
         self
     }
 
-    /// The UDP port of addresses that have none; a second link has the next one. [`PORT`] unless set.
+    /// Sets the UDP port for addresses without one. Each further link uses the next port. The default is [`PORT`].
     #[must_use]
     pub fn port(mut self, port: u16) -> Self {
         self.port = port;
         self
     }
 
-    /// A name that tells this fleet from others with the same secret.
+    /// Sets the cluster name, which distinguishes fleets that share a secret.
     #[must_use]
     pub fn cluster(mut self, name: impl Into<String>) -> Self {
         self.cluster = name.into();
         self
     }
 
-    /// How long a member may be silent before the others go on without it; 500 ms unless set. Another one takes over
-    /// the work of a member that fails after a little more than twice this time. Choose more where machines are often
-    /// busy or paused for longer: each false alarm interrupts the work of all for that long. The same for all members.
+    /// Sets the failure detection timeout. The default is 500 ms; all members must use the same value.
+    ///
+    /// Failover takes a little more than twice this time. Raise it if machines are often overloaded or paused for
+    /// longer: each false positive interrupts all members for that long.
     #[must_use]
     pub fn suspect_after(mut self, silence: Duration) -> Self {
         self.silence = silence;
         self
     }
 
-    /// By which part of the true rate any member's clock may be wrong: "exactly one" holds up to this. 1/12 unless set,
-    /// the most by which chrony corrects a clock; it costs no time with the other defaults. The same for all members.
+    /// Sets the maximum clock drift, as a fraction of the true rate. Leases are exclusive up to this drift.
+    ///
+    /// The default is 1/12, chrony's maximum slew rate, which adds no delay with the other defaults. All members must
+    /// use the same value.
     #[must_use]
     pub fn clock_drift(mut self, part: f64) -> Self {
         self.drift = part;
         self
     }
 
-    /// Takes what whoever runs the program wants to know, a sentence at a time: who is here and who is missing, who has
-    /// a turn, why this member waits or is refused. It is called from the member's own threads, and must not block. The
-    /// feature `tracing` makes events of the same lines.
+    /// Sets a callback for log messages: membership changes, leadership changes, and the reasons for waits and
+    /// refusals.
+    ///
+    /// It is called on the member's own threads and must not block. The `tracing` feature emits the same lines as
+    /// events.
     #[must_use]
     pub fn log(mut self, log: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.log = Arc::new(log);
         self
     }
 
-    /// Looks for everything that cannot be, without touching the network: joining does the same first.
+    /// Validates the configuration without using the network. [`Fleet::join`](super::Fleet::join) does this too.
     ///
     /// # Errors
-    /// The first thing wrong, with what to do about it.
+    /// The first problem found, with advice on how to fix it.
     pub fn check(&self) -> Result<(), ConfigError> {
         self.endpoints().map(|_| ())
     }
 
-    /// The number that a member's name stands for: the same whatever else is in the list, and in every release.
+    /// The node ID for a member name. It is independent of the other members, and stable across releases.
     pub(super) fn number(name: &str) -> NodeId {
-        // FNV-1a, folded to the 16 bits that the links have for it.
+        // FNV-1a, folded to the 16 bits that the link layer has for a node ID.
         let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
         NodeId(((hash >> 16) ^ (hash & 0xffff)).max(1))
     }
@@ -428,7 +446,7 @@ impl Config {
         self.members.iter().map(|(name, _)| Self::number(name))
     }
 
-    /// Everybody's addresses, read and compared.
+    /// Parses and validates the addresses of all members.
     pub(super) fn endpoints(&self) -> Result<BTreeMap<String, Vec<Endpoint>>, ConfigError> {
         let Some((_, first)) = self.members.first() else { return Err(ConfigError::NoMembers) };
         if self.members.len() > MEMBERS {
@@ -539,7 +557,7 @@ mod tests {
         config.members([("a", ["10.0.0.1", "10.1.0.1"]), ("b", ["10.0.0.2", "10.1.0.2"])]).check().unwrap();
     }
 
-    /// Members of different releases must find the same numbers.
+    /// Members of different releases must compute the same IDs.
     #[test]
     fn a_name_stands_for_one_number_for_ever() {
         let numbers = ["n1", "n2", "n3"].map(|name| Config::number(name).0);

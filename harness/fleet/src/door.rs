@@ -1,4 +1,4 @@
-//! A member's TCP port: it says its name there, and feeds read-only members. The ring never waits for one of them.
+//! A member's TCP listener: it identifies the member and streams state to watchers, without ever blocking the ring.
 
 use super::channel::{self, Frame, GREETING, Reader, Writer, foreign};
 use super::engine::Post;
@@ -11,12 +11,12 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 use totem_core::services::Feed;
 
-/// Connections beside those of watchers: new ones, and members that ask for the name.
+/// Connections allowed in addition to watchers: handshakes in progress, and discovery by other members.
 const CALLERS: usize = 128;
-/// Changes within this time travel together, so that many watchers cost the member little.
+/// Changes within this interval are sent in one batch, which keeps the cost per watcher low.
 const TOGETHER: Duration = Duration::from_millis(5);
 
-/// Serves up to so many watchers, for ever.
+/// Accepts connections forever, and serves at most `watchers` watchers at a time.
 pub(super) async fn serve(door: std::net::TcpListener, watchers: usize, post: Post) {
     let door = match door.set_nonblocking(true).and_then(|()| TcpListener::from_std(door)) {
         Ok(door) => door,
@@ -25,12 +25,12 @@ pub(super) async fn serve(door: std::net::TcpListener, watchers: usize, post: Po
     let (room, seats) = (Arc::new(Semaphore::new(watchers + CALLERS)), Arc::new(Semaphore::new(watchers)));
     while let Ok(permit) = room.clone().acquire_owned().await {
         let Ok((stream, _)) = door.accept().await else {
-            // The process has no descriptors left.
+            // The process is out of file descriptors.
             sleep(GREETING).await;
             continue;
         };
         let (seats, post) = (seats.clone(), post.clone());
-        // What goes wrong is the caller's to tell.
+        // The client reports connection errors.
         let answer: super::errands::Errand =
             Box::pin(async move { drop((answer(stream, &seats, &post).await, permit)) });
         tokio::spawn(answer);
@@ -62,10 +62,10 @@ async fn listen(mut reader: Reader, ask: mpsc::Sender<()>) -> io::Result<()> {
     Err(foreign())
 }
 
-/// Feeds a watcher as long as this member can act.
+/// Streams state to a watcher while this member has quorum.
 async fn follow(writer: &mut Writer, mut feed: Feed, mut asked: mpsc::Receiver<()>, post: &Post) -> io::Result<()> {
     let (mut position, config) = (post.shared.position.clone(), &post.roster().config);
-    // The watcher may come from a member that was further on, and must not go back.
+    // Catch up first: the watcher may come from a member that was further ahead, and must not go back in time.
     let (mut serves, mut owed) = (is_current(post).await, false);
     while serves && post.shared.can_act() {
         position.mark_unchanged();
@@ -73,8 +73,9 @@ async fn follow(writer: &mut Writer, mut feed: Feed, mut asked: mpsc::Receiver<(
         feed = rest;
         let (records, complete) = portion.map(|portion| (portion.records, portion.complete)).unwrap_or_default();
         let more = !complete && !records.is_empty();
-        // An empty one shows that this member lives.
+        // An empty chunk serves as a heartbeat.
         timeout(config.patience, writer.write(Frame::Portion(records, complete))).await??;
+        // Confirm a read barrier only after all changes that precede it have been sent.
         if complete && std::mem::take(&mut owed) {
             timeout(config.patience, writer.write(Frame::Current)).await??;
         }

@@ -1,4 +1,4 @@
-//! The services of a member, and what its handles ask of them. [The event loop](super::event_loop) runs them.
+//! A member's services, and the requests that handles make to them. The [event loop](super::event_loop) drives them.
 
 use super::clock::Clock;
 use super::guest::Guest;
@@ -22,15 +22,15 @@ use totem_core::member::{Difference, Lists};
 use totem_core::services::{Event, Outcome, Output, Position, Primary, Request, RequestId, Services};
 use totem_core::services::{Standing, Taken, Token, View};
 
-/// How long a member that leaves waits until the others know what it has given up.
+/// How long a leaving member waits for its releases to be committed.
 const FAREWELL: Duration = Duration::from_secs(2);
-/// How long whoever drops the last handle waits for that: usually it takes some milliseconds, and a program that ends
-/// at once would take its member with it before it has said a word.
+/// How long dropping the last handle blocks. Leaving usually takes milliseconds; without the wait, a program that exits
+/// immediately would not notify the other members.
 const LAST_WORDS: Duration = Duration::from_millis(500);
-/// How soon to look again whether the host has paused this machine.
+/// How often to check whether the hypervisor has paused this machine.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
-/// How a claim to a lock stands, but for the clock.
+/// The state of a lock request, ignoring lease expiry.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Claim {
     Waiting,
@@ -39,45 +39,43 @@ pub(super) enum Claim {
     Refused(Refusal),
 }
 
-/// How far a fleet has come.
+/// Startup progress. It never decreases.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Begun {
     Not,
-    /// Turns and events work.
+    /// Locks and events are available.
     Acting,
-    /// Everything does.
+    /// Writes are available too.
     Keeping,
 }
 
-/// What handles look at without asking the loop.
+/// State that handles read without going through the event loop.
 pub(super) struct Shared {
     pub(super) clock: Clock,
-    /// Signs that the clock has stood.
+    /// Detects VM pauses, during which the clock stops.
     pub(super) guest: Guest,
     /// End of this member's lease in nanoseconds of the clock; 0 if it has none.
     lease: AtomicU64,
-    /// The last moment after which all others have met this member, in the same way.
+    /// The latest time after which all other members are known to have seen this one, in the same unit.
     proven: AtomicU64,
-    /// A lease that had run out was renewed.
+    /// Notified when an expired lease is renewed.
     pub(super) renewed: Notify,
-    /// The lease ends earlier than it seemed.
+    /// Notified when the end of the lease moves to an earlier time.
     pub(super) shortened: Notify,
-    /// The others have met this member again.
+    /// Notified when `proven` changes.
     pub(super) met: Notify,
     pub(super) view: watch::Receiver<Option<View>>,
-    /// What members were told differently.
+    /// Configuration mismatches between members.
     pub(super) differences: watch::Receiver<Vec<Difference>>,
     pub(super) troubles: watch::Receiver<Vec<Trouble>>,
     seen: Mutex<Seen>,
-    /// The last change that this member knows, if it serves watchers.
+    /// The position of the last applied change. Only updated if this member serves watchers.
     pub(super) position: watch::Receiver<Position>,
-    /// How far the fleet has come since this member started.
     pub(super) begun: watch::Receiver<Begun>,
-    /// It has come all the way. Every request asks, and this needs no lock.
+    /// Whether startup is complete: a lock-free copy, because every request checks it.
     pub(super) keeping: AtomicBool,
-    /// When the first request began to wait for that.
+    /// When the first request began to wait for startup.
     pub(super) first_asked: OnceLock<Duration>,
-    /// Who belongs to the fleet.
     pub(super) roster: watch::Receiver<Arc<Roster>>,
 }
 
@@ -86,28 +84,31 @@ impl Shared {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Until when this member may act under its locks.
+    /// When this member's lease expires.
     pub(super) fn lease(&self) -> Duration {
+        // After a VM pause the clock is behind, so the stored expiry may have passed for the other members. Checked
+        // here because the caller may run before the event loop has noticed the pause.
         if self.guest.is_disturbed() {
             return Duration::ZERO;
         }
         Duration::from_nanos(self.lease.load(Ordering::Acquire))
     }
 
-    /// The last moment after which all others have met this member.
+    /// The latest time after which all other members are known to have seen this one.
     pub(super) fn proven(&self) -> Duration {
         Duration::from_nanos(self.proven.load(Ordering::Acquire))
     }
 
-    /// When to look again at a lease that seems to last until then.
+    /// When to recheck a lease that expires at `until`.
     pub(super) fn look_again(&self, until: Duration) -> Duration {
         if self.guest.is_told() { until.min(self.clock.now() + LOOK_AGAIN) } else { until }
     }
 
-    /// Tells the handles how long the lease of these services is.
+    /// Publishes the current lease to the handles.
     pub(super) fn tell_lease(&self, services: &Services) {
         let nanos = |time: Option<Duration>| u64::try_from(time.unwrap_or_default().as_nanos()).unwrap_or(u64::MAX);
         let (nanos, proven) = (nanos(services.lease()), nanos(services.proven()));
+        // Store before notifying, so that a woken handle reads the new expiry.
         let before = self.lease.swap(nanos, Ordering::AcqRel);
         if nanos < before {
             self.shortened.notify_waiters();
@@ -121,25 +122,25 @@ impl Shared {
     }
 }
 
-/// What a handle wants done in the loop.
+/// A closure that a handle runs on the event loop.
 pub(super) type Wish = Box<dyn FnOnce(&mut Core) + Send>;
 
-/// What the loop is told.
+/// An input to the event loop.
 pub(super) enum Input {
     Wish(Wish),
-    /// The most frequent wish, without a box.
+    /// The most frequent command, unboxed.
     Request(Request, Asker),
-    /// Something is on disk: the state up to this ticket, if there is one. Or why nothing is.
+    /// The result of a disk write: the ticket of a state write, or `None` for a ring sequence number.
     Stored(Result<Option<u64>, String>),
-    /// There are no handles any more.
+    /// The last handle was dropped.
     Alone,
 }
 
-/// A way into the loop that does not keep the member in its fleet.
+/// Sends inputs to the event loop. Unlike a [`Handle`], it does not keep the member alive.
 #[derive(Clone)]
 pub(super) struct Post {
     inputs: mpsc::Sender<Input>,
-    /// For a loop that waits at sockets.
+    /// Set if the loop blocks on sockets instead of the channel.
     pub(super) bell: Option<Bell>,
     pub(super) shared: Arc<Shared>,
 }
@@ -155,20 +156,20 @@ impl Post {
         sent
     }
 
-    /// Has something done; `false` if the loop has ended.
+    /// Runs a closure on the loop. Returns `false` if the loop has ended.
     pub(super) fn order(&self, wish: impl FnOnce(&mut Core) + Send + 'static) -> bool {
         self.tell(Input::Wish(Box::new(wish)))
     }
 
-    /// The same for a request.
+    /// Submits a request. Returns `false` if the loop has ended.
     pub(super) fn request(&self, request: Request, asker: Asker) -> bool {
         self.tell(Input::Request(request, asker))
     }
 
-    /// Has something done, and answered.
+    /// Runs a closure on the loop and returns its result.
     pub(super) async fn ask<T: Send + 'static>(&self, ask: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
         let (tell, answer) = oneshot::channel();
-        // Whoever asked may have gone.
+        // The caller may have been cancelled.
         self.order(move |core| _ = tell.send(ask(core)));
         answer.await.ok()
     }
@@ -178,7 +179,7 @@ impl Post {
     }
 }
 
-/// The handles' end of the loop. When the last one is dropped, the member gives up what it holds, and leaves.
+/// Keeps the member alive. When it is dropped, the member releases its locks and leaves.
 pub(super) struct Line {
     post: Post,
     /// Disconnected when the loop has ended.
@@ -203,7 +204,7 @@ impl std::ops::Deref for Line {
 impl Drop for Line {
     fn drop(&mut self) {
         let sent = self.tell(Input::Alone);
-        // The loop itself drops the answers that nobody waits for.
+        // An unread reply may own the last handle and be dropped on the loop, which must not wait for itself.
         if sent
             && thread::current().id() != self.thread
             && let Ok(ended) = self.ended.get_mut()
@@ -213,34 +214,34 @@ impl Drop for Line {
     }
 }
 
-/// A request that somebody waits for.
+/// A request that awaits its outcome.
 pub(super) struct Asked {
     asker: Asker,
     since: Duration,
-    /// The state whose lane has the reply.
+    /// The state whose task produces the reply.
     lane: Option<String>,
 }
 
-/// The machine with all who wait for something of it.
+/// The services state machine, and the callers that wait on it.
 pub(super) struct Core {
     pub(super) services: Services,
     pub(super) clock: Clock,
-    /// As the member was started.
+    /// The configuration at startup.
     pub(super) config: Config,
     pub(super) shared: Arc<Shared>,
     pub(super) review: Review,
     pub(super) started: Duration,
     pub(super) reads: Reads,
     pub(super) lanes: BTreeMap<String, to_runtime::UnboundedSender<Work>>,
-    /// Where a read-only member asks whether it is current.
+    /// Where a read-only member sends its read barriers.
     pub(super) upstream: Option<to_runtime::UnboundedSender<Asker>>,
     pub(super) troubles: watch::Sender<Vec<Trouble>>,
     position: watch::Sender<Position>,
-    /// By rising ids, which is nearly the order of their answers.
+    /// Sorted by ID, which is nearly the order of completion.
     pub(super) answers: VecDeque<(RequestId, Asked)>,
     claims: BTreeMap<RequestId, watch::Sender<Claim>>,
     takers: BTreeMap<RequestId, oneshot::Sender<Taken>>,
-    /// By job queue. They wake when the sender is dropped.
+    /// By job queue. Dropping the sender wakes the workers.
     pub(super) idle_workers: BTreeMap<String, watch::Sender<()>>,
     watches: Vec<(bytes::Bytes, feed::Sender<feed::Changes>)>,
     subscriptions: Vec<(String, feed::Sender<feed::Events>)>,
@@ -249,19 +250,17 @@ pub(super) struct Core {
     begun: watch::Sender<Begun>,
     pub(super) roster: watch::Sender<Arc<Roster>>,
     pub(super) changing: Changing,
-    /// What the members were started with.
+    /// The member lists that the members were started with.
     pub(super) lists: Lists,
-    /// What the ring is to be told.
     pub(super) orders: Vec<Order>,
-    /// When it gives up waiting for what it has released; set while it leaves.
+    /// The deadline for leaving, set once the member begins to leave.
     pub(super) leaves: Option<Duration>,
     left: Vec<oneshot::Sender<()>>,
-    /// Takes warnings.
+    /// Logs warnings.
     pub(super) log: Log,
 }
 
 impl Core {
-    /// The machine, and what its handles look at.
     pub(super) fn new(services: Services, roster: Roster, clock: Clock) -> (Core, Arc<Shared>) {
         let (view, seen) = watch::channel(None);
         let (differences, differ) = watch::channel(Vec::new());
@@ -319,17 +318,15 @@ impl Core {
         (core, shared)
     }
 
-    /// Looks at the services.
     pub(super) fn services(&self) -> &Services {
         &self.services
     }
 
-    /// Asks or tells them something.
     pub(super) fn with_services<T>(&mut self, ask: impl FnOnce(&mut Services) -> T) -> T {
         ask(&mut self.services)
     }
 
-    /// Sends a request, and its outcome to whoever asks.
+    /// Submits a request, and later sends its outcome to `caller`.
     pub(super) fn request(&mut self, request: Request, asker: Asker) {
         self.request_at(self.clock.now(), request, asker);
     }
@@ -350,7 +347,7 @@ impl Core {
         self.answers.push_back((self.services.request(now, request), asked));
     }
 
-    /// Asks for a lock or a turn, and tells how the claim stands; `None` for a member that leaves.
+    /// Requests a lock, and reports its progress to `status`. Returns `None` if the member is leaving.
     pub(super) fn claim(&mut self, request: Request, turn: bool, stands: watch::Sender<Claim>) -> Option<RequestId> {
         if self.leaves.is_some() {
             return None;
@@ -362,29 +359,30 @@ impl Core {
         Some(id)
     }
 
-    /// Gives a lock up, or a place in its queue, or in that for a message.
+    /// Releases a lock, or cancels the wait for a lock or a message.
     pub(super) fn release(&mut self, claim: RequestId, answer: oneshot::Sender<Outcome>) {
         if let Some(stands) = self.claims.remove(&claim) {
             stands.send_replace(Claim::Lost);
         }
         self.note_end(claim, Level::Info, "hands over");
         self.takers.remove(&claim);
+        // Last: local handles must see the loss before another member can be granted the lock.
         self.request(Request::release(claim), answer);
     }
 
-    /// Asks for the next message of a queue.
+    /// Requests the next message of a queue.
     pub(super) fn take(&mut self, queue: String, taker: oneshot::Sender<Taken>) {
         let id = self.services.request(self.clock.now(), Request::receive(queue));
         self.takers.insert(id, taker);
     }
 
-    /// Ends the waits for messages whose callers have gone.
+    /// Cancels receive requests whose callers are gone.
     pub(super) fn release_takers(&mut self) {
         let gone: Vec<_> = self.takers.iter().filter(|(_, taker)| taker.is_closed()).map(|(id, _)| *id).collect();
         gone.into_iter().for_each(|id| self.release(id, oneshot::channel().0));
     }
 
-    /// Tells of each change of entries whose keys begin so, those that are there first.
+    /// Sends the existing entries under `prefix`, then every change to them.
     pub(super) fn watch(&mut self, prefix: bytes::Bytes, changes: feed::Sender<feed::Changes>) {
         self.forget_gone();
         for (key, entry) in self.services().entries(&prefix) {
@@ -394,49 +392,51 @@ impl Core {
         self.with_services(|services| services.watch(prefix, None));
     }
 
-    /// Tells of events whose topic begins so.
+    /// Sends the events whose topic starts with `topic`.
     pub(super) fn subscribe(&mut self, topic: String, heard: feed::Sender<feed::Events>) {
         self.forget_gone();
         self.subscriptions.push((topic.clone(), heard));
         self.with_services(|services| services.subscribe(topic));
     }
 
-    /// Gives up everything, then says goodbye.
+    /// Releases all locks and starts to leave the fleet.
     pub(super) fn leave(&mut self, left: Option<oneshot::Sender<()>>) {
         self.left.extend(left);
         if self.leaves.is_some() {
             return;
         }
-        // Where no majority is, nobody can take anything over.
+        // Without a majority no member can take over, so there is nothing to wait for.
         let heard = self
             .view
             .borrow()
             .as_ref()
             .is_some_and(|view| matches!(view.standing, Primary::Yes | Primary::Transferring));
         self.leaves = Some(self.clock.now() + if heard { FAREWELL } else { Duration::ZERO });
+        // Revoke locally first: once the request below commits, the others need not wait for the lease.
         for (claim, stands) in std::mem::take(&mut self.claims) {
             self.note_end(claim, Level::Info, "hands over");
             stands.send_replace(Claim::Lost);
         }
         self.takers.clear();
-        // Behind all that was asked for before: its answer is the last one.
+        // This is ordered after all earlier requests, so it completes last.
         let (answer, _) = oneshot::channel();
         self.request(Request::leave(), answer);
     }
 
-    /// Whether everybody knows what a member that leaves has given up, or it has waited for long enough.
+    /// Whether leaving has completed or timed out.
     pub(super) fn is_gone(&self) -> bool {
         self.leaves.is_some_and(|until| self.answers.is_empty() || self.clock.now() >= until)
     }
 
-    /// Tells those who wait that the member has left.
+    /// Notifies the callers of `leave`.
     pub(super) fn end(mut self) {
         self.config.tell(Level::Info, &format!("{} has left the fleet", self.config.name));
         self.config.measure("fleet_can_act", None, super::tell::Reading::Gauge(0));
         self.left.drain(..).for_each(|left| _ = left.send(()));
     }
 
-    /// After all outputs: handles, lanes and watchers learn how things stand. `true` if a lane has got work.
+    /// Updates handles, state tasks and watchers after the outputs are drained. Returns whether a read or a state task
+    /// can make progress.
     pub(super) fn publish(&mut self, now: Duration) -> bool {
         self.shared.tell_lease(&self.services);
         if self.config.watchers.is_some() {
@@ -449,11 +449,11 @@ impl Core {
         self.serve_reads(now) | (!self.lanes.is_empty() && self.fill_lanes())
     }
 
-    /// What the disk has done, or why it does nothing.
+    /// Handles the result of a disk write.
     pub(super) fn stored(&mut self, done: Result<Option<u64>, String>) {
         match done {
             Ok(Some(ticket)) => self.services.handle_stored(self.clock.now(), ticket),
-            // The number of a ring fits on a disk that has no room for the state.
+            // Keep a disk error: the ring sequence number may fit on a disk that is too full for the state.
             Ok(None) if self.services.has_state() => return,
             Ok(None) => {}
             Err(_) => self.services.handle_store_failed(self.clock.now()),
@@ -494,7 +494,7 @@ impl Core {
             self.note_outcome(&outcome, since);
             match (outcome, lane) {
                 (Outcome::Done { at, .. }, Some(lane)) => self.in_lane(&lane, Work::Answer(at, asker)),
-                // Whoever asked may have gone.
+                // The caller may have been cancelled.
                 (outcome, _) => _ = asker.send(outcome),
             }
         } else if let Outcome::Refused(refusal) = outcome {
@@ -505,7 +505,7 @@ impl Core {
                 stands.send_replace(Claim::Refused(refusal));
             }
         } else if outcome == Outcome::Unknown {
-            // A lock that was to come at once has been given up.
+            // A non-blocking lock request was abandoned.
             self.look_again(request);
         }
     }
@@ -533,7 +533,7 @@ impl Core {
                 self.takers.remove(&request);
                 self.look_again(request);
             }
-            // Who has just come has the state now, and may ask for its vote.
+            // A new member now has the state, and can ask to become a voter.
             Event::Replaced { .. } => self.vote(),
             Event::JobDue { queue, .. } => drop(self.idle_workers.remove(&queue)),
             Event::Taken(taken) => {
@@ -543,7 +543,7 @@ impl Core {
                     None => true,
                 };
                 if unheard {
-                    // It was taken for somebody who does not wait any more.
+                    // The receiver was cancelled, so this does not count as a delivery attempt.
                     self.services.give_back_unseen(&message.0, message.1);
                 }
             }
@@ -604,5 +604,5 @@ impl Core {
     }
 }
 
-/// Whoever wants to hear what administrators should know.
+/// The log callback.
 pub(super) type Log = Arc<dyn Fn(&str) + Send + Sync>;

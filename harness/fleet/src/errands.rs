@@ -1,5 +1,4 @@
-//! A thread for what waits for other machines outside of the ring: the name service, and connections between members
-//! and watchers.
+//! A thread for network I/O outside the ring: name resolution, and connections between members and watchers.
 
 use harness_drive::threads;
 use std::io;
@@ -9,17 +8,17 @@ use tokio::sync::oneshot;
 
 pub(super) type Errand = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Dropped, the errands have ended and their sockets are closed.
+/// Dropping it cancels the tasks and closes their sockets.
 pub(super) struct Errands(Option<(oneshot::Sender<()>, JoinHandle<()>)>);
 
 impl Errands {
     pub(super) fn start(errands: Vec<Errand>) -> io::Result<Errands> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (stop, stopped) = oneshot::channel();
-        let thread = threads::spawn("fleet-errands", move || {
+        let thread = threads::spawn("fleet-network", move || {
             errands.into_iter().for_each(|errand| drop(runtime.spawn(errand)));
             let _ = runtime.block_on(stopped);
-            // A name server that does not answer is not waited for.
+            // Do not wait for an unresponsive name server.
             runtime.shutdown_background();
         })?;
         Ok(Errands(Some((stop, thread))))

@@ -1,4 +1,4 @@
-//! The loop of the services, in a thread of its own. Between its steps it serves [the ring](super::ring).
+//! The event loop thread of the services. It also drives [the ring](super::ring) between their steps.
 
 use super::engine::{Core, Input, Line, Post, Shared};
 use super::errands::{Errand, Errands};
@@ -15,12 +15,12 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use totem_core::link::Lapse;
 
-/// How long the loop works off the news of the ring before it turns to other things.
+/// The time spent on ring events per iteration.
 const HEARING: Duration = Duration::from_millis(20);
-/// Inputs that are taken before what they caused is carried out.
+/// The number of inputs handled before their outputs are processed.
 const AT_ONCE: usize = 1024;
 
-/// What the loop is made of.
+/// An event loop that has not started yet.
 pub(super) struct Engine {
     pub(super) core: Core,
     pub(super) ring: Parts,
@@ -35,12 +35,12 @@ struct Loop {
     disk: Option<Writer>,
     calendar: Calendar,
     errands: Errands,
-    /// What the ring has said and the services have not heard yet, with the time when they got it.
+    /// Ring events that the services have not handled yet, with their arrival times.
     news: VecDeque<(Duration, News)>,
 }
 
 impl Engine {
-    /// Starts the loop. `disk` starts the thread that waits for the disk, and gets where it tells what is done.
+    /// Starts the loop. `disk` starts the storage thread, given a completion callback.
     pub(super) fn start(
         self,
         disk: impl FnOnce(Box<dyn Fn(Stored) + Send>) -> io::Result<Option<Writer>>,
@@ -61,7 +61,7 @@ impl Engine {
                 Stored::State(ticket) => Ok(Some(ticket)),
                 Stored::Failed(reason) => Err(reason),
             };
-            // If the loop has ended, nobody asks any more.
+            // The result is not needed if the loop has ended.
             from_disk.tell(Input::Stored(done));
         }))?;
         let mut errands: Vec<Errand> = vec![Box::pin(names::follow(post.clone()))];
@@ -86,7 +86,7 @@ impl Loop {
         drop(end);
     }
 
-    /// Waits once, and does all that is to be done then. `None` when the member has left.
+    /// Runs one iteration. Returns `None` when the member has left.
     fn turn(&mut self) -> Option<()> {
         let asked = self.core.answers.len();
         self.carry_out();
@@ -101,7 +101,7 @@ impl Loop {
         let due = || if !gone && self.news.is_empty() && self.inbox.may_wait() { due } else { Duration::ZERO };
         let woken = self.ring.wait(&mut core.services, &mut core.orders, due).filter(|_| !gone)?;
         self.inbox.woken();
-        // Requests first, so that they leave together with the answers to datagrams.
+        // Requests first, so that they share datagrams with the replies to other members.
         self.timed(Self::take_inputs);
         let news = self.ring.serve(&mut self.core.services, woken)?;
         let now = self.timed(|this, now| this.hear_some(now, news));
@@ -115,8 +115,8 @@ impl Loop {
         Some(())
     }
 
-    /// Does what may run users' code, after a look at the machine. It gets the time of its beginning; that of its end
-    /// is returned.
+    /// Runs `work`, which may call user code, after checking for a VM pause. Passes it the start time, and returns the
+    /// end time.
     fn timed(&mut self, work: impl FnOnce(&mut Self, Duration)) -> Duration {
         let begun = self.core.clock.now();
         self.look_at_machine(begun);
@@ -126,14 +126,14 @@ impl Loop {
         now
     }
 
-    /// Whoever waits may join again at once: the address and the directory are free.
     fn end(self) {
         let Loop { core, ring, disk, errands, .. } = self;
+        // Free the address and the directory before `leave` returns, so that its caller can rejoin immediately.
         drop((ring, disk, errands));
         core.end();
     }
 
-    /// What has come together is taken together, and then carried out.
+    /// Handles a batch of inputs.
     fn take_inputs(&mut self, mut now: Duration) {
         for _ in 0..AT_ONCE {
             let Some(input) = self.inbox.take() else { return };
@@ -143,7 +143,7 @@ impl Loop {
             }
             match input {
                 Input::Request(request, asker) => {
-                    // It takes no time that would matter.
+                    // Fast enough to skip reading the clock again.
                     self.core.request_at(now, request, asker);
                     continue;
                 }
@@ -155,7 +155,7 @@ impl Loop {
         }
     }
 
-    /// Ends the lease if the clock has stood, and asks the others if it may have.
+    /// Ends the lease if the clock has stopped, and asks the other members if it may have.
     fn look_at_machine(&mut self, now: Duration) {
         let Loop { core, shared, calendar, .. } = self;
         shared.guest.settle(|start| {
@@ -165,12 +165,13 @@ impl Loop {
             }
             shared.tell_lease(&core.services);
         });
+        // An administrator may have set the clock, so a jump alone does not end the lease.
         if calendar.jumps_to(Calendar::read()) {
             core.services.handle_doubt(now);
         }
     }
 
-    /// A member that is behind still has to say so, and to answer its handles. So the rest waits for the next turn.
+    /// Handles ring events within a time budget: a lagging member must still report its lag and answer its handles.
     fn hear_some(&mut self, begun: Duration, news: Vec<News>) {
         self.news.extend(news.into_iter().map(|news| (begun, news)));
         while let Some((_, news)) = self.news.pop_front() {

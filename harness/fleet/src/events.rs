@@ -1,9 +1,10 @@
-//! News for all who listen.
+//! Publish and subscribe.
 
 use super::{Fleet, Outcome, Position, Request, feed};
 use bytes::Bytes;
 
-/// Something that was published, or that was missed.
+/// A published event, or a notice that events were missed.
+#[doc(alias = "Event")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum News {
@@ -12,50 +13,50 @@ pub enum News {
     Event {
         /// Its topic.
         topic: String,
-        /// What was published.
+        /// Its payload.
         payload: Bytes,
         /// The member that published it.
         from: String,
-        /// Where in the order of all changes.
+        /// Its position in the total order of changes.
         at: Position,
     },
-    /// This member was away, or 16 MiB of events were waiting for this reader: what was published between these two
-    /// places is missing. What must not be missed belongs into a map or a queue.
+    /// Events between two positions were missed, because this member was disconnected or the reader was 16 MiB behind.
+    /// Use a map or a queue for data that must not be missed.
     #[non_exhaustive]
     Gap {
-        /// Last place before the gap.
+        /// The last position before the gap.
         from: Position,
-        /// First place behind it.
+        /// The first position after the gap.
         to: Position,
     },
 }
 
-/// Hears events.
+/// A stream of events, from [`Fleet::subscribe`].
 #[derive(Debug)]
 pub struct Subscription {
     heard: feed::Receiver<feed::Events>,
-    /// The member stays in the fleet as long as somebody listens.
+    /// Keeps the member in the fleet.
     _fleet: Fleet,
 }
 
 impl Subscription {
-    /// The next event, in the same order for all members; `None` when this one has left.
+    /// Returns the next event, or `None` once this member has left. All members see the same order.
     pub async fn next(&mut self) -> Option<News> {
         self.heard.next().await
     }
 }
 
 impl Fleet {
-    /// Tells all who subscribed to a beginning of this topic.
+    /// Publishes an event to all subscribers of a prefix of `topic`.
     pub async fn publish(&self, topic: impl Into<String>, payload: impl Into<Bytes>) -> Outcome {
         self.request(Request::publish(topic, payload)).await
     }
 
-    /// Hears every event from here on whose topic begins so.
+    /// Subscribes to future events whose topic starts with `prefix`.
     pub async fn subscribe(&self, beginning: impl Into<String>) -> Subscription {
         let (tell, heard) = feed::channel();
         let topic = beginning.into();
-        // A member that has left tells nothing.
+        // If the member has left, the subscription ends immediately.
         let _ = self.ask(move |core| core.subscribe(topic, tell)).await;
         Subscription { heard, _fleet: self.clone() }
     }

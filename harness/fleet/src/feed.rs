@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::mpsc;
 
-/// Bytes that may wait for one reader.
+/// The buffer size per reader, in bytes.
 const LIMIT: usize = 16 << 20;
-/// What an item takes beside its content.
+/// The bytes counted per item in addition to its content.
 const OVERHEAD: usize = 160;
 
-/// What waits for one reader.
+/// The items queued for one reader.
 pub(super) trait Buffer: Default {
     type Item;
 
@@ -37,7 +37,7 @@ pub(super) fn channel<B: Buffer>() -> (Sender<B>, Receiver<B>) {
 impl<B: Buffer> Sender<B> {
     pub(super) fn send(&self, item: B::Item) {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner).push(item);
-        // Otherwise the reader has been woken already, or is gone.
+        // Fails if the reader is already woken, or gone.
         let _ = self.wake.try_send(());
     }
 
@@ -47,7 +47,7 @@ impl<B: Buffer> Sender<B> {
 }
 
 impl<B: Buffer> Receiver<B> {
-    /// The next item; `None` when the sender is gone. Cancelled, it has taken nothing.
+    /// Returns the next item, or `None` when the sender is gone. Cancel safe.
     pub(super) async fn next(&mut self) -> Option<B::Item> {
         tokio::task::consume_budget().await;
         loop {
@@ -99,7 +99,7 @@ impl Buffer for Events {
     }
 }
 
-/// Beyond the limit only the last change of each key is kept, so no more waits than the map has held.
+/// Beyond the limit, only the last change of each key is kept, so the size of the map bounds the buffer.
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     queue: VecDeque<Change>,
@@ -107,7 +107,7 @@ pub(super) struct Changes {
     /// The keys that exist for a reader at the end of the queue.
     keys: BTreeSet<Bytes>,
     overflow: BTreeMap<Bytes, Change>,
-    /// Changes in the overflow were left out.
+    /// Whether changes in the overflow were coalesced.
     skipped: bool,
 }
 
@@ -118,7 +118,7 @@ fn size_of_change(change: &Change) -> usize {
 impl Changes {
     fn enqueue(&mut self, mut change: Change) {
         match change.entry {
-            // A copy, because the key is part of a whole message.
+            // Copy the key: a slice would keep its whole message allocated.
             Some(_) if !self.keys.contains(&change.key) => drop(self.keys.insert(Bytes::copy_from_slice(&change.key))),
             Some(_) => {}
             None => drop(self.keys.remove(&change.key)),

@@ -1,10 +1,12 @@
-//! Signs that this machine, if it is a virtual one, was paused, moved or set back to a snapshot.
+//! Detects that this virtual machine was paused, migrated or rolled back to a snapshot.
 //!
-//! Its clocks stand meanwhile [SV-12.10], so a lease seems to last. The best sign comes from the host: a page in which
-//! it changes a number before the machine goes on. Linux shows that page as `/dev/vmclock0` from 6.13 on, if the host
-//! offers VMClock (`include/uapi/linux/vmclock-abi.h`). Without it there is the calendar: hosts and time services
-//! correct it afterwards, so it jumps against the clock of leases. Administrators set it, too, so that is only a reason
-//! to ask the other members. What their own clocks show, the links notice.
+//! Its clocks stop during these events [SV-12.10], so an expired lease still looks valid. There are three signals:
+//!
+//! - VMClock: the hypervisor changes a counter in a shared page before it resumes the guest. Linux 6.13 and later
+//!   expose the page as `/dev/vmclock0` (`include/uapi/linux/vmclock-abi.h`).
+//! - The wall clock jumps relative to the lease clock when it is corrected afterwards. Administrators set it too, so a
+//!   jump is only a reason to ask the other members.
+//! - The clocks of other members, which the link layer compares.
 
 use super::clock;
 use harness_drive::transport::random;
@@ -15,28 +17,28 @@ use std::sync::Mutex;
 use std::sync::PoisonError;
 use std::time::{Duration, UNIX_EPOCH};
 
-/// The page of the host.
+/// The VMClock page.
 const PAGE: &str = "/dev/vmclock0";
-/// Its bytes that are read: all up to the generation.
+/// The bytes to read, up to and including the generation counter.
 const LENGTH: usize = 112;
-/// In its flags: there is a generation.
+/// Flag: the generation counter is present.
 const HAS_GENERATION: u64 = 1 << 8;
-/// The calendar is corrected little by little, if it is less wrong than this.
+/// Smaller wall clock errors are corrected by slewing.
 const STEP: Duration = Duration::from_millis(100);
 
-/// What the host says of the machine's past.
+/// The VMClock counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Marks {
-    /// Another one after everything that disturbs clocks, such as a migration.
+    /// Changes after any clock disruption, such as a migration.
     disruption: u64,
-    /// Another one after the machine was set back or copied.
+    /// Changes after a snapshot rollback or a clone.
     generation: u64,
 }
 
 impl Marks {
     fn read(page: &File) -> Option<Marks> {
         let mut bytes = [0; LENGTH];
-        // The kernel gives no half-written page.
+        // The kernel never returns a partially updated page.
         page.read_exact_at(&mut bytes, 0).ok()?;
         let number = |at: usize| bytes[at..at + 8].iter().rev().fold(0, |n, byte| n << 8 | u64::from(*byte));
         let generation = if number(24) & HAS_GENERATION == 0 { 0 } else { number(104) };
@@ -44,28 +46,27 @@ impl Marks {
     }
 }
 
-/// Looks for these signs.
+/// Watches the VMClock page.
 #[derive(Debug, Default)]
 pub(super) struct Guest {
     page: Option<File>,
-    /// What the leases that are told take into account.
+    /// The counters that the published lease accounts for.
     known: Mutex<Marks>,
 }
 
 impl Guest {
-    /// This machine.
     pub(super) fn here() -> Guest {
         Guest::with_page(Path::new(PAGE))
     }
 
     fn with_page(path: &Path) -> Guest {
-        // Most machines have none, and not everybody may read it.
+        // Most machines have no such device, and it may not be readable.
         let page = File::open(path).ok().filter(|page| Marks::read(page).is_some());
         let known = page.as_ref().and_then(Marks::read).unwrap_or_default();
         Guest { page, known: Mutex::new(known) }
     }
 
-    /// Whether the host tells of such events. Nobody is woken by them: whoever waits has to look again.
+    /// Whether VMClock is available. It sends no wake-ups here, so waiters must poll.
     pub(super) fn is_told(&self) -> bool {
         self.page.is_some()
     }
@@ -76,22 +77,22 @@ impl Guest {
         (marks != known).then_some((known, marks))
     }
 
-    /// Whether something has happened that the leases do not take into account yet.
+    /// Whether there was a disruption that the lease does not account for yet.
     pub(super) fn is_disturbed(&self) -> bool {
         self.news().is_some()
     }
 
-    /// Has something that happened taken into account: leases end. If the machine was set back, its new start has this
-    /// number.
+    /// Calls `end_leases` if there was a disruption. After a rollback, it passes a new incarnation number.
     pub(super) fn settle(&self, end_leases: impl FnOnce(Option<u64>)) {
         let Some((known, marks)) = self.news() else { return };
         let start = || random().ok()?.first_chunk().copied().map(u64::from_le_bytes);
         end_leases((known.generation != marks.generation).then(start).flatten());
+        // Only after the lease has ended: from here on, handles trust the published expiry again.
         *self.known.lock().unwrap_or_else(PoisonError::into_inner) = marks;
     }
 }
 
-/// The calendar, as far as it is ahead of the clock of leases.
+/// The offset of the wall clock from the lease clock.
 #[derive(Debug)]
 pub(super) struct Calendar(Duration);
 
@@ -101,7 +102,7 @@ impl Calendar {
         Calendar(time.saturating_sub(clock::now()))
     }
 
-    /// Whether it has jumped forward since it was read before.
+    /// Records a new reading, and returns whether the wall clock jumped forward.
     pub(super) fn jumps_to(&mut self, present: Calendar) -> bool {
         let before = std::mem::replace(self, present);
         self.0 > before.0 + STEP

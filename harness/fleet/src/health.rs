@@ -1,4 +1,4 @@
-//! What probes ask: should this process be restarted, and should it get work?
+//! Liveness and readiness probes.
 
 use super::engine::Core;
 use super::{Fleet, Trouble, View, store};
@@ -6,24 +6,23 @@ use std::fmt;
 use std::time::Duration;
 use totem_core::services::Defect;
 
-/// How long the member has to answer.
+/// How long the event loop has to respond.
 const ANSWER: Duration = Duration::from_secs(2);
-/// A write that takes longer hangs.
+/// A write that takes longer is reported as hung.
 const HUNG: Duration = Duration::from_secs(5);
 
-/// How a member is. Printed, it is the body of an answer to a probe.
+/// The liveness and readiness of a member. Its `Display` output is suitable as the body of a probe response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Health {
-    /// A restart would not help. `false` if the member has left, does not answer within two seconds, is cut off because
-    /// its name leads elsewhere, or has a state that has [stopped](Trouble::Stopped). That others are missing is no
-    /// reason.
+    /// `false` if the process should be restarted: the member has left, does not respond within two seconds, is
+    /// isolated because its host name resolves to another address, or has a [stopped](Trouble::Stopped) state. Missing
+    /// peers do not affect liveness.
     pub live: bool,
-    /// It has the state, also on a disk that works, and is with enough others to change it; a
-    /// [read-only](super::Config::read_only) one follows such a member. Whether it has
-    /// a turn does not matter.
+    /// Whether the member has the state, a working disk and quorum. A [read-only](super::Config::read_only) member is
+    /// ready if it follows such a member. Leadership does not affect readiness.
     pub ready: bool,
-    /// The reasons.
+    /// The details.
     pub view: View,
 }
 
@@ -39,7 +38,7 @@ impl fmt::Display for Health {
 }
 
 impl Fleet {
-    /// Liveness and readiness. It asks no other member, and takes two seconds at most.
+    /// Checks liveness and readiness. The check is local, and takes at most two seconds.
     pub async fn health(&self) -> Health {
         let ready = self.ask(|core| core.review_health(core.clock.now()));
         let ready = tokio::time::timeout(ANSWER, ready).await.ok().flatten();
@@ -58,7 +57,7 @@ fn is_of_services(trouble: &Trouble) -> bool {
 }
 
 impl Core {
-    /// Brings what the services say of their health into the view. Returns whether the member is ready.
+    /// Copies the health of the services into the view. Returns whether the member is ready.
     pub(super) fn review_health(&mut self, now: Duration) -> bool {
         let (health, roster) = (self.services.health(), self.roster.borrow().clone());
         let hangs = health.writing_since.is_some_and(|since| now > since + HUNG);

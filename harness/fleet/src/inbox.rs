@@ -1,8 +1,8 @@
-//! How the [loop](super::engine) waits for what handles ask.
+//! The input queue of the [event loop](super::event_loop).
 //!
-//! Waking a thread costs as much as a datagram. So handles ring the bell only while the loop waits at its sockets, and
-//! the loop stays awake for a moment after it has answered a lone request: a program that sends one after the other is
-//! back by then.
+//! Waking a thread costs as much as sending a datagram. Handles therefore use the waker only while the loop blocks on
+//! its sockets. After answering a single request the loop spins briefly, because a sequential client sends its next
+//! request within that time.
 
 use super::clock;
 use super::engine::Input;
@@ -10,15 +10,15 @@ use super::ring::Bell;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-/// How long the loop stays awake for the next request: about as long as two wake-ups take.
+/// How long the loop spins for the next request: about the cost of two wake-ups.
 const LINGER: Duration = Duration::from_micros(50);
-/// After it has stayed awake in vain, it leaves out 1, 3, 7 ... occasions, and so many at most.
+/// After unsuccessful spins, the loop skips the next 1, 3, 7, ... of them, up to this limit.
 const SKIPS: u32 = 255;
 
-/// The loop's end of its inputs.
+/// The receiving end of the loop's inputs.
 pub(super) struct Inbox {
     inputs: Receiver<Input>,
-    /// It was taken out to see whether there is any.
+    /// A peeked input.
     first: Option<Input>,
     bell: Bell,
     habit: Habit,
@@ -39,20 +39,21 @@ impl Inbox {
         self.first.is_none()
     }
 
-    /// Whether the loop may wait. Later inputs ring the bell then.
+    /// Whether the loop may block. If so, later inputs wake it.
     pub(super) fn may_wait(&mut self) -> bool {
         self.is_empty() && {
+            // Arm, then check again: an input sent just before arming triggers no wake-up.
             self.bell.listen();
             self.is_empty()
         }
     }
 
-    /// The wait is over.
+    /// Disarms the waker.
     pub(super) fn woken(&self) {
         self.bell.mute();
     }
 
-    /// Stays awake for the next input, unless that has been in vain lately. Returns whether it has come.
+    /// Spins for the next input, unless backing off. Returns whether one arrived.
     pub(super) fn linger(&mut self) -> bool {
         if self.habit.skips() {
             return false;
@@ -66,11 +67,10 @@ impl Inbox {
     }
 }
 
-/// Whether staying awake pays. It does not for programs that take their time, nor on a machine without a free
-/// processor.
+/// Exponential backoff for spinning, which does not pay with slow clients or without an idle core.
 #[derive(Default)]
 struct Habit {
-    /// Occasions that were to be left out after the last try, and how many of them are still to come.
+    /// The number of spins to skip after the last attempt, and how many of them remain.
     pause: u32,
     left: u32,
 }
@@ -94,7 +94,7 @@ mod tests {
     use harness_drive::queues::{self, Ordered};
     use std::sync::mpsc;
 
-    /// Whether the bell has rung since the last call.
+    /// Whether the waker has fired since the last call.
     fn has_rung(rung: &Ordered<()>) -> bool {
         nix::unistd::read(rung, &mut [0; 8]).is_ok()
     }

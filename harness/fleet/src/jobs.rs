@@ -12,8 +12,8 @@ use totem_core::services::{AttemptEnd, JobClaim, StoredJob};
 
 /// A queue that gives each job to one worker at a time, the oldest first, until it is done or a dead letter.
 ///
-/// A worker that is cut off may still be at work when the next attempt begins, so the work should be idempotent. Jobs
-/// count against the [limits](Fleet::limits) of the maps, with two or three entries each.
+/// A partitioned worker may still be running when the next attempt begins, so jobs should be idempotent. Each job
+/// counts as two or three entries against the [limits](Fleet::limits) of the maps.
 #[derive(Debug)]
 pub struct JobQueue<T> {
     fleet: Fleet,
@@ -33,7 +33,7 @@ impl<T> Clone for JobQueue<T> {
 struct Claimed {
     fleet: Fleet,
     claim: JobClaim,
-    /// What the others still have to learn.
+    /// The result that has not been committed yet.
     end: Option<AttemptEnd>,
 }
 
@@ -44,7 +44,7 @@ impl Drop for Claimed {
     }
 }
 
-/// One attempt at a job. It has failed if it is dropped, or if its member dies or leaves.
+/// One attempt at a job. The attempt fails if it is dropped, or if its member crashes or leaves.
 #[derive(Debug)]
 pub struct Attempt<T>(Claimed, PhantomData<fn() -> T>);
 
@@ -54,7 +54,7 @@ impl<T: DeserializeOwned> Attempt<T> {
         decode(&self.0.claim.job.payload)
     }
 
-    /// Identifies the job: the same in all its attempts.
+    /// The job's ID, which is the same in all attempts.
     pub fn id(&self) -> Position {
         self.0.claim.job.id
     }
@@ -64,16 +64,17 @@ impl<T: DeserializeOwned> Attempt<T> {
         self.0.claim.number()
     }
 
-    /// Deletes the job.
+    /// Marks the job as done, which deletes it.
     ///
     /// # Errors
-    /// [`Refusal::Missing`] if this member has lost the job. After [`RequestError::Unknown`] it goes on trying.
+    /// [`Refusal::Missing`] if this member has lost the job. After [`RequestError::Unknown`], the member keeps
+    /// retrying.
     pub async fn done(self) -> Result<(), RequestError> {
         self.end(AttemptEnd::Done).await
     }
 
-    /// The job is due again after the retry delay. After its last attempt it is a dead letter, with the first 256
-    /// characters of this reason.
+    /// Fails the attempt. The job is retried after the retry delay; after its last attempt it becomes a dead letter,
+    /// with the first 256 characters of `reason`.
     ///
     /// # Errors
     /// As for [`done`](Self::done).
@@ -128,19 +129,19 @@ impl<T: DeserializeOwned> DeadLetter<T> {
         self.stored.reason()
     }
 
-    /// Returns it to the queue with no attempts: [`Refusal::Missing`] if it was requeued or discarded already.
+    /// Requeues the job and resets its attempts. Fails with [`Refusal::Missing`] if it is no longer a dead letter.
     pub async fn requeue(&self) -> Result<(), RequestError> {
         step_result(self.fleet.request(self.stored.requeue()).await, "dead letter")
     }
 
-    /// Deletes it: [`Refusal::Missing`] if it was requeued or discarded already.
+    /// Deletes the job. Fails with [`Refusal::Missing`] if it is no longer a dead letter.
     pub async fn discard(&self) -> Result<(), RequestError> {
         step_result(self.fleet.request(self.stored.discard()).await, "dead letter")
     }
 }
 
 impl<T: Serialize + DeserializeOwned> JobQueue<T> {
-    /// Adds a job. Sent again after [`RequestError::Unknown`], it may be in the queue twice.
+    /// Adds a job. Retrying after [`RequestError::Unknown`] may add it twice.
     pub async fn send(&self, job: &T) -> Result<(), RequestError> {
         self.add(None, job).await
     }
@@ -155,17 +156,20 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
 
     async fn add(&self, key: Option<Vec<u8>>, job: &T) -> Result<(), RequestError> {
         let (name, payload) = (self.name.clone(), encode(job)?);
-        // Its place in the queue comes from this member's position.
+        // Wait for startup, because the job's order in the queue is derived from this member's position.
         self.fleet.begin(Begun::Keeping).await;
         let request = self.fleet.ask(move |core| core.services.new_job(&name, key.as_deref(), payload)).await;
         result(self.fleet.request(request.ok_or(Refusal::Withdrawn)??).await).map(drop)
     }
 
-    /// Waits for a job; `None` when the member has left. Cancelled, it loses no job and counts no attempt.
+    /// Waits for a job. Returns `None` once the member has left.
+    ///
+    /// Cancel safe: no job is lost and no attempt is counted.
     pub async fn next(&self) -> Option<Attempt<T>> {
         loop {
             let mut claimed = self.due().await?;
             let is_attempt = claimed.claim.is_attempt();
+            // Set before the await: if this future is cancelled there, the drop must not count an attempt.
             claimed.end = is_attempt.then_some(AttemptEnd::Unseen);
             match self.fleet.request(claimed.claim.begin()).await {
                 Outcome::Done { .. } if is_attempt => {
@@ -198,18 +202,18 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
         }
     }
 
-    /// Jobs that wait or run, without dead letters, in this member's copy. It counts them one by one.
+    /// Counts the waiting and running jobs in the local replica, excluding dead letters. Takes linear time.
     pub async fn len(&self) -> usize {
         let name = self.name.clone();
         self.fleet.read(move |core| core.services.job_count(&name)).await.unwrap_or_default()
     }
 
-    /// Whether there is none.
+    /// Whether no job is waiting or running.
     pub async fn is_empty(&self) -> bool {
         self.len().await == 0
     }
 
-    /// The oldest dead letters, `limit` at most.
+    /// Returns up to `limit` dead letters, oldest first.
     ///
     /// # Errors
     /// There is no majority.
@@ -223,7 +227,9 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
 }
 
 impl Fleet {
-    /// The job queue of this name. The worker that records a failure applies its own `retry`, so give all the same.
+    /// Returns the job queue called `name`.
+    ///
+    /// Use the same `retry` on all members: the worker that records a failure applies its own.
     pub fn jobs<T: Serialize + DeserializeOwned>(&self, name: &str, retry: Retry) -> JobQueue<T> {
         JobQueue { fleet: self.clone(), name: name.to_owned(), retry, job: PhantomData }
     }

@@ -1,5 +1,4 @@
-//! States that take their time: each has a task or a thread of its own, which works off what the services have put in
-//! order. [SV-17.5]
+//! Runs a slow or async state in its own task or thread, which applies commands in their total order. [SV-17.5]
 
 use super::engine::{Core, Post};
 use super::{Bytes, CodecError, Context, Outcome, Position, Refusal, Snapshot, State};
@@ -10,17 +9,18 @@ use tokio::sync::{mpsc, oneshot};
 use totem_core::services::{Fingerprint, Step};
 use totem_core::wire::NodeId;
 
-/// What a kept command takes beside its bytes.
+/// The bytes counted per retained command in addition to its payload.
 const OVERHEAD: usize = 96;
 
-/// A [`State`] whose `apply` may await, for [`Fleet::replicated_async`](super::Fleet::replicated_async). The rules are
-/// the same: whatever it waits for, the same commands give the same state and answers at every member. After
-/// [`restore`](Self::restore), the commands since that snapshot come again.
+/// A [`State`] with an async `apply`, for [`Fleet::replicated_async`](super::Fleet::replicated_async).
+///
+/// It must be deterministic: the same commands produce the same state and replies on every member. After
+/// [`restore`](Self::restore), the commands since that snapshot are replayed.
 pub trait AsyncState: Send + 'static {
-    /// As [`State::apply`]. The next command begins when this one has ended.
+    /// See [`State::apply`]. Commands are applied one at a time.
     ///
     /// # Errors
-    /// A refusal, which has left the state as it was.
+    /// The command is rejected. The state must be unchanged.
     fn apply(&mut self, command: Bytes, context: &Context) -> impl Future<Output = Result<Bytes, Bytes>> + Send;
 
     /// As [`State::snapshot`].
@@ -29,7 +29,7 @@ pub trait AsyncState: Send + 'static {
     /// As [`State::restore`].
     ///
     /// # Errors
-    /// The bytes are no snapshot of such a state.
+    /// The bytes are not a valid snapshot of this state.
     fn restore(&mut self, snapshot: Bytes) -> Result<(), String>;
 
     /// As [`State::checksum`].
@@ -59,10 +59,10 @@ impl<S: State> AsyncState for Blocking<S> {
     }
 }
 
-/// What a state answers, or its refusal.
+/// The reply to a command, or its rejection.
 pub(super) type Reply = Result<Bytes, Bytes>;
 
-/// Why a state cannot go on at this member.
+/// Why a state has stopped on this member.
 #[derive(Debug, Error)]
 pub(super) enum Failure {
     #[error("it refuses its snapshot: {0}")]
@@ -71,7 +71,7 @@ pub(super) enum Failure {
     Codec(#[from] CodecError),
 }
 
-/// What a lane runs: an [`AsyncState`], or a typed state, in which every step may fail.
+/// What a [`StateTask`] runs: an [`AsyncState`], or a typed state, whose every step can fail.
 pub(super) trait LaneState: Send + 'static {
     /// Applies a command, and adds the reply to the digest.
     fn step(
@@ -110,31 +110,31 @@ impl<S: AsyncState> LaneState for S {
     }
 }
 
-/// Looks at a state.
+/// A closure that reads a state.
 type Read = Box<dyn FnOnce(&dyn Any) + Send>;
 
-/// What a lane does, in order.
+/// An item in the queue of a [`StateTask`].
 pub(super) enum Work {
     Step(Step),
-    /// The command at this place is done: its sender gets the reply.
+    /// The command at this position is committed: send its reply to the caller.
     Answer(Position, oneshot::Sender<Outcome>),
     Read(Read),
 }
 
-/// A state with its work.
+/// A state and its work queue.
 pub(super) struct Lane<S> {
     pub(super) name: String,
     pub(super) me: NodeId,
     pub(super) state: S,
     pub(super) work: mpsc::UnboundedReceiver<Work>,
     pub(super) post: Post,
-    /// Why it has ended, unless by a panic or with its runtime.
+    /// Why the task ended. `None` after a panic or a runtime shutdown.
     pub(super) failure: Option<String>,
 }
 
 impl<S> Drop for Lane<S> {
     fn drop(&mut self) {
-        // Otherwise the loop has ended it.
+        // A closed queue means that the event loop ended the task on purpose.
         if !self.work.is_closed() {
             let name = std::mem::take(&mut self.name);
             let reason = self.failure.take().unwrap_or_else(|| "it has panicked or lost its runtime".to_owned());
@@ -144,7 +144,7 @@ impl<S> Drop for Lane<S> {
 }
 
 impl<S: LaneState> Lane<S> {
-    /// Works until the member has left, or the state fails.
+    /// Runs until the member leaves or the state fails.
     pub(super) async fn run(mut self) {
         self.failure = self.work_off().await.err().map(|failure| failure.to_string());
     }
@@ -152,8 +152,8 @@ impl<S: LaneState> Lane<S> {
     async fn work_off(&mut self) -> Result<(), Failure> {
         let initial = self.snapshot()?;
         let (mut replies, mut steps) = (VecDeque::new(), 0);
-        // A snapshot is due when the commands since the last one are as large as that was. So snapshots cost each
-        // command a constant time.
+        // Take a snapshot when the commands since the last one add up to its size, so the amortized cost per command is
+        // constant.
         let (mut room, mut fingerprint) = (0, Fingerprint::default());
         while let Some(work) = self.work.recv().await {
             steps += u64::from(matches!(work, Work::Step(Step::Restore(_) | Step::Apply(..))));
@@ -196,19 +196,19 @@ impl<S: LaneState> Lane<S> {
     }
 }
 
-/// What the command at this place was answered. Nobody asks for earlier ones any more.
+/// Returns the outcome of the command at `at`, and discards earlier replies.
 fn outcome(replies: &mut VecDeque<(Position, Reply)>, at: Position) -> Outcome {
     let through = replies.partition_point(|(place, _)| *place <= at);
     match replies.drain(..through).next_back().filter(|(place, _)| *place == at) {
         Some((_, Ok(reply))) => Outcome::Done { at, reply },
         Some((_, Err(answer))) => Outcome::Refused(Refusal::State { answer }),
-        // It came within the snapshot of another member.
+        // The command arrived as part of another member's snapshot, so its reply is unknown.
         None => Outcome::Unknown,
     }
 }
 
 impl Core {
-    /// Hands the lanes what has been put in order; `true` if there was something.
+    /// Sends newly ordered commands to the state tasks. Returns whether there were any.
     pub(super) fn fill_lanes(&mut self) -> bool {
         let mut any = false;
         for (name, lane) in &self.lanes {
@@ -219,8 +219,9 @@ impl Core {
         any
     }
 
-    /// Has a lane do something after all commands so far. One that has stopped drops it, which its asker notices.
+    /// Queues work for a state task. A stopped task drops it, which the caller sees as a closed channel.
     pub(super) fn in_lane(&mut self, name: &str, work: Work) {
+        // Commands first, so that a read or a reply sees everything that was ordered before it.
         self.fill_lanes();
         if let Some(lane) = self.lanes.get(name) {
             let _ = lane.send(work);

@@ -1,8 +1,9 @@
-//! Exactly one, replicated state, locks, queues and events among the processes of a program, without a server. This is
-//! the crate `harness-fleet`, and `harness::fleet` is the same.
+//! Leader election, locks, replicated state, queues and events for the processes of your program, without a separate
+//! server. This crate, `harness-fleet`, is also available as `harness::fleet`.
 //!
-//! Every process [joins](Fleet::join) with the same [`Config`]; what it gets is `Clone + Send` and belongs to no
-//! runtime. The ring is served by a thread of its own, whatever the program is busy with.
+//! A *fleet* is a cluster of processes, its *members*. Each one [joins](Fleet::join) with the same [`Config`], apart
+//! from its name and directory. The resulting [`Fleet`] handle is `Clone + Send` and not tied to a runtime. The
+//! protocol runs on its own threads, so a busy runtime does not delay it.
 //!
 //! ```no_run
 //! use harness_fleet::{Config, Fleet};
@@ -14,31 +15,32 @@
 //! let fleet = Fleet::join(config).await?;
 //! let mut billing = fleet.exactly_one("billing");
 //! while let Some(turn) = billing.turn().await {
-//!     // this process is the one; the token fences what it writes to
+//!     // This process is the leader. Pass the fencing token with every external write.
 //!     invoice(turn.token(), turn.until_lost()).await;
 //! }
 //! # Ok(()) }
 //! ```
 //!
-//! | What you need | Where it is |
+//! | Task | API |
 //! | --- | --- |
-//! | one process at a time does something | [`Fleet::exactly_one`], [`Fleet::lock`] |
-//! | each process does a share of it | [`Fleet::shards`] |
-//! | the same data in all processes | [`Fleet::map`] with [`Map::typed`]; a state machine: [`Fleet::state`] |
-//! | a retry that applies once | [`TypedState::command_once`], [`JobQueue::send_once`] |
-//! | work for whoever is free, with retries and dead letters | [`Fleet::jobs`] |
-//! | state as bytes | [`Fleet::replicated`], [`Fleet::replicated_slow`], [`Fleet::replicated_async`] |
-//! | news for all who listen | [`Fleet::publish`], [`Fleet::subscribe`] |
-//! | services that depend on each other, or prefer some members | `Placement`, with the feature `placement` |
-//! | who is there | [`Fleet::view`], [`Fleet::views`] |
-//! | why something does not come | [`Fleet::why`], [`Fleet::explain`], [`Config::log`] |
-//! | readiness and liveness | [`Fleet::health`] |
+//! | leader election, distributed locks | [`Fleet::exactly_one`], [`Fleet::lock`] |
+//! | sharding work across members | [`Fleet::shards`] |
+//! | a replicated key-value map | [`Fleet::map`], [`Map::typed`] |
+//! | a replicated state machine | [`Fleet::state`] |
+//! | the same on raw bytes | [`Fleet::replicated`], [`Fleet::replicated_slow`], [`Fleet::replicated_async`] |
+//! | idempotent retries | [`TypedState::command_once`], [`JobQueue::send_once`] |
+//! | job queues with retries and dead letters | [`Fleet::jobs`] |
+//! | publish and subscribe | [`Fleet::publish`], [`Fleet::subscribe`] |
+//! | services with ordering and location constraints | `Placement`, with the `placement` feature |
+//! | membership | [`Fleet::view`], [`Fleet::views`] |
+//! | diagnosing waits and refusals | [`Fleet::why`], [`Fleet::explain`], [`Config::log`] |
+//! | readiness and liveness probes | [`Fleet::health`] |
 //! | new commands in a rolling deploy | [`Config::state_version`], [`StateMachine::since_version`] |
 //! | backups | [`Fleet::backup`], [`Fleet::restore`] |
-//! | members without fixed addresses | [`Config::members`], [`Config::stateful_set`], [`Config::members_at`] |
-//! | many processes that only read | [`Config::read_only`] |
-//! | a token for a database | [`Token::as_i64`] |
-//! | limits and deadlines | [`Fleet::limits`], [`Config::patience`], [`Fleet::lock_within`] |
+//! | DNS discovery, Kubernetes | [`Config::members`], [`Config::stateful_set`], [`Config::members_at`] |
+//! | read-only replicas | [`Config::read_only`] |
+//! | storing a fencing token in a database | [`Token::as_i64`] |
+//! | limits and timeouts | [`Fleet::limits`], [`Config::patience`], [`Fleet::lock_within`] |
 //!
 //! # Typed data, retries, jobs and shards
 //!
@@ -77,53 +79,60 @@
 //! # Ok(()) }
 //! ```
 //!
-//! # What holds, and what you must do
+//! # Guarantees
 //!
-//! - Things change only where more than half of the members reach each other. Elsewhere requests are refused, and locks
-//!   are given up in time.
-//! - Every change ends in one of three ways: [`Outcome::Done`], [`Outcome::Refused`] (certainly without effect),
-//!   [`Outcome::Unknown`] (it may have taken effect, or still may). Treat the last one as what it is: look, or repeat
-//!   what is harmless to repeat. [`Outcome::done`] is for `?`. Typed requests return the last two as a
+//! - Writes and locks need a majority of the members (a quorum). In a minority partition, requests are refused, and
+//!   leases expire before the majority grants them again.
+//! - Every write has one of three outcomes: [`Outcome::Done`], [`Outcome::Refused`] (it had no effect) or
+//!   [`Outcome::Unknown`] (it may have taken effect, or still may). After `Unknown`, read the state, or retry if the
+//!   write is idempotent. [`Outcome::done`] converts to a `Result`. Typed requests return the last two as a
 //!   [`RequestError`].
-//! - No lock can stop a write that is already on its way. Hand the [`Token`] on with each write to the outside, and let
-//!   whoever is written to keep the highest one and refuse lower ones. [SV-13]
+//! - A lock cannot stop a write that is already in flight. Pass the fencing [`Token`] with every write to an external
+//!   system. That system must store the highest token it has seen and reject lower ones. [SV-13]
 //!
 //! # Cancellation
 //!
-//! | Future | Dropped before its end, as in `select!` |
-//! | --- | --- |
-//! | `next` of a [`JobQueue`], [`Queue`], [`Watch`], [`Subscription`] or [`Views`]; [`ExactlyOne::turn`] | safe: nothing is lost or counted |
-//! | [`Shards::run`] | safe: the work is cancelled, then the shards move |
-//! | locks, reads, `current`, `health`, `why`, `watch`, `subscribe`, [`Turn::confirm`] | safe: nothing is held |
-//! | whatever gives an [`Outcome`] or a [`RequestError`]; `set_limits`, `change_secret`, `go_on_without_majority` | **not safe**: it may still take effect, once, as after [`Outcome::Unknown`] |
-//! | `add_member`, `remove_member`, `replace_member` | **not safe**: it may be half done; call it again |
-//! | `state`, `replicated`, `replicated_slow`, `replicated_async` | **not safe**: the state may be registered without a handle |
-//! | `leave`, `hand_over`, `resign`, `backup`, `restore` | once begun, it goes on unobserved |
-//! | [`Fleet::join`] | the member leaves again; its address and directory stay in use until then |
+//! These futures are safe to drop before completion, for example in `select!`:
+//!
+//! - `next` of [`JobQueue`], [`Queue`], [`Watch`], [`Subscription`] and [`Views`], and [`ExactlyOne::turn`]: nothing is
+//!   lost, and no attempt is counted.
+//! - [`Shards::run`]: the work is cancelled, then the shards move.
+//! - Locks, reads, `current`, `health`, `why`, `watch`, `subscribe` and [`Turn::confirm`]: nothing stays held.
+//!
+//! These are **not cancel safe**:
+//!
+//! - Anything that returns an [`Outcome`] or a [`RequestError`], and `set_limits`, `change_secret` and
+//!   `go_on_without_majority`: the request may still take effect once, as after [`Outcome::Unknown`].
+//! - `add_member`, `remove_member` and `replace_member`: the change may be incomplete. Call the method again.
+//! - `state`, `replicated`, `replicated_slow` and `replicated_async`: the state may be registered without a handle.
+//!
+//! Once started, `leave`, `hand_over`, `resign`, `backup` and `restore` continue in the background. If [`Fleet::join`]
+//! is cancelled, the member leaves again; its address and directory stay in use until it has.
 //!
 //! # Logs and metrics
 //!
-//! With the feature `tracing`, each line of the [log](Config::log) is an event of the target `metronome::fleet`, with
-//! the fields `fleet` and `member`. The work in [`Turn::run`] has the span `turn`, with `member`, `turn` and `token`; a
-//! change has the span `request`, at the level debug.
+//! With the `tracing` feature, each [log](Config::log) line is an event with the target `metronome::fleet` and the
+//! fields `fleet` and `member`. [`Turn::run`] runs its work in the span `turn`, with the fields `member`, `turn` and
+//! `token`. Each request has the debug-level span `request`.
 //!
-//! With the feature `metrics`, these go to the recorder that the program has installed for the crate `metrics` 0.25.
-//! All have the labels `fleet` and `member`; gauges are half a second old at most.
+//! With the `metrics` feature, the following go to the installed recorder of the `metrics` crate (0.25). All have the
+//! labels `fleet` and `member`. Gauges are updated at least twice a second.
 //!
-//! | Name | Kind | What |
+//! | Name | Type | Meaning |
 //! | --- | --- | --- |
-//! | `fleet_turn_held{turn}` | gauge | 1 while this member is [the one](Fleet::exactly_one) |
-//! | `fleet_handovers_total{turn}` | counter | how often the turn has come to this member |
-//! | `fleet_request_seconds{outcome}` | histogram | from a request to its outcome: `done`, `refused` or `unknown` |
-//! | `fleet_late_rounds_total` | counter | rounds of the members that took more than half of `suspect_after`: turns are about to pause |
-//! | `fleet_can_act`, `fleet_members`, `fleet_members_missing`, `fleet_troubles` | gauges | the [`View`]; its differences count as troubles |
+//! | `fleet_turn_held{turn}` | gauge | 1 while this member is the [leader](Fleet::exactly_one) |
+//! | `fleet_handovers_total{turn}` | counter | times this member became the leader |
+//! | `fleet_request_seconds{outcome}` | histogram | request latency, by `done`, `refused` or `unknown` |
+//! | `fleet_late_rounds_total` | counter | token rotations over half of `suspect_after`: leases are at risk |
+//! | `fleet_can_act`, `fleet_members`, `fleet_members_missing` | gauges | quorum and membership, from the [`View`] |
+//! | `fleet_troubles` | gauge | health issues and configuration mismatches in the [`View`] |
 //! | `fleet_ready` | gauge | [`Health::ready`] |
-//! | `fleet_states_stopped`, `fleet_states_differing` | gauges | states with a [`Trouble::Stopped`] or [`Trouble::Differs`] |
-//! | `fleet_map_entries`, `fleet_map_bytes`, `fleet_queue_messages`, `fleet_queue_bytes`, `fleet_locks` | gauges | what counts against the [limits](Fleet::limits) |
-//! | `fleet_state_bytes{state}` | gauge | [`State::size_hint`]; of a slow or async state, its last snapshot |
+//! | `fleet_states_stopped` | gauge | states with a [`Trouble::Stopped`] |
+//! | `fleet_states_differing` | gauge | states with a [`Trouble::Differs`] |
+//! | `fleet_map_entries`, `fleet_map_bytes`, `fleet_locks` | gauges | usage of the [limits](Fleet::limits) |
+//! | `fleet_queue_messages`, `fleet_queue_bytes` | gauges | the same for queues |
+//! | `fleet_state_bytes{state}` | gauge | [`State::size_hint`], or the last snapshot size of a slow or async state |
 
-// What only other rooms need is public, but hidden, and its comments may name private items.
-#![allow(rustdoc::private_intra_doc_links)]
 
 #[cfg(all(doc, not(doctest)))]
 #[path = "../behaviour/rustdoc.rs"]
@@ -226,7 +235,7 @@ use totem_core::member::{self, Member, NodeList, STOCK};
 use totem_core::services::{self, Recovery, Timing};
 use totem_core::wire::NodeId;
 
-/// How long the first requests wait for the members to find each other.
+/// How long the first requests wait for the fleet to form.
 const BEGINNING: Duration = Duration::from_secs(10);
 
 /// How soon after a command the members compare their states.
@@ -235,32 +244,32 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// The usual MTU.
 const ETHERNET: u32 = 1500;
 
-/// Why a process could not join.
+/// An error from joining a fleet or registering a state.
 #[derive(Error)]
 #[non_exhaustive]
 pub enum JoinError {
-    /// The fleet cannot be as it was described.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// The state directory cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The member's own address cannot be used.
+    /// The member cannot bind its address.
     #[error("{}", match .0 { RingError::Sockets(error) => error.to_string(), other => other.to_string() })]
     Sockets(#[from] RingError),
-    /// The node that is to run placed services cannot start.
+    /// The node for placed services cannot start.
     #[cfg(feature = "placement")]
     #[error(transparent)]
     Node(#[from] StartError),
-    /// The system refused a thread or a socket.
+    /// A thread or socket could not be created.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// What the state directory holds cannot be read.
+    /// The stored state cannot be read, or a state cannot be registered.
     #[error("{0}")]
     State(String),
 }
 
-/// A `main` that returns an error prints it with `Debug`, so that is its sentence, too.
+/// Implements `Debug` as `Display`, because `main` prints a returned error with `Debug`.
 macro_rules! debug_as_sentence {
     ($($error:ty),*) => {$(
         impl fmt::Debug for $error {
@@ -273,9 +282,10 @@ macro_rules! debug_as_sentence {
 
 debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, BackupError, Why, CodecError, RequestError);
 
-/// A fleet as one of its members sees it: cheap to clone, and free to move between threads and runtimes. The member
-/// leaves when the last clone and the last handle that was made from one are dropped; [`leave`](Fleet::leave) waits for
-/// it.
+/// A handle to this process's membership in a fleet.
+///
+/// It is cheap to clone, and can move between threads and runtimes. The member leaves when all clones and all handles
+/// derived from them are dropped. Use [`leave`](Fleet::leave) to wait for that.
 #[derive(Clone)]
 pub struct Fleet {
     line: Arc<Line>,
@@ -289,17 +299,18 @@ impl fmt::Debug for Fleet {
 }
 
 impl Fleet {
-    /// Opens the member's sockets and begins to look for the others. Nobody is waited for: handles made from the fleet
-    /// do that. Only this member's own host name, if it has one, must lead to this machine first; that may take two
-    /// minutes.
+    /// Opens the member's sockets and starts connecting to the other members.
+    ///
+    /// This does not wait for quorum; requests do. If the member's own address is a host name, it waits up to two
+    /// minutes for that name to resolve to this machine.
     ///
     /// # Errors
-    /// The configuration is wrong, or the system refuses the address or the directory.
+    /// The configuration is invalid, or the address or state directory cannot be used.
     pub async fn join(config: Config) -> Result<Fleet, JoinError> {
         config.check()?;
         let home = if config.read_only { None } else { Some(Home::find(&config).await?) };
         let name = Arc::from(config.name.as_str());
-        // Files are read and sockets opened, which may take a moment.
+        // Reading files and opening sockets may block.
         let start = move || home.map_or_else(|| watcher::open(&config), |home| open(&config, home));
         let line = harness_drive::threads::blocking("fleet-start", start).await??;
         Ok(Fleet { line: Arc::new(line), name })
@@ -310,23 +321,24 @@ impl Fleet {
         &self.name
     }
 
-    /// Sends a request to the services below these handles, and waits for its end. Until the members have found each
-    /// other for the first time it waits for that, up to ten seconds after the first request; later, a member that does
-    /// not reach enough others refuses at once.
+    /// Sends a low-level request to the [`Services`] and waits for its outcome.
+    ///
+    /// At startup it waits for the fleet to form, for up to ten seconds after the first request. After that, a member
+    /// without quorum refuses immediately.
     pub async fn request(&self, request: Request) -> Outcome {
         if !self.line.shared.keeping.load(Ordering::Acquire) {
-            // In a box, because its timer would make every request's future larger.
+            // Boxed, because its timer would enlarge the future of every request.
             Box::pin(self.begin(if request.needs_memory() { Begun::Keeping } else { Begun::Acting })).await;
         }
         let (answer, answered) = oneshot::channel();
         if !self.line.request(request, answer) {
             return Outcome::Refused(Refusal::Withdrawn);
         }
-        // If the loop ends in between, nobody can say.
+        // If the loop ends now, the request may already have been sent.
         spanned!(answered, DEBUG, "request", member = self.name()).await.unwrap_or(Outcome::Unknown)
     }
 
-    /// Waits until the members have come so far for the first time.
+    /// Waits until startup has reached the `needed` phase.
     async fn begin(&self, needed: Begun) {
         let shared = &self.line.shared;
         if *shared.begun.borrow() < needed {
@@ -334,12 +346,12 @@ impl Fleet {
             let left = (*shared.first_asked.get_or_init(|| now) + BEGINNING)
                 .saturating_sub(now)
                 .min(self.line.roster().config.patience);
-            // If they do not, the services say so.
+            // After a timeout, the services refuse the request with the reason.
             let _ = tokio::time::timeout(left, shared.begun.clone().wait_for(|begun| *begun >= needed)).await;
         }
     }
 
-    /// Looks at the services below these handles; `None` if the member has left. It must not block.
+    /// Calls a closure with the underlying [`Services`]. It must not block. Returns `None` if the member has left.
     pub async fn look<T: Send + 'static>(&self, look: impl FnOnce(&Services) -> T + Send + 'static) -> Option<T> {
         self.ask(move |core| look(core.services())).await
     }
@@ -348,7 +360,7 @@ impl Fleet {
         self.line.ask(ask).await
     }
 
-    /// Gives up everything that this member holds, tells the others, and leaves. Stop acting first. [SV-12.14]
+    /// Releases all locks, notifies the other members and leaves. Stop all work under those locks first. [SV-12.14]
     pub async fn leave(self) {
         let (left, gone) = oneshot::channel();
         self.line.order(move |core| core.leave(Some(left)));
@@ -361,13 +373,15 @@ fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
     let node = NodeId(plan.engine.local_node().id);
     let start = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let run = u64::try_from(start.as_nanos()).unwrap_or(u64::MAX);
-    // Tokens grow even if nobody remembers the last one: no fleet forms a thousand rings in a second. [SV-13.1]
+    // Start at the wall clock, so that fencing tokens increase even if all state was lost: no fleet forms a thousand
+    // rings per second. [SV-13.1]
     let least = u64::try_from(start.as_millis()).unwrap_or_default();
     let (store, found) = match &config.state_dir {
         None => (None, Found { ring: least, ..Found::default() }),
         Some(path) => {
             let (store, mut found) = Store::open(path, &config.cluster)?;
             found.ring = found.ring.max(least);
+            // Reserve sequence numbers on disk before using any, so that none is reused after a crash.
             store.write_ring(found.ring + STOCK)?;
             (Some(store), found)
         }
@@ -384,7 +398,7 @@ fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
         ..member::Identity::new(node, run)
     };
     let mut member = enter(plan, links, transport.receive_room(), identity, &mut services, now)?;
-    // Without a directory no ring waits for a disk.
+    // Without a state directory there is nothing to persist, so all sequence numbers count as reserved.
     member.keep_stock(found.ring, if store.is_some() { found.ring + STOCK } else { u64::MAX });
     let (core, shared) = Core::new(services, roster, clock::Clock::Machine);
     let log = move |line: &str| {
@@ -395,7 +409,7 @@ fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
     Ok(engine.start(|done| store.map(|store| store.serve(done)).transpose())?)
 }
 
-/// Opens the member's sockets: those of its links, and one for watchers unless it has that.
+/// Opens the link sockets, and the TCP listener for watchers unless it is already open.
 fn listen(
     config: &Config,
     plan: &Plan,
@@ -412,8 +426,8 @@ fn listen(
     let (transport, mut links) = Transport::open(&plan.engine)
         .map_err(|error| if let RingError::Sockets(error) = error { unusable(error) } else { error })?;
     if let Some(links) = links.as_mut().filter(|links| cfg!(debug_assertions) && links.protection.is_some()) {
-        // Links try the largest packets that may pass, on loopback 64 KiB. Unoptimised ciphers take so long for these
-        // that turns are lost.
+        // Path MTU discovery probes up to 64 KiB on loopback. Unoptimised ciphers take so long for such packets that
+        // leases expire.
         for link in &plan.engine.links {
             links.interface_mtu.entry(link.number).and_modify(|mtu| *mtu = ETHERNET.min(*mtu)).or_insert(ETHERNET);
         }
@@ -426,14 +440,14 @@ fn listen(
 fn services_config(config: &Config) -> services::Config {
     let mut wants = services::Config::new(config.voters());
     wants.timing = Timing::new(config.silence);
-    // Between 0 and a quarter, as the configuration was checked.
+    // Validated to be at most 0.25. Round up, because underestimating drift could let leases overlap.
     wants.timing.drift_ppm = (config.drift * 1e6).ceil() as u32;
     (wants.patience, wants.check_interval) = (config.patience, Some(CHECK_INTERVAL));
     (wants.state_version, wants.existing) = (config.state_version, config.existing);
     wants
 }
 
-/// The services of a member, and who belongs to its fleet. What it remembers of that replaces the plan.
+/// Recovers the services and the member list from stored state, and updates `plan` with the stored members.
 fn remember(
     config: &Config,
     plan: &mut Plan,
@@ -457,7 +471,7 @@ fn remember(
     Ok((services, roster))
 }
 
-/// The member's place in the ring, on sockets that hold this many bytes.
+/// Creates the ring member, for sockets with a receive buffer of `buffer_size` bytes.
 fn enter(
     plan: Plan,
     links: Option<Settings>,

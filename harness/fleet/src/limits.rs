@@ -1,26 +1,28 @@
-//! How much a fleet may hold.
+//! Size limits of the replicated state.
 
 use super::{Fleet, Limits, Outcome, Request, Services};
 
 impl Fleet {
-    /// The limits in force; `None` when the member has left. What goes beyond one is refused with
-    /// [`Refusal::Limit`](super::Refusal::Limit), which names both numbers.
+    /// Returns the current limits, or `None` if the member has left.
     ///
-    /// | What | At most, unless set | Field |
+    /// A request that exceeds one fails with [`Refusal::Limit`](super::Refusal::Limit), which reports size and limit.
+    ///
+    /// | Limit on | Default | Field |
     /// | --- | --- | --- |
     /// | one entry with its key and the name of its map; one message, event or command | 1 MiB | `value` |
-    /// | entries of all maps; locks and turns; queues | 1,000,000 each | `entries` |
+    /// | entries of all maps; locks and elections; queues | 1,000,000 each | `entries` |
     /// | all maps together; all queues together | 1 GiB each | `bytes` |
     /// | messages in one queue; requests that wait for one lock or queue | 10,000 | `waiting` |
     /// | one request | 16 MiB | |
-    /// | requests of one member that have no answer yet | 65,536 | |
+    /// | pending requests of one member | 65,536 | |
     ///
-    /// Every member keeps all of it in memory. For times, see [`Config::patience`](super::Config::patience).
+    /// Every member keeps all data in memory. For the request timeout, see
+    /// [`Config::patience`](super::Config::patience).
     pub async fn limits(&self) -> Option<Limits> {
         self.look(Services::limits).await
     }
 
-    /// Sets other limits, for all members and as long as the state lives. What is there stays.
+    /// Sets the limits for all members. They are part of the replicated state. Existing data is kept.
     pub async fn set_limits(&self, limits: Limits) -> Outcome {
         self.request(Request::limits(limits)).await
     }

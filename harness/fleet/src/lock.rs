@@ -1,4 +1,4 @@
-//! Exactly one: locks with a lease and a token.
+//! Leader election and locks, with leases and fencing tokens.
 
 use super::engine::{Claim, Line};
 use super::tell::spanned;
@@ -12,21 +12,21 @@ use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 use totem_core::services::{RequestId, View};
 
-/// How soon a lock is asked for again that was refused for want of room.
+/// The delay before a refused lock request is retried.
 pub(super) const AGAIN: Duration = Duration::from_millis(200);
 
-/// A request for a lock, followed from here. Dropped, it gives the lock up.
+/// Tracks a lock request, and releases it when dropped.
 struct Hold {
     line: Arc<Line>,
     request: RequestId,
-    /// What spans call it.
+    /// The name in tracing spans.
     #[cfg_attr(not(feature = "tracing"), expect(dead_code))]
     name: String,
     stands: watch::Receiver<Claim>,
     released: AtomicBool,
 }
 
-/// How waiting for a lock ends.
+/// The result of waiting for a lock.
 enum End {
     Held(Token, Option<Token>),
     Lost,
@@ -40,16 +40,17 @@ impl Hold {
         let name = request.lock_names().join(", ");
         let (tell, stands) = watch::channel(Claim::Waiting);
         let (line, released) = (fleet.line.clone(), AtomicBool::new(false));
-        // If nobody waits any more when the claim has been made, the hold is dropped, and gives it up.
+        // Built on the loop: if the caller is cancelled, the unread guard is dropped and releases the lock.
         fleet
             .ask(move |core| Some(Hold { line, request: core.claim(request, turn, tell)?, name, stands, released }))
             .await?
     }
 
-    /// Waits until this member may act, or never will under this claim.
+    /// Waits until the lock is held with a valid lease, or the request has ended.
     async fn held(&mut self) -> End {
         let shared = self.line.shared.clone();
         loop {
+            // Register before reading the lease, or a renewal in between would be missed.
             let renewed = shared.renewed.notified();
             tokio::pin!(renewed);
             renewed.as_mut().enable();
@@ -59,6 +60,7 @@ impl Hold {
             match self.stands.borrow_and_update().clone() {
                 Claim::Lost => return End::Lost,
                 Claim::Refused(refusal) => return End::Refused(refusal),
+                // A grant alone is not enough: a partitioned member does not learn that it was revoked.
                 Claim::Granted { token, poisoned } if shared.clock.now() < shared.lease() => {
                     return End::Held(token, poisoned);
                 }
@@ -78,6 +80,7 @@ impl Hold {
             return Duration::ZERO;
         }
         let shared = &self.line.shared;
+        // Read the clock last, so that a stall between the two reads can only shorten the result.
         shared.lease().saturating_sub(shared.clock.now())
     }
 
@@ -85,6 +88,7 @@ impl Hold {
         let (shared, mut stands) = (self.line.shared.clone(), self.stands.clone());
         UntilLost(Box::pin(async move {
             loop {
+                // Register before reading the lease, or this could sleep until an expiry that no longer holds.
                 let shortened = shared.shortened.notified();
                 tokio::pin!(shortened);
                 shortened.as_mut().enable();
@@ -107,15 +111,16 @@ impl Hold {
         }))
     }
 
-    /// Given up by this member, whether or not its loop has heard of it yet.
+    /// Whether it was released locally. The event loop may not know yet.
     fn is_released(&self) -> bool {
         self.released.load(Ordering::Acquire)
     }
 
-    /// Gives it up, once. What it returns ends when the others know.
+    /// Releases the lock, at most once. The receiver resolves with the outcome of the release.
     fn release(&self) -> oneshot::Receiver<super::Outcome> {
         let (answer, answered) = oneshot::channel();
         let request = self.request;
+        // Set the flag first: `remaining` must be zero before the lock can go to another member.
         if !self.released.swap(true, Ordering::AcqRel) {
             self.line.order(move |core| core.release(request, answer));
         }
@@ -129,8 +134,7 @@ impl Drop for Hold {
     }
 }
 
-/// Ends when this member must stop acting: its lease has run out, or the lock is gone. It belongs to no lifetime: hand
-/// it on with the work.
+/// A future that resolves when the lease expires or the lock is lost. It is `'static`, so it can move into a task.
 pub struct UntilLost(Pin<Box<dyn Future<Output = ()> + Send>>);
 
 impl Future for UntilLost {
@@ -141,7 +145,10 @@ impl Future for UntilLost {
     }
 }
 
-/// This member is the one, for now. What it begins must have its effect before [`remaining`](Turn::remaining) is over.
+/// A lease on leadership or on a lock.
+///
+/// Work done under it must take effect before [`remaining`](Turn::remaining) reaches zero.
+#[doc(alias("lease", "term", "leadership"))]
 pub struct Turn<'a> {
     hold: Held<'a>,
     token: Token,
@@ -161,56 +168,65 @@ impl Turn<'_> {
         }
     }
 
-    /// Whether the lock is gone for good. A lease that has only run out may be renewed.
+    /// Whether the lock is permanently lost. An expired lease can still be renewed.
     pub(super) fn is_lost(&self) -> bool {
         !matches!(*self.hold().stands.borrow(), Claim::Granted { .. })
     }
 
-    /// Greater than that of everybody who was the one before. Hand it on with each write: whoever is written to keeps
-    /// the highest one that it has seen, together with the data, and refuses lower ones. [SV-13]
+    /// The fencing token, which is greater than that of every earlier holder.
+    ///
+    /// Pass it with each external write. The receiver must store the highest token it has seen together with the data,
+    /// and reject lower ones. [SV-13]
     pub fn token(&self) -> Token {
         self.token
     }
 
-    /// How long this member may still act, by its own clock, unless that is prolonged in time: it is several times a
-    /// second while the others are reached. Zero when it must not act any more.
+    /// The time left on the lease by the local clock, or zero if this member must stop working.
+    ///
+    /// The lease is renewed several times a second while the other members are reachable.
     pub fn remaining(&self) -> Duration {
         self.hold().remaining()
     }
 
-    /// Whether this member may act at this moment. The answer is old when it is read: prefer [`run`](Turn::run), and
-    /// hand on the token.
+    /// Whether the lease is valid right now.
+    ///
+    /// The answer may be stale by the time you use it. Prefer [`run`](Turn::run), and pass on the fencing token.
     pub fn is_mine(&self) -> bool {
         !self.remaining().is_zero()
     }
 
-    /// Ends when this member must stop acting.
+    /// Returns a future that resolves when this member must stop working.
     pub fn until_lost(&self) -> UntilLost {
         self.hold().until_lost()
     }
 
-    /// Asks the others whether this member is still the one, which takes a round or two of the token. `false` means
-    /// that it must stop acting.
+    /// Confirms with the other members that this one still holds the lease. On `false`, it must stop working.
     ///
-    /// A lease is measured with a clock, and those of a virtual machine stand while it is paused. So before something
-    /// that cannot be undone, and that no [`token`](Turn::token) protects, ask: the answer is true of a moment after
-    /// the call. What is left is a pause between the answer and the act.
+    /// Leases rely on the local clock, which stops while a virtual machine is paused. Call this before an irreversible
+    /// action that no fencing [`token`](Turn::token) protects. It takes one or two token rotations, and `true` means
+    /// that the lease was held at some time after the call. A pause between the answer and the action is still
+    /// possible.
     ///
-    /// Without asking:
+    /// Without confirmation, whether two holders can overlap depends on what happens to the first one:
     ///
-    /// | The machine of the one | Two at a time? |
-    /// | --- | --- |
-    /// | stops the process, swaps it out, or is suspended | no: the clock goes on |
-    /// | is paused for less than `suspect_after` | no: the others wait for it. Only if another member comes or goes just then, as below |
-    /// | is paused for longer, also while it is moved to another host | for half of `suspect_after` at most: a ping of another member comes within a quarter of it and carries that member's clock, and then the others have another quarter to say that they still know this one. Without a network, for as long as `suspect_after` |
-    /// | the same, and the host marks it in VMClock | no: `turn` looks at that mark, and `turn.run` stops the work within 20 ms |
-    /// | is set back to a snapshot, with its memory | as after a pause. Then the member comes back as a new one, with the data of the others, and its log says what to do. What your program keeps in memory is as old as the snapshot: restart it |
-    /// | is copied, and both run | as after a pause. With a secret, the others listen to only one of them, and say `runs twice` and the address of the other |
+    /// - **Process stopped or swapped out, or system suspended:** no overlap, because the clock keeps running.
+    /// - **VM paused for less than `suspect_after`:** no overlap, because the others wait. If the membership changes at
+    ///   that moment, the next case applies.
+    /// - **VM paused for longer, including live migration:** at most half of `suspect_after`. A ping with another
+    ///   member's clock arrives within a quarter of it, and the others then have another quarter to confirm this
+    ///   member. Without a network, up to `suspect_after`.
+    /// - **The same, reported through VMClock:** no overlap. The lease checks VMClock, and [`run`](Turn::run) cancels
+    ///   the work within 20 ms.
+    /// - **VM rolled back to a snapshot with memory:** as after a pause. The member then rejoins as a new incarnation
+    ///   with the others' data, and logs what to do. Restart your program: its memory is as old as the snapshot.
+    /// - **VM cloned, with both copies running:** as after a pause. With a secret, the others accept only one copy, and
+    ///   log `runs twice` with the address of the other.
     ///
-    /// - VMClock is `/dev/vmclock0`, from Linux 6.13 on, if the host offers it and your program may read it. Hosts
-    ///   change its mark when they move a machine; whether they do so after a mere pause is up to them.
-    /// - When the calendar jumps forward, as it does when a time service finds out about the pause, the member asks the
-    ///   others. Setting the clock by hand ends no turn.
+    /// VMClock is `/dev/vmclock0` on Linux 6.13 and later. The hypervisor must offer it, and your program must be able
+    /// to read it. Hypervisors report migrations there; whether they report a plain pause varies.
+    ///
+    /// When the wall clock jumps forward, as it does when NTP corrects for a pause, the member checks with the others.
+    /// Setting the clock manually does not end a lease.
     pub async fn confirm(&self) -> bool {
         let line = &self.hold().line;
         let asked = line.shared.clock.now();
@@ -226,6 +242,7 @@ impl Turn<'_> {
             if !self.is_mine() {
                 return false;
             }
+            // Strictly later: evidence from before the call may also be from before a VM pause.
             if line.shared.proven() > asked {
                 return true;
             }
@@ -236,30 +253,35 @@ impl Turn<'_> {
         }
     }
 
-    /// Does some work, and stops it in the middle when this member must not act any more: then it gives `None`.
+    /// Runs `work` while the lease is valid. If the lease ends first, cancels the work and returns `None`.
     pub async fn run<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         let work = spanned!(work, INFO, "turn", member = self.hold().line.roster().config.name, turn = self.hold().name, token = %self.token);
         tokio::select! {
             biased;
+            // Polled first, so that the work never gets another step after the lease has ended.
             () = self.until_lost() => None,
             done = work => Some(done),
         }
     }
 
-    /// Hands over to the next one at once; this member is back in the queue when it asks for its next turn. Stop acting
-    /// first. Returns when the others know.
+    /// Releases the lease immediately, and waits until the other members know. Stop working first.
+    ///
+    /// The next call to [`ExactlyOne::turn`] makes this member a candidate again.
+    #[doc(alias("release", "unlock"))]
     pub async fn hand_over(self) {
         // A member that has left holds nothing.
         let _ = self.hold().release().await;
     }
 
-    /// The one before ended without giving up, under this token: what it was doing may be half done.
+    /// The token of the previous holder, if it failed without releasing the lock. Its work may be incomplete.
+    #[doc(alias = "poisoned")]
     pub fn interrupted(&self) -> Option<Token> {
         self.poisoned
     }
 }
 
-/// Takes part in being the one: at most one member of the fleet is it at any time. Dropped, it hands over at once.
+/// A candidate in a leader election. At most one member is the leader at any time. Dropping it resigns immediately.
+#[doc(alias("election", "leader"))]
 pub struct ExactlyOne {
     fleet: Fleet,
     name: String,
@@ -267,8 +289,10 @@ pub struct ExactlyOne {
 }
 
 impl ExactlyOne {
-    /// Waits until this member is the one, or goes on being it: at once while it is. `None` when the member has left
-    /// the fleet. It may be given up and called again; the place in the queue stays.
+    /// Waits until this member is the leader, and returns its lease. Returns `None` once the member has left.
+    ///
+    /// Returns immediately if it already is the leader. Cancel safe: the member keeps its place in the queue.
+    #[doc(alias("lease", "campaign"))]
     pub async fn turn(&mut self) -> Option<Turn<'_>> {
         let (token, poisoned) = loop {
             if self.hold.is_none() {
@@ -288,13 +312,14 @@ impl ExactlyOne {
         Some(Turn { hold: Held::Lent(hold), token, poisoned })
     }
 
-    /// Why the turn does not come: [`Fleet::why`].
+    /// Explains why this member is not the leader. See [`Fleet::why`].
     pub async fn why(&self) -> Why {
         self.fleet.why(&self.name).await
     }
 
-    /// Hands over to the next one at once, and is back in the queue with the next [`turn`](ExactlyOne::turn). Stop
-    /// acting first. Returns when the others know.
+    /// Gives up leadership immediately, and waits until the other members know. Stop working first.
+    ///
+    /// The next call to [`turn`](ExactlyOne::turn) makes this member a candidate again.
     pub async fn resign(&mut self) {
         if let Some(hold) = self.hold.take() {
             let known = hold.release();
@@ -303,38 +328,41 @@ impl ExactlyOne {
     }
 }
 
-/// Named locks: [`Fleet::lock`].
+/// A held lock, from [`Fleet::lock`].
 pub type Lock = Turn<'static>;
 
 impl Fleet {
-    /// At most one member of the fleet does what goes by this name, and whenever one ends another takes its place. Many
-    /// names cost no more than one.
+    /// Returns a handle to the leader election called `name`.
+    ///
+    /// At most one member is the leader, and another takes over when it fails. All elections of a member share one
+    /// lease, so many cost no more than one.
+    #[doc(alias("election", "leader"))]
     pub fn exactly_one(&self, name: impl Into<String>) -> ExactlyOne {
         ExactlyOne { fleet: self.clone(), name: name.into(), hold: None }
     }
 
-    /// Waits for a lock. It is given up when the [`Turn`] is dropped, and lost with the connection to the others.
+    /// Acquires a lock. It is released when the [`Turn`] is dropped, and lost if this member is partitioned.
     ///
-    /// It waits for its holders as long as they take; [`lock_within`](Fleet::lock_within) does not. For a fleet that
-    /// cannot act it waits as long as a change does: [`Config::patience`](super::Config::patience), 30 seconds.
+    /// This waits indefinitely for the current holder; use [`lock_within`](Fleet::lock_within) for a deadline. Without
+    /// quorum it waits for the [request timeout](super::Config::patience), 30 seconds by default.
     ///
     /// # Errors
-    /// [`Refusal::Overdue`] after that time, with who is missing. Or the member has left, or is over a
-    /// [limit](Fleet::limits).
+    /// [`Refusal::Overdue`] after that timeout, naming the missing members. Also fails if the member has left, or a
+    /// [limit](Fleet::limits) is exceeded.
     pub async fn lock(&self, name: impl Into<String>) -> Result<Lock, Refusal> {
         self.claim(Request::lock(name)).await
     }
 
-    /// Waits for a lock, for this time at most.
+    /// Acquires a lock, waiting at most `time`.
     ///
     /// # Errors
-    /// [`Refusal::Overdue`] after that time, with who holds it or who is missing. Or the member has left, or is over a
-    /// [limit](Fleet::limits).
+    /// [`Refusal::Overdue`] on timeout, naming the holder or the missing members. Also fails if the member has left, or
+    /// a [limit](Fleet::limits) is exceeded.
     pub async fn lock_within(&self, name: impl Into<String>, time: Duration) -> Result<Lock, Refusal> {
         self.claim_until(Request::lock(name), tokio::time::sleep(time), time).await
     }
 
-    /// Takes a lock if it is free.
+    /// Acquires a lock if it is free.
     ///
     /// # Errors
     /// [`Refusal::Taken`] if it is not.
@@ -342,7 +370,7 @@ impl Fleet {
         self.claim(Request::lock(name).at_once()).await
     }
 
-    /// Any other request for locks: several at once, or shared ones.
+    /// Acquires locks with a custom request, such as several locks at once or a shared lock.
     ///
     /// # Errors
     /// As [`lock`](Fleet::lock) and [`try_lock`](Fleet::try_lock).
@@ -351,11 +379,11 @@ impl Fleet {
         self.claim_until(request, self.helpless_for(patience), patience).await
     }
 
-    /// Ends when the fleet has not been able to act for this long.
+    /// Resolves when the fleet has been without quorum for `time`.
     async fn helpless_for(&self, time: Duration) {
         let mut view = self.line.shared.view.clone();
         let acts = |view: &Option<View>| view.as_ref().is_some_and(|view| view.standing == Primary::Yes);
-        // Other executors than tokio's have no timers that could be used here.
+        // Outside a tokio runtime there is no timer, so there is no timeout.
         while view.wait_for(|view| !acts(view)).await.is_ok() && tokio::runtime::Handle::try_current().is_ok() {
             if tokio::time::timeout(time, view.wait_for(acts)).await.is_err() {
                 return;

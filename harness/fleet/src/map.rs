@@ -3,12 +3,11 @@
 use super::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, feed};
 use bytes::{BufMut, Bytes, BytesMut};
 
-/// A map that all members share. Values are bytes; each entry has the place in the order of all changes at which it was
-/// written as its version.
+/// A replicated key-value map of bytes. An entry's version is the position of the write that produced it.
 #[derive(Clone, Debug)]
 pub struct Map {
     fleet: Fleet,
-    /// What its keys begin with among those of all maps.
+    /// The prefix of this map's keys in the shared key space.
     prefix: Bytes,
 }
 
@@ -18,27 +17,29 @@ pub struct Map {
 pub struct Change {
     /// Its key.
     pub key: Bytes,
-    /// What is there now; `None` if it was deleted.
+    /// The new entry, or `None` if it was deleted.
     pub entry: Option<Entry>,
-    /// Where in the order of all changes.
+    /// Its position in the total order of changes.
     pub at: Position,
-    /// The reader was 16 MiB of changes behind, so some were left out here. It still gets the latest value of every
-    /// entry.
+    /// Whether changes were skipped because the reader was 16 MiB behind. The latest value of every entry is still
+    /// delivered.
     pub lagged: bool,
 }
 
-/// Follows the changes of a map.
+/// A stream of changes, from [`Map::watch`].
 #[derive(Debug)]
 pub struct Watch {
     changes: feed::Receiver<feed::Changes>,
     prefix: usize,
-    /// The member stays in the fleet as long as somebody listens.
+    /// Keeps the member in the fleet.
     _fleet: Fleet,
 }
 
 impl Watch {
-    /// The next change; `None` when the member has left. A member that was given the whole state, because it came late
-    /// or had been cut off, hears only of the latest value of each entry.
+    /// Returns the next change, or `None` once the member has left.
+    ///
+    /// A member that catches up from a snapshot, after a late start or a partition, sees only the latest value of each
+    /// entry.
     pub async fn next(&mut self) -> Option<Change> {
         self.changes.next().await.map(|change| Change { key: change.key.slice(self.prefix..), ..change })
     }
@@ -53,36 +54,37 @@ impl Map {
         whole.freeze()
     }
 
-    /// Writes an entry, whatever was there.
+    /// Writes an entry unconditionally.
     pub async fn put(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> Outcome {
         self.write(Batch::new().put(self.key(key), value)).await
     }
 
-    /// Writes an entry that is not there yet: refused with [`Refusal::Changed`] if it is.
+    /// Creates an entry. Refused with [`Refusal::Changed`] if it exists.
     pub async fn insert(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> Outcome {
         let key = self.key(key);
         self.write(Batch::new().if_absent(key.clone()).put(key, value)).await
     }
 
-    /// Writes an entry that nobody has written since `version` was read: refused with [`Refusal::Changed`] otherwise.
+    /// Compare and swap: writes the entry if it still has `version`. Otherwise refused with [`Refusal::Changed`].
     pub async fn replace(&self, key: impl AsRef<[u8]>, version: Position, value: impl Into<Bytes>) -> Outcome {
         let key = self.key(key);
         self.write(Batch::new().if_version(key.clone(), version).put(key, value)).await
     }
 
-    /// Writes an entry that goes with this member: when it leaves, or the others give it up.
+    /// Writes an ephemeral entry, which is deleted when this member leaves or is declared failed.
+    #[doc(alias = "ephemeral")]
     pub async fn put_while_here(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> Outcome {
         self.write(Batch::new().put(self.key(key), value).with_session()).await
     }
 
-    /// Deletes an entry, if it is there.
+    /// Deletes an entry if it exists.
     pub async fn delete(&self, key: impl AsRef<[u8]>) -> Outcome {
         self.write(Batch::new().delete(self.key(key))).await
     }
 
     async fn write(&self, batch: Batch) -> Outcome {
         match self.fleet.request(Request::write(batch)).await {
-            // Its name within this map.
+            // Report the key without the map's prefix.
             Outcome::Refused(Refusal::Changed { key }) if key.starts_with(&self.prefix) => {
                 Outcome::Refused(Refusal::Changed { key: key.slice(self.prefix.len()..) })
             }
@@ -90,14 +92,16 @@ impl Map {
         }
     }
 
-    /// An entry as this member knows it, which may be older than what others have read: see [`Map::current`]. Like
-    /// [`Replicated::read`](super::Replicated::read) it waits for the state, and finds nothing if that does not come.
+    /// Reads an entry from the local replica, which may be stale. Use [`Map::current`] for a linearizable read.
+    ///
+    /// Like [`Replicated::read`](super::Replicated::read), it waits for the initial state, and returns `None` if that
+    /// does not arrive.
     pub async fn get(&self, key: impl AsRef<[u8]>) -> Option<Entry> {
         let key = self.key(key);
         self.fleet.read(move |core| core.services.get(&key).cloned()).await.flatten()
     }
 
-    /// All entries whose keys begin so, in the order of their keys, as this member knows them.
+    /// Returns the entries of the local replica whose keys start with `prefix`, sorted by key.
     pub async fn entries(&self, beginning: impl AsRef<[u8]>) -> Vec<(Bytes, Entry)> {
         let (from, cut) = (self.key(beginning), self.prefix.len());
         let entries = self.fleet.read(move |core| {
@@ -106,30 +110,30 @@ impl Map {
         entries.await.unwrap_or_default()
     }
 
-    /// Waits until this member knows every change that was done before the question: what is read then is current.
+    /// Waits until the local replica has every change committed before the call, so the next read is linearizable.
     ///
     /// # Errors
-    /// More than half of the members cannot be reached.
+    /// No majority is reachable.
     pub async fn current(&self) -> Result<&Map, Refusal> {
         self.fleet.current().await.map(|()| self)
     }
 
-    /// Tells of all entries whose keys begin so: those that are there first, then each change. An empty beginning means
-    /// all.
+    /// Watches the keys that start with `prefix`: first the existing entries, then each change. An empty prefix matches
+    /// all keys.
     pub async fn watch(&self, beginning: impl AsRef<[u8]>) -> Watch {
         let (tell, changes) = feed::channel();
         let prefix = self.key(beginning);
-        // A member that has left tells nothing.
+        // If the member has left, the watch ends immediately.
         let _ = self.fleet.ask(move |core| core.when_state_is_here(Box::new(|core| core.watch(prefix, tell)))).await;
         Watch { changes, prefix: self.prefix.len(), _fleet: self.fleet.clone() }
     }
 }
 
 impl Fleet {
-    /// The map of this name, which is there for all members. Maps of different names have nothing in common.
-    /// [`Map::typed`] gives its values a type.
+    /// Returns the map called `name`. Each name is a separate key space, shared by all members. See also
+    /// [`Map::typed`].
     pub fn map(&self, name: impl AsRef<str>) -> Map {
-        // No name contains the byte that ends it.
+        // NUL terminates the name, so it must not occur inside it.
         let name = name.as_ref().replace('\0', "\u{1}");
         Map { fleet: self.clone(), prefix: format!("{name}\0").into() }
     }

@@ -1,7 +1,7 @@
-//! Members that go by host names: where this one is when it starts, and where the others are as long as it runs.
+//! Resolves the host names of members: this member's at startup, and the others' while it runs.
 //!
-//! Only members that are missing are looked up. So a healthy fleet asks nothing, and neither a name server that is down
-//! nor an old answer from a cache can take a member away.
+//! Only missing members are resolved. A healthy fleet therefore sends no queries, and neither a DNS outage nor a stale
+//! cache entry can disconnect a member.
 
 use super::channel;
 use super::engine::Post;
@@ -15,19 +15,19 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const AGAIN: Duration = Duration::from_millis(500);
-/// How long a process waits for its own name. Caches may keep its former address for a while.
+/// How long to wait for this member's own name. Caches may still hold its previous address.
 const OWN_NAME: Duration = Duration::from_secs(120);
 
-/// Where a member begins.
+/// The addresses known at startup.
 pub(super) struct Home {
-    /// Its own addresses, and those that need no name service.
+    /// This member's addresses, and those of members given by IP address.
     pub(super) addresses: BTreeMap<String, Vec<SocketAddr>>,
-    /// Its TCP port, if that was needed to find its address.
+    /// The TCP listener, if it was bound to claim an address.
     pub(super) door: Option<TcpListener>,
 }
 
 impl Home {
-    /// Waits until this member's name leads to this machine.
+    /// Waits until this member's name resolves to this machine.
     pub(super) async fn find(config: &Config) -> Result<Home, ConfigError> {
         let written = config.endpoints()?;
         let (until, mut logged) = (Instant::now() + OWN_NAME, None);
@@ -64,13 +64,13 @@ async fn own(config: &Config, endpoints: &[Endpoint]) -> Result<(Vec<SocketAddr>
     for endpoint in endpoints {
         let found = endpoint.look_up(config).await.map_err(|reason| wrong(endpoint, reason))?;
         if config.pooled {
-            // Several members on one machine take one address each.
+            // Binding claims the address, so several members on one machine each get a different one.
             let free = found.iter().find_map(|address| Some((vec![*address], Some(TcpListener::bind(address).ok()?))));
             return free.ok_or_else(|| wrong(endpoint, "it leads to no free address of this machine".to_owned()));
         }
         own.push(found.iter().copied().find(is_here).unwrap_or(found[0]));
     }
-    // One link is enough to begin with, and an IP address that is wrong stays so.
+    // One working link is enough to start. Only host names are retried: a wrong IP address stays wrong.
     match endpoints.iter().zip(&own).find(|(endpoint, _)| endpoint.address().is_none()) {
         Some((named, at)) if !own.iter().any(is_here) => {
             Err(wrong(named, format!("it leads to {}, which is not this machine", at.ip())))
@@ -79,7 +79,7 @@ async fn own(config: &Config, endpoints: &[Endpoint]) -> Result<(Vec<SocketAddr>
     }
 }
 
-/// Looks for the members that are missing, for ever.
+/// Resolves missing members forever.
 pub(super) async fn follow(post: Post) {
     for round in 0.. {
         let (roster, view) = (post.roster(), post.shared.view());
@@ -87,7 +87,7 @@ pub(super) async fn follow(post: Post) {
             let here = view.members.contains(name) && roster.addresses.contains_key(*name);
             **name != roster.config.name && !here && endpoints.iter().any(|endpoint| endpoint.address().is_none())
         });
-        // Side by side: one name that takes long delays no other.
+        // Concurrently, so that one slow lookup does not delay the others.
         let searches: Vec<_> =
             wanted.map(|(name, _)| tokio::spawn(search(name.clone(), round, post.clone()))).collect();
         let mut troubles = Vec::from_iter(has_moved(&roster, &view).await);
@@ -101,7 +101,7 @@ pub(super) async fn follow(post: Post) {
     }
 }
 
-/// Looks for one member, and tells the ring where it is.
+/// Resolves one member, and passes its addresses to the ring.
 async fn search(member: String, round: usize, post: Post) -> Result<(), Trouble> {
     let roster = post.roster();
     let mut addresses = Vec::new();
@@ -115,7 +115,7 @@ async fn search(member: String, round: usize, post: Post) -> Result<(), Trouble>
                 if own.is_ipv4() { "IPv4" } else { "IPv6" }
             )),
             _ if roster.config.pooled => ask_around(&member, &found, &roster.config).await,
-            // Each of several addresses gets ten rounds to answer.
+            // Try each address for ten rounds.
             count => Ok(found[round / 10 % count]),
         };
         addresses.push(address.map_err(unresolved)?);
@@ -137,10 +137,10 @@ async fn ask_around(member: &str, addresses: &[SocketAddr], config: &Config) -> 
     Err(reason)
 }
 
-/// Whether this member is alone because the others look for it elsewhere.
+/// Checks whether this member is isolated because its name now resolves to another local address.
 async fn has_moved(roster: &Roster, view: &View) -> Option<Trouble> {
     let endpoint = roster.written.get(&roster.config.name)?.first().filter(|_| !view.can_act)?;
     let (found, at) = (endpoint.look_up(&roster.config).await.ok()?, *roster.own().first()?);
-    // An address of another machine is an old answer, which passes.
+    // An address of another machine is a stale answer, which will expire.
     (!found.contains(&at) && found.iter().any(is_here)).then(|| Trouble::Moved { host: endpoint.host.clone(), at })
 }

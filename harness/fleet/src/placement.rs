@@ -11,13 +11,14 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-/// The provider under which the services of a program stand in the configuration.
+/// The OCF provider name of the program's services.
 const PROVIDER: &str = "fleet";
-/// How soon it is looked again whether the cluster takes a configuration.
+/// How often to retry applying the configuration.
 const AGAIN: Duration = Duration::from_millis(200);
 
-/// Services that depend on each other, prefer some members, or are to be restarted: all members describe the same, and
-/// the policy engine decides what runs where.
+/// Runs services with ordering, colocation and location constraints, and restarts them when they fail.
+///
+/// All members declare the same services, and the policy engine decides where each one runs.
 ///
 /// ```no_run
 /// use agents::native::{Agent, Context, Progress};
@@ -45,11 +46,11 @@ const AGAIN: Duration = Duration::from_millis(200);
 /// # Ok(()) }
 /// ```
 ///
-/// It is a cluster of its own beside that of a [`Fleet`](super::Fleet): give it a directory and ports of its own.
+/// This is a separate cluster from any [`Fleet`](super::Fleet), and needs its own state directory and ports.
 ///
-/// A member that is cut off stops its services when it notices, and the others start them after `suspect_after`,
-/// without a lease in between: for what must never run twice, let the service wait for
-/// [`exactly_one`](super::Fleet::exactly_one), or configure fencing.
+/// No lease protects these services. A partitioned member stops them when it notices, and the others start them after
+/// `suspect_after`. If a service must never run twice, make it wait for [`exactly_one`](super::Fleet::exactly_one), or
+/// configure fencing.
 pub struct Placement {
     config: Config,
     agents: Registry,
@@ -58,14 +59,14 @@ pub struct Placement {
 }
 
 impl Placement {
-    /// No services yet, on the members of this configuration.
+    /// Creates a placement without services for the members in `config`.
     pub fn new(config: Config) -> Self {
         let text = "property stonith-enabled=false\n".to_owned();
         Placement { config, agents: Registry::default(), text, rules: String::new() }
     }
 
-    /// A service that runs on one member, and is looked at every ten seconds. `make` is called on each member that is
-    /// to look for it or run it.
+    /// Adds a service that runs on one member and is monitored every ten seconds. `make` is called on each member that
+    /// probes or runs it.
     #[must_use]
     pub fn service<A: Agent + 'static>(mut self, name: &str, mut make: impl FnMut() -> A + Send + 'static) -> Self {
         self.agents.register(PROVIDER, name, move |_| Box::new(make()));
@@ -74,7 +75,7 @@ impl Placement {
         self
     }
 
-    /// Everything else in the language of `crm configure`: `location`, `colocation`, `order`, `group`,
+    /// Adds configuration in `crm configure` syntax: `location`, `colocation`, `order`, `group`,
     /// `clone ... meta promotable=true`, `property`.
     #[must_use]
     pub fn rules(mut self, text: &str) -> Self {
@@ -83,11 +84,10 @@ impl Placement {
         self
     }
 
-    /// Joins the cluster. Where it has another configuration, this one is put in its place as soon as more than half of
-    /// the members are there; what it does not name stays.
+    /// Joins the cluster, and applies this configuration once there is quorum. Objects that it does not name are kept.
     ///
     /// # Errors
-    /// The configuration or a rule is wrong, or the system refuses the address or the directory.
+    /// The configuration or a rule is invalid, or the address or state directory cannot be used.
     pub async fn start(self) -> Result<Placed, JoinError> {
         let text = self.text + &self.rules;
         let mut cib = empty_cib();
@@ -102,14 +102,14 @@ impl Placement {
         let node = node??.agents(self.agents).log(move |line| log(&line.to_string()));
         let handle = node.handle();
         let (stop, stopped) = oneshot::channel::<()>();
-        // Dropped, it stops too.
+        // Dropping the sender also stops the node.
         let run = tokio::spawn(node.run(async { drop(stopped.await) }));
         tokio::spawn(configure(handle.clone(), text));
         Ok(Placed { handle, stop, run })
     }
 }
 
-/// Puts the configuration in place when the cluster takes changes.
+/// Applies the configuration once the cluster accepts changes.
 async fn configure(node: NodeHandle, text: String) {
     loop {
         let text = text.clone();
@@ -124,7 +124,7 @@ async fn configure(node: NodeHandle, text: String) {
     }
 }
 
-/// A member whose services the policy engine places. Dropped, it leaves: its services move away first.
+/// A running member of a [`Placement`]. Dropping it moves its services away, then leaves the cluster.
 pub struct Placed {
     handle: NodeHandle,
     stop: oneshot::Sender<()>,
@@ -132,20 +132,20 @@ pub struct Placed {
 }
 
 impl Placed {
-    /// What runs where, as `crm status` shows it; empty when the member has left.
+    /// Returns the output of `crm status`, or an empty string if the member has left.
     pub async fn status(&self) -> String {
         self.handle.with(|services, now| services.status_text(now)).await.unwrap_or_default()
     }
 
-    /// Reaches the node: its configuration, its attributes, every request of the tools.
+    /// The underlying node, for its configuration, attributes and admin requests.
     pub fn node(&self) -> &NodeHandle {
         &self.handle
     }
 
-    /// Lets the services move away, and leaves.
+    /// Moves the services away, then leaves the cluster.
     ///
     /// # Errors
-    /// The node ended otherwise.
+    /// The node ended with an error.
     pub async fn leave(self) -> Result<(), DriveError> {
         drop(self.stop);
         self.run.await.unwrap_or_else(|panic| Err(DriveError::Sockets(io::Error::other(panic))))

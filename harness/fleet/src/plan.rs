@@ -1,4 +1,4 @@
-//! From what a process says about its fleet to what the engine runs with.
+//! Translates a fleet's [`Config`] into the ring's configuration.
 
 use super::config::{Config, ConfigError};
 use sha2::{Digest, Sha512};
@@ -9,10 +9,10 @@ use std::time::Duration;
 use totem_core::config::{self as engine, Host, Mode};
 use totem_core::wire::NodeId;
 
-/// How long a host name may be unknown: members that start together find each other's names one by one.
+/// How long to retry a host name: when members start together, their names appear one by one.
 const NAMES: Duration = Duration::from_secs(30);
 
-/// An address as it was written.
+/// A configured address, before name resolution.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Endpoint {
     pub(super) host: String,
@@ -29,7 +29,7 @@ impl fmt::Display for Endpoint {
 }
 
 impl Endpoint {
-    /// Reads an IP address or a host name, with or without a port; `None` if it is neither.
+    /// Parses an IP address or a host name with an optional port.
     pub(super) fn read(text: &str, port: u16) -> Option<Endpoint> {
         let text = text.trim();
         if let Ok(address) = text.parse::<SocketAddr>() {
@@ -45,7 +45,7 @@ impl Endpoint {
         let label = |label: &str| {
             !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_'))
         };
-        // Numbers alone are an IP address that went wrong.
+        // A name without letters is a mistyped IP address.
         let named = host.chars().any(|c| c.is_ascii_alphabetic());
         (named && host.trim_end_matches('.').split('.').all(label)).then(|| Endpoint::of(host.to_owned(), port))?
     }
@@ -54,18 +54,17 @@ impl Endpoint {
         (port != 0).then_some(Endpoint { host, port })
     }
 
-    /// Whether nobody else's machine can reach it.
+    /// Whether it is a loopback address.
     pub(super) fn is_local(&self) -> bool {
         self.host == "localhost" || self.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     }
 
-    /// The address, if it needs no name service.
+    /// The socket address, if the host is an IP address.
     pub(super) fn address(&self) -> Option<SocketAddr> {
         Some(SocketAddr::new(self.host.parse().ok()?, self.port))
     }
 
-    /// Its addresses, one at least, or what the name service says. IPv4 comes first: that is most likely what all
-    /// members have in common.
+    /// Resolves to at least one address. IPv4 comes first, because all members most likely support it.
     pub(super) async fn look_up(&self, config: &Config) -> Result<Vec<SocketAddr>, String> {
         if let Some(address) = self.address() {
             return Ok(vec![address]);
@@ -101,18 +100,18 @@ impl Endpoint {
     }
 }
 
-/// What the engine runs with.
+/// The ring's configuration, with resolved addresses.
 pub(super) struct Plan {
-    /// Links, timers, nodes; the key too.
+    /// Links, timers, nodes and the key.
     pub(super) engine: engine::Config,
     /// Ports that differ from those of this member's own links.
     pub(super) ports: BTreeMap<(NodeId, u8), u16>,
-    /// Where everybody is, by name and link.
+    /// The addresses of all members, by name and link.
     pub(super) addresses: BTreeMap<String, Vec<SocketAddr>>,
 }
 
 impl Plan {
-    /// Checks, and asks the name service where that is needed.
+    /// Validates the configuration and resolves its host names.
     pub(super) async fn of(config: &Config) -> Result<Plan, ConfigError> {
         if config.pooled || config.read_only {
             return Err(ConfigError::Engine(
@@ -131,7 +130,7 @@ impl Plan {
         Plan::at(config, addresses)
     }
 
-    /// The same where all addresses are known.
+    /// Builds the plan from resolved addresses.
     pub(super) fn at(config: &Config, addresses: BTreeMap<String, Vec<SocketAddr>>) -> Result<Plan, ConfigError> {
         let own = addresses.get(&config.name).cloned().unwrap_or_default();
         let mut nodes = String::new();
@@ -167,15 +166,15 @@ impl Plan {
             config.cluster,
             config.silence.as_millis(),
         );
-        // Names are compared first, so no address of this host is needed to find its entry. The released reader does
-        // not know this engine's own protection of links.
+        // The local node is found by name first, so no local address is needed. Legacy mode, because Corosync does not
+        // know `crypto_model: metronome`.
         let host = Host::new(config.name.as_str(), []);
         let engine = engine::Config::read(&text, Mode::Legacy, &host);
         Ok(Plan { engine: engine.map_err(|error| ConfigError::Engine(error.to_string()))?, ports, addresses })
     }
 }
 
-/// The links want 128 bytes or more: a secret of any length becomes as many.
+/// Expands a secret to the 128 bytes that the link layer requires.
 fn stretched(secret: &[u8]) -> String {
     Sha512::digest(secret).iter().map(|byte| format!("{byte:02x}")).collect()
 }

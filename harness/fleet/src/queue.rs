@@ -1,4 +1,4 @@
-//! Work for whoever is free.
+//! Untyped work queues.
 
 use super::engine::Core;
 use super::{Fleet, Outcome, Position, Request};
@@ -6,15 +6,15 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 use totem_core::services::Taken;
 
-/// A queue that all members share. Each message is given to one receiver at a time, until one has confirmed it: so it
-/// is worked on at least once.
+/// A replicated queue with at-least-once delivery. Each message goes to one receiver at a time, until it is
+/// acknowledged.
 #[derive(Clone, Debug)]
 pub struct Queue {
     fleet: Fleet,
     name: String,
 }
 
-/// A message to work on. Dropped without [`done`](Job::done), it goes back into the queue for somebody else.
+/// A received message. Dropping it without calling [`done`](Job::done) returns it to the queue.
 #[derive(Debug)]
 pub struct Job {
     fleet: Fleet,
@@ -23,23 +23,23 @@ pub struct Job {
 }
 
 impl Job {
-    /// What was sent.
+    /// The message's payload.
     pub fn payload(&self) -> &Bytes {
         &self.taken.payload
     }
 
-    /// Names the message: the same when it comes again, so that work which was done already can be recognised.
+    /// The message's ID. It is the same on redelivery, so it can be used for deduplication.
     pub fn id(&self) -> Position {
         self.taken.message
     }
 
-    /// How often it was given out before, to this member or others.
+    /// The number of earlier deliveries, to any member.
     pub fn attempts(&self) -> u32 {
         self.taken.attempts
     }
 
-    /// The work is done: nobody gets the message again. Refused if the others have given this member up meanwhile, and
-    /// the message to somebody else.
+    /// Acknowledges the message, which deletes it. Refused if this member was declared failed and the message
+    /// redelivered.
     pub async fn done(mut self) -> Outcome {
         self.settled = true;
         self.fleet.request(Request::confirm(self.taken.queue.clone(), self.taken.message)).await
@@ -56,7 +56,7 @@ impl Drop for Job {
     }
 }
 
-/// Somebody waits for a message; dropped, nobody does.
+/// A pending receive request, which is cancelled on drop.
 struct Waits<'a> {
     fleet: &'a Fleet,
     taken: oneshot::Receiver<Taken>,
@@ -66,6 +66,7 @@ struct Waits<'a> {
 impl Drop for Waits<'_> {
     fn drop(&mut self) {
         if !self.answered {
+            // Close first: a message is then either in the channel, or returned to the queue by the loop.
             self.taken.close();
             match self.taken.try_recv() {
                 Ok(taken) => {
@@ -78,13 +79,14 @@ impl Drop for Waits<'_> {
 }
 
 impl Queue {
-    /// Puts a message into the queue. Done, it outlives its sender.
+    /// Adds a message. Once committed, it survives the failure of its sender.
     pub async fn send(&self, payload: impl Into<Bytes>) -> Outcome {
         self.fleet.request(Request::send(self.name.clone(), payload)).await
     }
 
-    /// The next message, when there is one; `None` when the member has left. Cancelled, it loses no message and counts
-    /// no attempt.
+    /// Waits for a message. Returns `None` once the member has left.
+    ///
+    /// Cancel safe: no message is lost and no attempt is counted.
     pub async fn next(&self) -> Option<Job> {
         loop {
             let ((taker, taken), name) = (oneshot::channel(), self.name.clone());
@@ -94,26 +96,26 @@ impl Queue {
             waits.answered = true;
             match taken {
                 Ok(taken) => return Some(Job { fleet: self.fleet.clone(), taken, settled: false }),
-                // Too many wait, or the member has left: the next question tells.
+                // Too many receivers, or the member has left: the next iteration finds out which.
                 Err(_) => tokio::time::sleep(std::time::Duration::from_millis(200)).await,
             }
         }
     }
 
-    /// Messages in the queue, those that are being worked on included, as this member knows it.
+    /// The number of messages in the local replica, including unacknowledged ones.
     pub async fn len(&self) -> usize {
         let name = self.name.clone();
         self.fleet.read(move |core| core.services.queue_len(&name)).await.unwrap_or_default()
     }
 
-    /// Whether there is none.
+    /// Whether the queue has no messages.
     pub async fn is_empty(&self) -> bool {
         self.len().await == 0
     }
 }
 
 impl Fleet {
-    /// The queue of this name, which is there for all members.
+    /// Returns the queue called `name`, which all members share.
     ///
     /// It shares no messages with the [job queue](Fleet::jobs) of the same name: empty it before you stop reading it.
     #[deprecated(note = "use `Fleet::jobs`, which has typed jobs, a retry delay and dead letters")]

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// A read, with a test whether its caller is still there. Watches have none, and wait for any time.
+/// A read, and a channel that closes if its caller is cancelled. Watches have none, and wait indefinitely.
 type Read = (Wish, Option<oneshot::Sender<()>>);
 
 /// The reads that wait. The mutex is never locked: it keeps a `Simulation`, which owns members, `Sync`.
@@ -24,7 +24,7 @@ impl Core {
         if self.services.has_state() { wish(self) } else { self.reads.waiting().push((wish, None)) }
     }
 
-    /// Carries the reads out, or drops them if the state is not on its way.
+    /// Runs the pending reads, or drops them if no state transfer is expected.
     pub(super) fn serve_reads(&mut self, now: Duration) -> bool {
         if self.reads.waiting().is_empty() {
             return false;
@@ -47,7 +47,7 @@ impl Core {
 }
 
 impl Fleet {
-    /// As [`ask`](Fleet::ask), when the member has the state; `None` if it does not get it.
+    /// Like [`call`](Fleet::call), but waits for the state. Returns `None` if it does not arrive.
     pub(super) async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&mut Core) -> T + Send + 'static,

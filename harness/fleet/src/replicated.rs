@@ -1,4 +1,4 @@
-//! State of the program's own, the same at all members.
+//! User-defined replicated state machines on raw bytes.
 
 use super::clock::Clock;
 use super::engine::{Core, Post};
@@ -16,14 +16,14 @@ use std::task::{Context, Wake};
 use std::thread::{self, Thread};
 use tokio::sync::{mpsc, oneshot};
 
-/// A copy of some state that all members keep equal. Commands change it everywhere in the same order; reads look at the
-/// copy of this member.
+/// A handle to a replicated state machine. All members apply its commands in the same order; reads use the local
+/// replica.
 pub struct Replicated<S> {
     of: Arc<Named>,
     state: PhantomData<fn() -> S>,
 }
 
-/// What all clones share: tasks often take one for each command.
+/// Shared to make cloning cheap: tasks often clone the handle for each command.
 struct Named {
     fleet: Fleet,
     name: String,
@@ -48,33 +48,33 @@ impl<S> fmt::Debug for Replicated<S> {
 }
 
 impl<S: Any> Replicated<S> {
-    /// Changes the state at all members. [`Outcome::Done`] has what the state answered, and its place in the order of
-    /// all changes.
+    /// Applies a command on all members. [`Outcome::Done`] contains the reply and the command's position.
     pub async fn command(&self, command: impl Into<Bytes>) -> Outcome {
         self.of.fleet.request(Request::command(self.of.name.clone(), command)).await
     }
 
-    /// The same for a command that programs understand from this [`Config::state_version`] on. It is refused with
-    /// [`Refusal::Version`] until all members are here with that version. After the first one, the states of older
-    /// programs stop, so the deploy can no longer be rolled back.
+    /// Applies a command that requires at least this [`Config::state_version`].
+    ///
+    /// It is refused with [`Refusal::Version`] until all members are present with that version. After the first such
+    /// command, the state stops in older programs, so the deploy can no longer be rolled back.
     pub async fn command_since(&self, version: u32, command: impl Into<Bytes>) -> Outcome {
         self.of.fleet.request(Request::command(self.of.name.clone(), command).since_version(version)).await
     }
 
-    /// Looks at this member's copy, which may be older than what others have read, by as long as a message takes; on a
-    /// member that is cut off, by as long as it has been. It runs where `apply` does, and may take as long.
+    /// Reads the local replica, which may be stale by one message delay, or by the duration of a partition. The closure
+    /// runs where `apply` does, under the same time constraints.
     ///
-    /// A member without a copy waits for it while it is on its way, or for the first ten seconds after its start.
-    /// `None` if it does not come, the state has [stopped](super::Trouble::Stopped), or the member has left.
+    /// A member without the state waits during a state transfer, and during its first ten seconds. Returns `None` if
+    /// the state does not arrive or has [stopped](super::Trouble::Stopped), or if the member has left.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
         let name = self.of.name.clone();
         self.of.fleet.read(move |core| look(core, &name, read)).await?.await.ok().flatten()
     }
 
-    /// The same, with every change that was done before the question.
+    /// A linearizable read: it sees every change committed before the call.
     ///
     /// # Errors
-    /// More than half of the members cannot be reached.
+    /// No majority is reachable.
     pub async fn read_current<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
@@ -111,19 +111,18 @@ fn look<S: Any, T: Send + 'static>(
 }
 
 impl Fleet {
-    /// Replicates a state under a name that is the same at all members, beginning with the same value everywhere. A
-    /// member that comes later, or back, receives the state of the others in its place.
+    /// Registers a replicated state. All members must use the same name and initial value. A member that joins later,
+    /// or rejoins, receives the current state from the others.
     ///
-    /// This is the layer below [`state`](Fleet::state), for an encoding of your own or snapshots in pieces.
+    /// This is the layer below [`state`](Fleet::state), for custom encodings or chunked snapshots.
     ///
-    /// Its `apply` shares a thread with this member's maps, locks and leases, which is fastest. One that takes more
-    /// than milliseconds belongs in [`replicated_slow`](Fleet::replicated_slow) or
-    /// [`replicated_async`](Fleet::replicated_async). Members may differ in which of the three they use. Here, senders
-    /// wait for a member that falls behind, and ten seconds of delay take its member out of the fleet until it has
-    /// ended.
+    /// `apply` runs on the thread that serves maps, locks and leases, which is the fastest option. If it takes more
+    /// than a few milliseconds, use [`replicated_slow`](Fleet::replicated_slow) or
+    /// [`replicated_async`](Fleet::replicated_async); members need not make the same choice. With this method, a
+    /// lagging member slows down senders, and one that lags by ten seconds drops out of the fleet until it recovers.
     ///
     /// # Errors
-    /// The state does not take the snapshot that others made of it: the members run different versions of it.
+    /// The state rejects the snapshot from the other members, because they run an incompatible version.
     pub async fn replicated<S: State>(&self, name: impl Into<String>, state: S) -> Result<Replicated<S>, JoinError> {
         let name = name.into();
         let registered = {
@@ -141,10 +140,11 @@ impl Fleet {
         }
     }
 
-    /// As [`replicated`](Fleet::replicated), for a state that may block for any time. It has a thread of its own, and
-    /// only its own commands and reads at this member wait for it: no turn, no map, no other state, no other member.
-    /// Commands that it has not come to yet wait in memory, and so does its last snapshot; if they exceed that by 256
-    /// MiB, it [stops](super::Trouble::Stopped).
+    /// Like [`replicated`](Fleet::replicated), for a state that may block indefinitely.
+    ///
+    /// It runs on its own thread, and delays only its own commands and reads on this member. Its last snapshot and
+    /// unapplied commands are kept in memory. It [stops](super::Trouble::Stopped) if those commands exceed the
+    /// snapshot's size by 256 MiB.
     ///
     /// # Errors
     /// As `replicated`, or the name is in use at this member.
@@ -166,8 +166,8 @@ impl Fleet {
         self.in_lane(name, state, start).await
     }
 
-    /// As [`replicated_slow`](Fleet::replicated_slow), for a state that awaits. It is a task of the tokio runtime in
-    /// which this is called.
+    /// Like [`replicated_slow`](Fleet::replicated_slow), for an async state. It runs as a task on the caller's tokio
+    /// runtime.
     ///
     /// # Errors
     /// As `replicated_slow`.
@@ -207,15 +207,16 @@ impl Fleet {
         Err(JoinError::State(format!("the state '{}': {reason}", replicated.of.name)))
     }
 
-    /// Waits until this member's copies hold every change that was done before the question.
+    /// A read barrier: waits until the local replicas have every change committed before the call.
     ///
     /// # Errors
-    /// More than half of the members cannot be reached.
+    /// No majority is reachable.
+    #[doc(alias("linearizable", "read_index"))]
     pub async fn current(&self) -> Result<(), Refusal> {
         match self.request(Request::current()).await {
             Outcome::Done { .. } => Ok(()),
             Outcome::Refused(refusal) => Err(refusal),
-            // It changed nothing, so it can be told as what it is: no answer in time.
+            // A barrier changes nothing, so an unknown outcome is just a timeout.
             _ => Err(Refusal::TimedOut),
         }
     }
@@ -226,7 +227,7 @@ fn in_task(lane: Errand) -> io::Result<()> {
     Ok(())
 }
 
-/// Without a runtime around it, so that the state may block on one of its own.
+/// Polls the task without a runtime, so that the state can call `block_on` with its own.
 fn in_thread(mut lane: Errand) -> io::Result<()> {
     struct Unpark(Thread);
 

@@ -1,5 +1,4 @@
-//! A member's look at itself, twice a second and after each change of the view: what is new goes to the log, and the
-//! numbers to the metrics.
+//! Logs status changes and updates metrics, twice a second and after each view change.
 
 use super::engine::{Core, Shared};
 use super::roster::Roster;
@@ -15,24 +14,24 @@ use totem_core::services::{RequestId, View};
 use totem_core::wire::NodeId;
 
 const EVERY: Duration = Duration::from_millis(500);
-/// A wait that is shorter than this is nothing to write about.
+/// Shorter waits are not logged.
 const LONG: Duration = Duration::from_secs(1);
-/// The log hears of one complaint of each kind within this time.
+/// Each kind of warning is logged at most once in this interval.
 const QUIET: Duration = Duration::from_secs(10);
-/// Waits that are looked at: the oldest ones.
+/// How many waits are reported, oldest first.
 const WAITS: usize = 16;
 
 /// A claim that has not been granted.
 struct Waiting {
     names: Vec<String>,
     since: Duration,
-    /// Whether it is for a turn. Locks can be many and short, so less is said about them.
+    /// Whether it is for a leader election. Locks can be numerous and short-lived, so less is logged about them.
     turn: bool,
-    /// The holder that the log knows of.
+    /// The token of the last holder that was logged.
     logged: Option<Token>,
 }
 
-/// What a view was made of.
+/// The inputs of the last view, for change detection.
 struct Sources {
     voters: BTreeSet<NodeId>,
     view: watch::Receiver<Option<View>>,
@@ -59,17 +58,17 @@ impl Sources {
     }
 }
 
-/// What has been said.
+/// What has been reported so far.
 #[derive(Default)]
 pub(super) struct Review {
-    /// When to look again.
+    /// When the next check is due.
     pub(super) due: Duration,
     waiting: BTreeMap<RequestId, Waiting>,
-    /// Turns that were granted.
+    /// The elections that this member has won.
     turns: BTreeMap<RequestId, String>,
-    /// Whether the lease had run out.
+    /// Whether the lease was expired at the last check.
     lapsed: bool,
-    /// The last view in words, and what it was made of.
+    /// The last view that was logged.
     view: String,
     sources: Option<Sources>,
     complained: BTreeMap<&'static str, Duration>,
@@ -111,7 +110,7 @@ impl Core {
     }
 
     fn review_waits(&mut self, now: Duration) {
-        // Where the fleet cannot act, the view says that once for all of them.
+        // Without quorum, the view already explains all waits.
         let count = if self.shared.can_act() { WAITS } else { 0 };
         let waits: Vec<Why> =
             self.review.waiting.values().take(count).map(|waiting| self.why(&waiting.names)).collect();
@@ -166,7 +165,7 @@ impl Core {
         for (state, bytes) in &usage.states {
             self.config.measure("fleet_state_bytes", Some(("state", state)), Reading::Gauge(*bytes));
         }
-        // A rate needs the counter before it first counts.
+        // Export the counter at zero, so that rates include its first increment.
         self.config.measure("fleet_late_rounds_total", None, Reading::Count(0));
     }
 
@@ -191,7 +190,7 @@ impl Core {
         self.review.turns.insert(claim, turn);
     }
 
-    /// A claim is over; `how` is what the member has done with its turn.
+    /// Records the end of a claim. `how` is the verb for the log message.
     pub(super) fn note_end(&mut self, claim: RequestId, level: Level, how: &str) {
         self.review.waiting.remove(&claim);
         if let Some(turn) = self.review.turns.remove(&claim) {
@@ -223,7 +222,7 @@ impl Core {
         }
     }
 
-    /// Refusals that belong to a program's daily work are left to it.
+    /// Logs a refusal, unless it is a routine one such as a failed compare and swap.
     pub(super) fn note_refusal(&mut self, refusal: &Refusal) {
         let kind = match refusal {
             _ if self.leaves.is_some() => return,
@@ -234,7 +233,7 @@ impl Core {
         self.complain(kind, |core| format!("a request is refused: {}", core.explain(refusal.clone())));
     }
 
-    /// Two rounds must fit into a lease.
+    /// Warns of a slow token rotation: two rotations must fit into a lease.
     pub(super) fn note_visit(&mut self, visit: Visit) {
         let (round, silence) = (visit.at.saturating_sub(visit.before.unwrap_or(visit.at)), self.config.silence);
         if round > silence / 2 {
@@ -246,7 +245,7 @@ impl Core {
         }
     }
 
-    /// The loop was busy with one thing for this long.
+    /// Warns if one step blocked the loop for too long.
     pub(super) fn note_busy(&mut self, time: Duration) {
         if time > self.config.silence / 2 {
             self.complain("busy", |_| format!(
@@ -264,7 +263,7 @@ impl Core {
         }
     }
 
-    /// These troubles take the place of all of their kind.
+    /// Replaces all health issues that match `kind`.
     pub(super) fn set_troubles(&mut self, kind: fn(&Trouble) -> bool, new: impl IntoIterator<Item = Trouble>) {
         self.troubles.send_if_modified(|before| {
             let mut all: Vec<_> = before.iter().filter(|trouble| !kind(trouble)).cloned().chain(new).collect();

@@ -1,8 +1,8 @@
-//! The member's place in the ring, served [turn](harness_drive::turn) by turn.
+//! Drives the member's ring protocol, one [iteration](harness_drive::turn) at a time.
 //!
-//! The [services' loop](super::engine) serves it between its own steps, so a command changes threads only at its
-//! sender. But these steps run what users have written, and a token that is late costs a member its place. So while one
-//! of them takes long, a deputy serves the ring, and keeps what it hears.
+//! The [event loop](super::event_loop) drives the ring between its own steps, so a command crosses threads only at its
+//! sender. Those steps run user code, and a member that delays the token is evicted. During a long step, a standby
+//! thread therefore drives the ring and queues its events.
 
 use super::clock;
 use super::engine::Log;
@@ -31,42 +31,41 @@ use totem_core::ring::{Guarantee, Visit};
 use totem_core::services::Services;
 use totem_core::wire::NodeId;
 
-/// How long one thing may keep the services busy before the ring listens no more: others wait for this member's word
-/// when somebody comes or goes.
+/// How long the services may be blocked before the member stops receiving and drops out. Otherwise it would stall the
+/// others, which need its reply after each membership change.
 pub(super) const STUCK: Duration = Duration::from_secs(10);
-/// How often the others are told of a changed secret, until all know it.
+/// How often a new key is announced until all members have it.
 const REKEY: Duration = Duration::from_secs(1);
-/// The deputy looks this many times in each member's share of the token timeout, and comes at its second look at the
-/// latest.
+/// Checks by the standby thread per member's share of the token timeout. It takes over by the second check.
 const LOOKS: u32 = 32;
-/// The longest time between two looks. A member that leaves waits for the next.
+/// The longest interval between checks. Shutdown waits for the next one.
 const GRACE: Duration = Duration::from_millis(10);
 
-/// What the ring is told.
+/// A command from the services to the ring.
 pub(super) enum Order {
-    /// Members or addresses are others, and these ports differ from those of the links.
+    /// Apply new members or addresses, with the ports that differ from those of the local links.
     Configure(Box<Config>, BTreeMap<(NodeId, u8), u16>),
-    /// The secret is another.
+    /// Change the secret.
     Secret(Box<Config>),
-    /// What to tell others of the members.
+    /// Announce this member list.
     Introduce(NodeList),
 }
 
-/// What the ring says.
+/// An event from the ring to the services.
 pub(super) enum News {
-    /// Something that concerns the services.
+    /// A delivery or a membership change.
     Heard(Output),
-    /// A token.
+    /// The token was received.
     Visit(Visit),
-    /// What this machine went through.
+    /// A VM pause or snapshot rollback was detected.
     Lapse(Lapse),
     /// Members were started with these lists.
     Lists(Box<Lists>),
-    /// What became of another secret.
+    /// The result of changing the secret.
     Secret(Result<(), String>),
 }
 
-/// A time that both threads look at, or none.
+/// An atomic `Option<Duration>`.
 #[derive(Default)]
 struct Noted(AtomicU64);
 
@@ -79,29 +78,29 @@ impl Noted {
         Some(Duration::from_nanos(self.0.load(Ordering::Acquire))).filter(|time| !time.is_zero())
     }
 
-    /// Whether it is a reading of the clock that is at least so old.
+    /// Whether it holds a timestamp that is at least `age` old.
     fn is_older(&self, age: Duration) -> bool {
         self.get().is_some_and(|since| clock::now().saturating_sub(since) >= age)
     }
 }
 
-/// How the services are doing.
+/// The progress of the event loop, shared with the standby thread.
 #[derive(Default)]
 struct Shared {
-    /// What was heard and not taken yet.
+    /// Deliveries that the services have not handled yet.
     behind: Backlog,
-    /// Since when they are busy with one thing.
+    /// When their current step began.
     busy: Noted,
-    /// Since when the oldest news has been waiting for them.
+    /// When the oldest unhandled event arrived.
     unheard: Noted,
-    /// Since when they have not served the ring.
+    /// When the event loop stopped driving the ring.
     away: Noted,
-    /// How long they may be away.
+    /// How long after that the standby thread takes over.
     grace: Noted,
     ended: AtomicBool,
 }
 
-/// The member and its sockets. Whoever has the lock serves them.
+/// The member and its sockets, driven by the thread that holds the lock.
 struct Place {
     driver: Loop,
     transport: Transport,
@@ -125,29 +124,29 @@ impl Place {
     }
 }
 
-/// What the place is made of.
+/// The arguments of [`Ring::start`].
 pub(super) struct Parts {
     pub(super) member: Member,
     pub(super) transport: Transport,
     pub(super) log: Log,
 }
 
-/// Wakes whoever waits at the sockets.
+/// Wakes the event loop while it blocks on the sockets.
 pub(super) type Bell = Orders<()>;
 
-/// The services' end. Dropped, the member has left in order: its last datagram is sent, and its address is free. So it
-/// is when somebody's state has panicked, and the others need not wait for a member that says nothing more.
+/// The event loop's handle to the ring. Dropping it leaves the ring cleanly and frees the address, even after a panic,
+/// so the other members need not wait for a timeout.
 pub(super) struct Ring {
     place: Arc<Mutex<Place>>,
     shared: Arc<Shared>,
-    /// Numbers of rings that are on disk. It also wakes the deputy.
+    /// Ring sequence numbers that are durable. Also wakes the standby thread.
     stored: Orders<u64>,
     deputy: Option<JoinHandle<()>>,
 }
 
 impl Ring {
-    /// Takes the place. `rung` ends the services' waits, and `disk` gets the numbers of rings to keep; `stored` are the
-    /// two ends of its answers.
+    /// Starts the ring. `wakeups` interrupts the event loop's waits. `disk` persists ring sequence numbers, and
+    /// acknowledges them through the `stored` channel.
     pub(super) fn start(
         Parts { mut member, transport, log }: Parts,
         connection: Option<ConnectionId>,
@@ -155,8 +154,8 @@ impl Ring {
         disk: Option<mpsc::Sender<Job>>,
         stored: (Orders<u64>, Ordered<u64>),
     ) -> io::Result<Ring> {
-        // Whoever has ended is missed at once. What it held is safe: the others wait for the end of its lease, however
-        // they know. [SV-12.3]
+        // Detect an exited process immediately by its closed port. This is safe: however a failure is detected, the
+        // others wait for the lease to expire. [SV-12.3]
         let mut signs = Signs::default();
         signs.closed_ports = true;
         member.heed(signs);
@@ -180,12 +179,12 @@ impl Ring {
         };
         let place = Arc::new(Mutex::new(Place { driver, transport, failed: None }));
         let (served, seen) = (place.clone(), shared.clone());
-        let deputy = threads::spawn("fleet-deputy", move || stand_by(&served, &seen))?;
+        let deputy = threads::spawn("fleet-standby", move || stand_by(&served, &seen))?;
         Ok(Ring { place, shared, stored: stored.0, deputy: Some(deputy) })
     }
 
-    /// Sends what the services have to send and obeys the orders. Then it waits for datagrams or the bell, until `due`
-    /// at most, which is asked last. `None` if there is no ring any more.
+    /// Applies commands and sends pending messages, then blocks until a datagram, a wake-up or `due`, which is
+    /// evaluated last. Returns `None` if the ring has failed.
     pub(super) fn wait(
         &self,
         services: &mut Services,
@@ -202,8 +201,7 @@ impl Ring {
         })
     }
 
-    /// Takes the datagrams that have come. One datagram to each member answers them and carries what the services have
-    /// to send.
+    /// Handles received datagrams. Replies and pending messages share one datagram per member.
     pub(super) fn serve(&self, services: &mut Services, woken: Woken) -> Option<Vec<News>> {
         self.with_place(|place| {
             place.driver.send(services);
@@ -218,17 +216,18 @@ impl Ring {
         })
     }
 
-    /// Takes the place for a while, and leaves it to the deputy afterwards.
+    /// Locks the ring for `serve`, then leaves it to the standby thread.
     fn with_place<T>(&self, serve: impl FnOnce(&mut Place) -> Option<T>) -> Option<T> {
         let served = serve(&mut *self.relieve().filter(|place| place.failed.is_none())?);
         self.shared.away.set(Some(clock::now()));
-        // This costs nothing unless the deputy has found nothing going on at its last look.
+        // No system call unless the standby thread is parked.
         self.deputy.iter().for_each(|deputy| deputy.thread().unpark());
         served
     }
 
-    /// Takes the place back; `None` after a panic there.
+    /// Takes the ring back from the standby thread. Returns `None` if the lock is poisoned.
     fn relieve(&self) -> Option<MutexGuard<'_, Place>> {
+        // Clear this before the wake-up, or the standby thread could block again while it holds the lock.
         self.shared.away.set(None);
         self.busy(None);
         match self.place.try_lock() {
@@ -240,17 +239,17 @@ impl Ring {
         }
     }
 
-    /// The services have done with something that they were told.
+    /// Records that the services have handled an output.
     pub(super) fn took(&self, output: &Output) {
         self.shared.behind.take(output);
     }
 
-    /// The services begin something that may take long, or have ended it.
+    /// Records the start of a possibly long step, or with `None` its end.
     pub(super) fn busy(&self, since: Option<Duration>) {
         self.shared.busy.set(since);
     }
 
-    /// The services have news left that they got at this time, or none.
+    /// Records the arrival time of the oldest unhandled event.
     pub(super) fn behind(&self, since: Option<Duration>) {
         self.shared.unheard.set(since);
     }
@@ -268,14 +267,14 @@ impl Drop for Ring {
         self.shared.ended.store(true, Ordering::Release);
         if let Some(deputy) = self.deputy.take() {
             deputy.thread().unpark();
-            // It panicked, then, and there is nothing to wait for.
+            // An error means that the thread has panicked.
             let _ = deputy.join();
         }
     }
 }
 
-/// The deputy's life: it serves the ring whenever the services are away for too long. Each time that they leave, they
-/// unpark it.
+/// The standby thread: drives the ring while the event loop is busy for too long. The loop unparks it each time it
+/// releases the ring.
 fn stand_by(place: &Mutex<Place>, shared: &Shared) {
     loop {
         thread::park();
@@ -295,7 +294,7 @@ fn stand_by(place: &Mutex<Place>, shared: &Shared) {
     }
 }
 
-/// The members are others, or elsewhere.
+/// Applies new members or addresses.
 pub(super) fn reconfigure(
     member: &mut Member,
     now: Duration,
@@ -309,10 +308,10 @@ pub(super) fn reconfigure(
     }
 }
 
-/// Who serves the ring.
+/// The thread that drives the ring.
 #[derive(Clone, Copy)]
 enum Server {
-    /// The services, who have something to do at this time.
+    /// The event loop, with its next deadline.
     Services {
         due: Duration,
     },
@@ -325,22 +324,22 @@ struct Loop {
     server: Server,
     /// Readable when the services have an input.
     rung: Ordered<()>,
-    /// Numbers of rings that are on disk. Readable also when the services are back.
+    /// Durable ring sequence numbers. Also readable when the event loop wants the ring back.
     stored: Ordered<u64>,
     shared: Arc<Shared>,
     log: Log,
     disk: Option<mpsc::Sender<Job>>,
-    /// A message that the ring does not take yet. The services keep the next ones to themselves.
+    /// A message that the ring cannot accept yet. Later ones stay queued in the services.
     refused: Option<(Bytes, Guarantee)>,
-    /// What the services hear next.
+    /// Events for the services.
     news: Vec<News>,
-    /// The last token, while it is not among the news.
+    /// The latest token visit, until it is added to `events`.
     untold: Option<Visit>,
     /// Its number.
     visit: Option<u64>,
-    /// Whether the services followed when the last turn began.
+    /// Whether the services were keeping up at the start of the last iteration.
     listening: bool,
-    /// Another secret that is to come into use, and when the others are told again.
+    /// The pending new secret, and when to announce it again.
     rekeying: Option<(Box<Config>, Duration)>,
 }
 
@@ -396,14 +395,14 @@ impl Driver for Loop {
 
     fn offer(&mut self) -> bool {
         let (Some(connection), Some((message, guarantee))) = (self.connection, &self.refused) else { return false };
-        // Otherwise after the next visit of the token, or the end of synchronisation.
+        // If the ring is busy, retry after the next token visit or the end of synchronisation.
         let taken =
             matches!(self.member.multicast(connection, message.clone(), *guarantee), Ok(()) | Err(Busy::Refused(_)));
         self.refused.take_if(|_| taken).is_some()
     }
 
     fn poll_output(&mut self) -> Option<Output> {
-        // Before any later token.
+        // Report a pause before any later token visit, which would otherwise renew the lease from stale times.
         self.news.extend(self.member.take_lapse().map(News::Lapse));
         let output = self.member.poll_output();
         if output.is_none() {
@@ -460,7 +459,7 @@ impl Loop {
         }
     }
 
-    /// Gives the member all that it takes.
+    /// Passes messages to the ring until it accepts no more.
     fn send(&mut self, services: &mut Services) {
         loop {
             self.refused = self.refused.take().or_else(|| services.poll_send());
@@ -470,7 +469,7 @@ impl Loop {
         }
     }
 
-    /// Members hear of a changed secret at different times: it is announced until all who are here have it.
+    /// Members get a new secret at different times, so it is announced until all present members have it.
     fn rekey(&mut self, now: Duration) {
         let Some((config, again)) = &mut self.rekeying else { return };
         let changed = match keys::protection(config) {
@@ -500,8 +499,8 @@ impl Loop {
         self.news.push(News::Secret(changed));
     }
 
-    /// The services hear of the last token before anything that came after it, of the last one of each ring, and of the
-    /// last one of all.
+    /// Coalesces token visits. The services see the last visit before each delivery, the last of each ring, and the
+    /// latest.
     fn note_visit(&mut self) {
         let Some(visit) = self.member.visit().filter(|visit| self.visit != Some(visit.number)) else { return };
         if self.untold.is_some_and(|untold| untold.ring != visit.ring) {

@@ -1,7 +1,7 @@
-//! Who belongs to the fleet, and what they share as a secret: both can change while it runs.
+//! Runtime changes to the member list and the shared secret.
 //!
-//! The list begins with the [`Config`] of each process. Changes are entries of the replicated state, so that one member
-//! is told and all follow, those included that are away for a moment; each loop hears of them and tells its ring.
+//! Each process starts with the list in its [`Config`]. Changes are entries in the replicated state, so a change made
+//! on one member reaches all, including those that are temporarily down. Each member then reconfigures its ring.
 
 use super::engine::Core;
 use super::plan::{Endpoint, Plan};
@@ -19,43 +19,42 @@ use totem_core::member::{Lists, NodeList};
 use totem_core::services::{Batch, RequestId, Services};
 use totem_core::wire::NodeId;
 
-/// How soon a member asks again that was not given a vote.
+/// The delay before a failed voter change is retried.
 const AGAIN: Duration = Duration::from_secs(1);
-/// How often whoever removes a member looks whether it has stopped, and for how long: without others to ask nobody can
-/// tell.
+/// How often, and for how long, to check that a removed member has stopped. Without quorum this cannot be determined.
 const LOOK: Duration = Duration::from_millis(20);
 const PATIENCE: Duration = Duration::from_secs(30);
-/// What the keys of these entries begin with: no map has an empty name.
+/// The key prefix of member entries. No map has an empty name.
 const PREFIX: &[u8] = b"\0member\0";
 
-/// Why the fleet stays as it is.
+/// An error from changing the members or the secret.
 #[derive(Clone, PartialEq, Error)]
 #[non_exhaustive]
 pub enum ChangeError {
-    /// It cannot be as it was wished.
+    /// The resulting configuration would be invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// Nobody has this name.
+    /// There is no member with this name.
     #[error("'{name}' is none of the members {members}")]
     NoMember {
         /// The name.
         name: String,
-        /// Who is.
+        /// The names of all members.
         members: String,
     },
-    /// Nothing can be changed here, now.
+    /// The change was refused, for example for lack of quorum.
     #[error("the fleet stays as it is: {0}")]
     Refused(Refusal),
-    /// The members were cut off in between.
+    /// The outcome is unknown. The change is safe to retry.
     #[error("nobody can say whether it was changed: do it again, which does no harm")]
     Unknown,
-    /// It counts no more, but nobody can say yet when it stops.
+    /// The member was removed, but may still hold a lease.
     #[error(
         "'{0}' is removed, but may be at work until the others are reached again: more than half of them are needed to \
          tell that it has stopped"
     )]
     AtWork(String),
-    /// Without a secret from the beginning there can be none later.
+    /// The secret cannot be changed, for example because the fleet was started without one.
     #[error("the secret stays as it is: {0}")]
     Secret(String),
 }
@@ -68,22 +67,22 @@ fn done(outcome: Outcome) -> Result<(), ChangeError> {
     }
 }
 
-/// The members, as one process knows them.
+/// This process's member list.
 #[derive(Clone, Debug)]
 pub(super) struct Roster {
     pub(super) config: Config,
-    /// All members, as their addresses were written.
+    /// The configured addresses of all members.
     pub(super) written: BTreeMap<String, Vec<Endpoint>>,
-    /// Where they are, as far as that is known.
+    /// Their resolved addresses, where known.
     pub(super) addresses: BTreeMap<String, Vec<SocketAddr>>,
-    /// Members that only others were started with.
+    /// Members that are only in the lists of other members.
     guests: BTreeMap<String, Vec<SocketAddr>>,
-    /// How long a member may be silent, if most others were told something else.
+    /// The majority's `suspect_after`, if it differs from the local one.
     silence: Option<Duration>,
 }
 
 impl Roster {
-    /// As this process was started, with those that joined a fleet which it remembers.
+    /// Combines the configured members with those in the stored state.
     pub(super) fn new(
         config: &Config,
         addresses: BTreeMap<String, Vec<SocketAddr>>,
@@ -105,7 +104,7 @@ impl Roster {
         self.addresses.get(&self.config.name).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether an entry is about members.
+    /// Whether `key` belongs to a member entry.
     pub(super) fn knows(key: &[u8]) -> bool {
         key.starts_with(PREFIX)
     }
@@ -114,7 +113,7 @@ impl Roster {
         Bytes::from_static(PREFIX)
     }
 
-    /// An entry has the addresses, then each as it was written behind an `@`, which earlier releases pass over.
+    /// Applies a member entry: resolved addresses, then configured ones prefixed with `@`, which older releases ignore.
     fn note(&mut self, name: String, addresses: &[u8]) {
         let text = String::from_utf8_lossy(addresses);
         let addresses: Vec<SocketAddr> = text.split_whitespace().filter_map(|one| one.parse().ok()).collect();
@@ -126,32 +125,32 @@ impl Roster {
         let all: Vec<_> =
             text.split_whitespace().filter_map(|one| Endpoint::read(one.trim_start_matches('@'), 0)).collect();
         let Some(written) = all.rchunks_exact(addresses.len()).next() else { return };
-        // What a name has led to since then is newer.
+        // If the configured names are unchanged, keep the local resolution: it is newer than the entry's.
         if self.written.insert(name.clone(), written.to_vec()).is_none_or(|before| before != written) {
             self.addresses.insert(name, addresses);
         }
     }
 
-    /// What the engine runs with.
+    /// The effective ring configuration.
     pub(super) fn plan(&self) -> Result<Plan, ConfigError> {
         let mut config = self.config.clone();
         config.silence = self.silence.unwrap_or(config.silence);
         Plan::at(&config, self.everybody())
     }
 
-    /// What this process was told, and the fleet has decided: the others compare it with theirs.
+    /// The configured members with replicated changes, which the others compare with their own lists.
     fn node_list(&self) -> Result<NodeList, ConfigError> {
         Plan::at(&self.config, self.addresses.clone()).map(|plan| NodeList::of(&plan.engine, &plan.ports))
     }
 
     fn everybody(&self) -> BTreeMap<String, Vec<SocketAddr>> {
-        // Another member's list may be older than the name service's last answer.
+        // Another member's list may be older than the latest DNS answer.
         let free = |(_, at): &(String, Vec<SocketAddr>)| !self.addresses.values().any(|taken| taken == at);
         self.guests.clone().into_iter().filter(free).chain(self.addresses.clone()).collect()
     }
 
-    /// Takes in members that only others were started with, unless they were removed, and the silence that most members
-    /// allow. Returns whether anything is another now.
+    /// Adopts members from the lists of others, unless they were removed, and the majority's `suspect_after`. Returns
+    /// whether anything changed.
     fn fit(&mut self, lists: &Lists, removed: impl Fn(&str) -> bool) -> bool {
         let own = self.own().len();
         let lacking = lists.lacking().into_iter().filter(|(node, listed)| {
@@ -163,7 +162,7 @@ impl Roster {
         before != (self.guests.clone(), silence)
     }
 
-    /// A member's name; its number if it has none here.
+    /// A member's name, or its node ID if the name is unknown.
     pub(super) fn name(&self, node: NodeId) -> String {
         let found = self.all().find(|name| Config::number(name) == node);
         found.cloned().unwrap_or_else(|| node.to_string())
@@ -177,7 +176,7 @@ impl Roster {
         self.all().cloned().collect::<Vec<_>>().join(", ")
     }
 
-    /// The description of a fleet with this member too, or at another address.
+    /// The configuration with this member added or moved.
     fn described_with(&self, name: &str, at: Addresses) -> Config {
         let others = self.everybody().into_iter().filter(|(other, _)| other != name);
         let others = others.map(|(name, addresses)| (name, Addresses::from(addresses)));
@@ -189,21 +188,21 @@ fn name_in(key: &[u8]) -> String {
     String::from_utf8_lossy(key.get(PREFIX.len()..).unwrap_or_default()).into_owned()
 }
 
-/// Changes under way.
+/// Reconfiguration in progress.
 #[derive(Default)]
 pub(super) struct Changing {
-    /// This member has asked for a change of the voters.
+    /// This member's pending voter change.
     votes: Option<RequestId>,
     /// A member was removed, and the ring does not know yet.
     removed: bool,
-    /// When it asks again, and tells the ring.
+    /// When to retry the voter change and reconfigure the ring.
     pub(super) again: Option<Duration>,
-    /// Who waits for another secret.
+    /// Callers that wait for a change of the secret.
     secret: Vec<oneshot::Sender<Result<(), String>>>,
 }
 
 impl Core {
-    /// An entry about a member was written: the ring follows.
+    /// Reconfigures the ring after a member entry has changed.
     pub(super) fn member_changed(&mut self, key: &[u8], addresses: &[u8]) {
         let name = name_in(key);
         let mut roster = (**self.roster.borrow()).clone();
@@ -214,23 +213,23 @@ impl Core {
                 );
                 self.leave(None);
             }
-            // Its own sockets stay as they are.
+            // This member's own sockets are never rebound.
             return;
         }
         roster.note(name, addresses);
         self.roster.send_replace(roster.into());
         if addresses.is_empty() {
-            // Whoever was removed hears of it before nobody listens to it any more.
+            // Delay this, so that the removed member learns of its removal before it is disconnected.
             (self.changing.removed, self.changing.again) = (true, Some(self.clock.now() + AGAIN * 2));
         } else {
             self.configure();
         }
     }
 
-    /// The name of a member leads to these addresses.
+    /// Records the resolved addresses of a member.
     pub(super) fn member_found(&mut self, name: String, at: Vec<SocketAddr>) {
         let (mut roster, here) = ((**self.roster.borrow()).clone(), self.shared.view().members);
-        // Whoever is here is where it is, whatever an old answer says.
+        // Ignore a stale answer that contradicts the address of a connected member.
         let contradicts =
             roster.everybody().iter().any(|(other, is)| here.contains(other) && (*other == name) != (*is == at));
         if contradicts || roster.addresses.get(&name) == Some(&at) || !roster.written.contains_key(&name) {
@@ -238,7 +237,7 @@ impl Core {
         }
         let Roster { addresses, written, .. } = &mut roster;
         let fixed = |other: &String| written.get(other).into_iter().flatten().all(|one| one.address().is_some());
-        // Addresses are handed on: whoever had this one is looked for anew.
+        // Addresses get reused: the previous owner of this one must be resolved again.
         addresses.retain(|other, was| *was != at || fixed(other));
         let text = format!("{name} is at {}", at.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "));
         addresses.insert(name, at);
@@ -249,19 +248,19 @@ impl Core {
         }
     }
 
-    /// The ring follows the list.
+    /// Applies the member list to the ring.
     fn configure(&mut self) {
         self.changing.removed = false;
         let roster = self.roster.borrow().clone();
-        // What cannot be was refused where it was asked for.
+        // Invalid changes were already rejected by the member that received them.
         if let (Ok(plan), Ok(list)) = (roster.plan(), roster.node_list()) {
             self.orders.push(Order::Configure(Box::new(plan.engine), plan.ports));
             self.orders.push(Order::Introduce(list));
         }
     }
 
-    /// Members were started with these lists. This one fits in, so that a process that was told too little costs the
-    /// others nothing, and a change of the list may go from process to process.
+    /// Reconciles the local member list with those of the others. An incomplete list then does not disrupt the fleet,
+    /// and a new list can be rolled out one process at a time.
     pub(super) fn compare(&mut self, lists: Lists) {
         let mut roster = (**self.roster.borrow()).clone();
         let alone = roster.config.members.len() == 1 && self.leaves.is_none();
@@ -292,7 +291,7 @@ impl Core {
         self.vote();
     }
 
-    /// What was put off.
+    /// Runs deferred reconfiguration.
     pub(super) fn follow(&mut self) {
         self.changing.again = None;
         if self.changing.removed {
@@ -301,13 +300,13 @@ impl Core {
         self.vote();
     }
 
-    /// Whoever is here and belongs to the fleet votes; who is in nobody's list any more does not.
+    /// Adds this member as a voter, or removes a voter that no member lists any more.
     pub(super) fn vote(&mut self) {
         if self.changing.votes.is_some() || self.leaves.is_some() || !self.services().is_primary() {
             return;
         }
         let (me, voters) = (Config::number(&self.roster.borrow().config.name), self.services().voters());
-        // One whose name does not resolve is in no list that the ring knows.
+        // A member whose name does not resolve is missing from the ring's lists, but must remain a voter.
         let written = |node: NodeId| self.roster.borrow().written.keys().any(|name| Config::number(name) == node);
         let gone =
             |node: &&NodeId| !written(**node) && self.lists.is_listed(**node, voters.iter().copied()) == Some(false);
@@ -320,7 +319,7 @@ impl Core {
         self.changing.votes = Some(self.with_services(|services| services.request(now, request)));
     }
 
-    /// Whether it was the question for a vote that was answered. If others change the voters too, it is asked again.
+    /// Returns whether `request` is the pending voter change. A failed one, as after a concurrent change, is retried.
     pub(super) fn voted(&mut self, request: RequestId, outcome: &Outcome) -> bool {
         let voted = self.changing.votes.take_if(|asked| *asked == request).is_some();
         if voted && !matches!(outcome, Outcome::Done { .. }) {
@@ -336,7 +335,7 @@ impl Core {
             return drop(answer.send(Err(text.to_owned())));
         }
         if self.upstream.is_some() {
-            // It counts from the next connection on.
+            // A read-only member uses it from its next connection.
             self.roster.send_replace(roster.into());
             return drop(answer.send(Ok(())));
         }
@@ -362,15 +361,16 @@ impl Fleet {
         self.line.roster()
     }
 
-    /// Lets one more process into the fleet, while it runs: any member is told, and all follow. Then start the process,
-    /// with a [`Config`] that names all members and itself; from then on it counts for the majority. A member that is
-    /// known already gets another address: a new machine may take the name of one that is gone.
+    /// Adds a member to the running fleet, or changes the address of an existing one.
     ///
-    /// Add the member to the `Config` of the others too: it is what they begin with at their next start, unless they
-    /// have a [`state_dir`](Config::state_dir), which remembers it.
+    /// Call this on any one member. Then start the new process with a [`Config`] that lists all members, including
+    /// itself. From then on it counts towards the majority. A new machine may reuse the name of a lost one.
+    ///
+    /// Also add the member to the `Config` of the others. Without a [`state_dir`](Config::state_dir), they start from
+    /// that list after a restart.
     ///
     /// # Errors
-    /// The name or address cannot be, or more than half of the members cannot be reached.
+    /// The name or address is invalid, or no majority is reachable.
     pub async fn add_member(&self, name: impl Into<String>, at: impl Into<Addresses>) -> Result<(), ChangeError> {
         let name = name.into();
         let wanted = self.roster().described_with(&name, at.into());
@@ -380,11 +380,12 @@ impl Fleet {
         self.write_member(&name, addresses.chain(written).collect::<Vec<_>>().join(" ")).await
     }
 
-    /// Goes on without a member for good: it counts no more for the majority. If its process still runs, it leaves.
-    /// When this returns it holds no lock, and gets no more turns.
+    /// Removes a member permanently, so that it no longer counts towards the majority.
+    ///
+    /// If its process is running, it leaves the fleet. When this returns, it holds no lock and cannot become leader.
     ///
     /// # Errors
-    /// Nobody has this name, or too few of the others are here.
+    /// There is no such member, or too few of the others are reachable.
     pub async fn remove_member(&self, name: &str) -> Result<(), ChangeError> {
         let roster = self.roster();
         if !roster.all().any(|other| other == name) {
@@ -396,25 +397,25 @@ impl Fleet {
         if name == self.name() {
             return Ok(());
         }
-        // It may not have heard of it yet, or never will.
+        // It may never learn of its removal, so wait until it cannot hold a lease.
         let stops = async {
             while self.look(move |services| services.may_act(node)).await == Some(true) {
                 tokio::time::sleep(LOOK).await;
             }
         };
         tokio::time::timeout(PATIENCE, stops).await.map_err(|_| ChangeError::AtWork(name.to_owned()))?;
-        // It may have asked for its vote again before it heard.
+        // It may have added itself as a voter again before it saw the entry.
         if self.look(move |services| services.voters().contains(&node)).await == Some(true) {
             done(self.request(Request::remove_voter(node)).await)?;
         }
         Ok(())
     }
 
-    /// One member takes the place of another that is gone for good: [`remove_member`](Fleet::remove_member), then
+    /// Replaces a permanently lost member: [`remove_member`](Fleet::remove_member), then
     /// [`add_member`](Fleet::add_member).
     ///
     /// # Errors
-    /// As for these two. What cannot be is refused before anything changes.
+    /// As for those methods. An invalid name or address is rejected before anything changes.
     pub async fn replace_member(
         &self,
         old: &str,
@@ -436,12 +437,13 @@ impl Fleet {
         done(self.request(Request::write(Batch::new().put(key, addresses))).await)
     }
 
-    /// Changes the secret without an interruption. Tell every process, in any order and within any time: the old one is
-    /// used until all members that are here know the new one. Returns when this member uses it. Who starts later needs
-    /// the new one in its [`Config`].
+    /// Rotates the secret without downtime, and returns once this member uses the new one.
+    ///
+    /// Call this in every process, in any order and at any pace. The old secret stays in use until all present members
+    /// have the new one. Processes that start later need the new secret in their [`Config`].
     ///
     /// # Errors
-    /// It can be guessed, or the fleet has none so far.
+    /// The secret is too short, or the fleet was started without one.
     pub async fn change_secret(&self, secret: impl AsRef<[u8]>) -> Result<(), ChangeError> {
         let secret = secret.as_ref().to_vec();
         self.roster().config.clone().secret(&secret).check()?;
@@ -453,14 +455,19 @@ impl Fleet {
         }
     }
 
-    /// More than half of the members are gone for good, with their state directories: those that are here go on as the
-    /// whole fleet, with the best state that is left. What only the others knew is lost.
+    /// Forces quorum after a majority of the members and their state directories are permanently lost.
     ///
-    /// **Make sure first that the others are off**, and stay off until their state directories are removed: if they
-    /// live, there are two fleets, and two are "the one". **Start their replacements with [`Config::existing_fleet`]**,
-    /// or these give turns among themselves until they reach the others. Nothing happens where more than half are here
-    /// that remember the state; where none of them remembers anything, everything is kept from here on
-    /// ([`View::awaited`](super::View)). [`Fleet::view`] tells when it has taken effect.
+    /// The present members continue as the whole fleet, with the newest state among them. Changes that only the lost
+    /// members had are lost.
+    ///
+    /// **First make sure that the other members are down**, and keep them down until their state directories are
+    /// removed. Otherwise there are two fleets and two leaders. **Start their replacements with
+    /// [`Config::existing_fleet`]**, or they elect leaders among themselves until they reach the survivors.
+    ///
+    /// This does nothing if a majority with the state is present. If no present member has any state, it bootstraps the
+    /// fleet, which then accepts writes ([`View::awaited`](super::View)). [`Fleet::view`] shows when it has taken
+    /// effect.
+    #[doc(alias("force_quorum", "bootstrap"))]
     pub async fn go_on_without_majority(&self) {
         self.ask(|core| {
             let now = core.clock.now();

@@ -11,8 +11,8 @@ use totem_core::services::Sharding;
 
 /// A fixed number of shards, each with one holder at most.
 ///
-/// The shares of the members that [`run`](Self::run) them differ by one shard at most. When a member comes or goes,
-/// the fewest shards move that make this true again.
+/// The members that [`run`](Self::run) them hold equal numbers of shards, to within one. When a member joins or leaves,
+/// as few shards as possible move.
 #[derive(Clone, Debug)]
 pub struct Shards {
     fleet: Fleet,
@@ -54,7 +54,7 @@ impl Shard {
 }
 
 impl Shards {
-    /// The shard that a key belongs to: the same at all members, and in all releases.
+    /// Returns the shard of a key. The mapping is the same on all members and in all releases.
     pub fn shard_of(&self, key: impl AsRef<[u8]>) -> u16 {
         self.sharding.shard_of(key.as_ref())
     }
@@ -74,10 +74,11 @@ impl Shards {
         while self.take_part(work.clone()).await.is_some() {}
     }
 
-    /// Ends with this member's session; with `None` if the member has left.
+    /// Runs until this member's session ends. Returns `None` if the member has left.
     async fn take_part<F: Future<Output = ()> + Send + 'static>(&self, work: Work<F>) -> Option<()> {
         let guard = Arc::new(self.acquire(self.sharding.guard()).await?);
         let token = guard.token();
+        // Wait for earlier members with another shard count: they map the same key to a different lock.
         while !self.look(move |sharding, services| sharding.admits(services, token)).await? {
             sleep(AGAIN).await;
         }
@@ -105,7 +106,7 @@ impl Shards {
     async fn hold<F: Future<Output = ()>>(self, index: u16, guard: Arc<Lock>, work: Work<F>) {
         let Some(lock) = self.acquire(self.sharding.lock(index)).await else { return };
         let shard = Shard { index, lock: Arc::new(lock), guard };
-        // A request that waits is repeated in the next session, for which this guard does not count.
+        // A pending lock request is retried in the next session, in which this guard is no longer valid.
         while !shard.lock.is_lost() && !shard.guard.is_lost() {
             shard.lock.run(async { work(shard.clone()).await }).await;
             sleep(AGAIN).await;
@@ -135,7 +136,7 @@ impl Shards {
 type Work<F> = Arc<dyn Fn(Shard) -> F + Send + Sync>;
 
 impl Fleet {
-    /// The shards of this name: `count` of them, at least one. Each is a lock whose name begins with `NAME/shards`.
+    /// Returns the set of `count` shards (at least one) called `name`. Each is a lock with the prefix `NAME/shards`.
     ///
     /// A deploy may change the count. A member gets no shards until all that came before it with another count have
     /// stopped, so no key has two holders.

@@ -1,5 +1,5 @@
-//! A member without threads and sockets: a simulation gives it the time and its datagrams, and its handles are those of
-//! a real one.
+//! A member without threads or sockets, for the simulator, which supplies time and datagrams. Its handles are the real
+//! ones.
 
 use super::clock::Clock;
 use super::engine::{Core, Input, Line, Post};
@@ -19,70 +19,59 @@ use totem_core::member::{self, LinkIx, Member, Output};
 use totem_core::services::{self, Commit, Services, Write};
 use totem_core::wire::NodeId;
 
-/// Bytes that a simulated socket holds.
+/// The receive buffer size of a simulated socket.
 const ROOM: usize = 4 << 20;
 
-/// Rounds without a message after which the token rests. Real members make 30, which shows a program nothing and would
-/// be most of a simulation's work.
+/// Idle rotations before the token is held. Real members use 30, which programs cannot observe and which would dominate
+/// the simulation's run time.
 const IDLE_ROUNDS: u32 = 2;
 
-/// A start of a member's process.
-#[doc(hidden)]
+/// The parameters of one incarnation of a member.
 pub struct Start {
     /// Its name.
-    #[doc(hidden)]
     pub name: String,
-    /// Where all members are.
-    #[doc(hidden)]
+    /// The addresses of all members.
     pub addresses: BTreeMap<String, Vec<SocketAddr>>,
-    /// Tells this start from earlier ones.
-    #[doc(hidden)]
+    /// The incarnation number.
     pub run: u64,
-    /// The number of the last ring that the node has stored.
-    #[doc(hidden)]
+    /// The last stored ring sequence number.
     pub ring_sequence: u64,
-    /// Other for each start.
-    #[doc(hidden)]
+    /// A random seed, different for each incarnation.
     pub seed: [u8; 32],
     /// What its state directory holds, if it has one.
-    #[doc(hidden)]
     pub stored: Option<Bytes>,
     /// Its last commit record, encoded for the location 0.
-    #[doc(hidden)]
     pub commit: Option<Bytes>,
-    /// Whether it has links with their pings, as real members have, or sends plain datagrams.
-    #[doc(hidden)]
+    /// Whether to run the link layer with its pings, as real members do, or send plain datagrams.
     pub links: bool,
 }
 
-/// What a member wants done.
-#[doc(hidden)]
+/// An action for the simulator to perform.
 pub enum Effect {
     /// Send a datagram.
     Transmit(SocketAddr, Bytes),
-    /// Store the number of a ring.
+    /// Persist a ring sequence number.
     Ring(u64),
-    /// Change the stored state, and confirm it with this ticket.
+    /// Write to the stored state, then acknowledge the ticket.
     Write(u64, Write, Commit),
-    /// Note a line of its log.
+    /// Log a line.
     Log(String),
 }
 
-/// The member. After everything that it is told, call [`settle`](Stepped::settle).
-#[doc(hidden)]
+/// A simulated member. Call [`settle`](Stepped::settle) after every input.
 pub struct Stepped {
     clock: Arc<AtomicU64>,
-    /// Until it has left.
+    /// `None` once it has left.
     running: Option<Box<Running>>,
     outputs: VecDeque<Effect>,
     lines: Arc<Lines>,
 }
 
-/// Lines of the log that were not taken yet.
+/// Pending log lines.
 #[derive(Default)]
 struct Lines {
     all: Mutex<VecDeque<String>>,
-    /// Whether there may be any: it is asked after every step.
+    /// Avoids taking the lock after every step.
     any: AtomicBool,
 }
 
@@ -116,7 +105,6 @@ impl Stepped {
     ///
     /// # Errors
     /// As [`Fleet::join`].
-    #[doc(hidden)]
     pub fn new(start: Start, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
         let Start { name, addresses, run, ring_sequence, seed, stored, commit, links } = start;
         let members = addresses.iter().map(|(name, at)| (name.clone(), at.clone()));
@@ -138,7 +126,7 @@ impl Stepped {
         let clock = Arc::new(AtomicU64::new(u64::try_from(now.as_nanos()).unwrap_or(u64::MAX)));
         let (core, shared) = Core::new(services, roster, Clock::Set(clock.clone()));
         let (tell, inputs) = mpsc::channel();
-        // It is no thread, so nobody waits for its end.
+        // There is no thread to wait for, so the channel starts disconnected.
         let line = Arc::new(Line::new(Post::new(tell, shared), mpsc::channel().1, std::thread::current().id()));
         let running = Running { member, core, due: Some(now), inputs: Mutex::new(inputs) };
         let stepped = Stepped { clock, running: Some(Box::new(running)), outputs: VecDeque::new(), lines };
@@ -146,32 +134,28 @@ impl Stepped {
     }
 
     /// Sets the clock that its handles read.
-    #[doc(hidden)]
     pub fn set(&self, now: Duration) {
         self.clock.store(u64::try_from(now.as_nanos()).unwrap_or(u64::MAX), Ordering::Release);
     }
 
     /// The services of the member; `None` when it has left.
-    #[doc(hidden)]
     pub fn services(&self) -> Option<&Services> {
         self.running.as_deref().map(|running| running.core.services())
     }
 
-    #[doc(hidden)]
+    /// Handles a received datagram.
     pub fn handle_datagram(&mut self, now: Duration, from: SocketAddr, datagram: Bytes) {
         if let Some(running) = &mut self.running {
             running.member.handle_datagram(now, LinkIx(0), from, datagram);
         }
     }
 
-    /// Who is here; `None` when it has left.
-    #[doc(hidden)]
+    /// The current view; `None` when the member has left.
     pub fn view(&self) -> Option<super::View> {
         self.running.as_deref().map(|running| running.core.shared.view())
     }
 
-    /// The writes up to this ticket are on disk, or why they are not.
-    #[doc(hidden)]
+    /// Reports that the writes up to a ticket are durable, or have failed.
     pub fn handle_stored(&mut self, now: Duration, done: Result<u64, String>) {
         self.set(now);
         if let Some(running) = &mut self.running {
@@ -179,27 +163,24 @@ impl Stepped {
         }
     }
 
-    /// Its process ends in order.
-    #[doc(hidden)]
+    /// Starts a graceful shutdown.
     pub fn leave(&mut self) {
         if let Some(running) = &mut self.running {
             running.core.leave(None);
         }
     }
 
-    /// When something is due.
-    #[doc(hidden)]
+    /// The next deadline.
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.running.as_deref()?.due
     }
 
-    #[doc(hidden)]
+    /// Returns the next action.
     pub fn poll_output(&mut self) -> Option<Effect> {
         self.outputs.pop_front().or_else(|| self.lines.take().map(Effect::Log))
     }
 
-    /// Does what is due, and what handles ask for. Returns whether they may have heard something.
-    #[doc(hidden)]
+    /// Handles due timers and pending requests. Returns whether any handle may have been woken.
     pub fn settle(&mut self, now: Duration) -> bool {
         self.set(now);
         let Some(running) = &mut self.running else { return false };
@@ -277,7 +258,7 @@ impl Running {
                 Ok(Input::Wish(wish)) => wish(&mut self.core),
                 Ok(Input::Request(request, asker)) => self.core.request(request, asker),
                 Ok(Input::Alone) => self.core.leave(None),
-                // Only a disk's thread says that.
+                // Only the storage thread sends this.
                 Ok(Input::Stored(_)) => {}
                 Err(_) => return any,
             }
@@ -285,7 +266,7 @@ impl Running {
         }
     }
 
-    /// The services hear what the ring has heard; the rest goes out.
+    /// Routes the ring's outputs to the simulator or to the services.
     fn pass_on(&mut self, now: Duration, outputs: &mut VecDeque<Effect>) {
         while let Some(output) = self.member.poll_output() {
             match output {

@@ -1,10 +1,10 @@
-//! What a member remembers across restarts. A thread of its own waits for the disk.
+//! A member's state directory, and the thread that writes to it.
 //!
 //! ```text
 //! lock               held as long as a member uses the directory
-//! ring               the highest number of a ring that the member may have been in, as text
-//! state-1            the state, as the services write it; the number is that of the format
-//! commit             how far that is durable, and the identity of its fleet
+//! ring               the highest ring sequence number that the member may have used, as text
+//! state-1            the state, as the services write it; 1 is the format version
+//! commit             how much of the state is durable, and the identity of its fleet
 //! cluster            the name of its fleet, as text
 //! state-1.discarded  the last state that was damaged or outvoted; nothing reads it
 //! ```
@@ -29,27 +29,27 @@ pub(super) const STATE: &str = "state-1";
 pub(super) const COMMIT: &str = "commit";
 const CLUSTER: &str = "cluster";
 pub(super) const DISCARDED: &str = "state-1.discarded";
-/// How soon the number of a ring is written again after a failure.
+/// The delay before a failed write of the ring sequence number is retried.
 const AGAIN: Duration = Duration::from_secs(1);
-/// How long a member that leaves waits for a disk that finishes nothing.
+/// How long a leaving member waits for a hung disk.
 const GIVE_UP: Duration = Duration::from_secs(30);
 
-/// Why a state directory cannot be used.
+/// An error from the state directory.
 #[derive(Error)]
 #[non_exhaustive]
 pub enum StoreError {
-    /// Another process has it.
+    /// Another process has locked the directory.
     #[error("{}: another process uses this state directory: give each member its own", .0.display())]
     InUse(PathBuf),
-    /// The system refused.
+    /// An I/O error.
     #[error("{}: {error}", path.display())]
     Io {
         /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying error.
         error: io::Error,
     },
-    /// It was written under another [`Config::cluster`](super::Config::cluster). Nothing in it was changed.
+    /// The directory belongs to a different [`Config::cluster`](super::Config::cluster). It was not modified.
     #[error(
         "{}: this state directory belongs to the fleet {found:?}, and this member to {configured:?}. Give the member \
          its own directory, or an empty one; if the fleet was renamed, delete the file `cluster` there",
@@ -59,7 +59,7 @@ pub enum StoreError {
     Foreign {
         /// The directory.
         path: PathBuf,
-        /// The name in it.
+        /// The cluster name in the directory.
         found: String,
         /// The name in the configuration.
         configured: String,
@@ -72,7 +72,7 @@ impl StoreError {
     }
 }
 
-/// What was found when the directory was opened.
+/// The contents of the directory at startup.
 #[derive(Default)]
 pub(super) struct Found {
     pub(super) ring: u64,
@@ -81,31 +81,31 @@ pub(super) struct Found {
     pub(super) commit: Option<(Bytes, u64)>,
 }
 
-/// Something to write.
+/// A request to the storage thread.
 pub(super) enum Job {
-    /// The number of a ring.
+    /// A ring sequence number.
     Ring(u64),
-    /// A part of the state, the ticket that confirms it, and its commit record.
+    /// A state write, with its ticket and commit record.
     State(u64, Write, Commit),
-    /// The state file is to be kept when it is replaced next.
+    /// Keep the current state file when it is next replaced.
     Discard,
 }
 
-/// How writing goes.
+/// The result of a write.
 #[derive(Debug)]
 pub(super) enum Stored {
-    /// The number of a ring is on disk.
+    /// This ring sequence number is durable.
     Ring(u64),
-    /// The state up to this ticket is.
+    /// The state is durable up to this ticket.
     State(u64),
-    /// It does not go on, for this reason.
+    /// A write has failed.
     Failed(String),
 }
 
 /// The directory, locked for this process.
 pub(super) struct Store {
     path: PathBuf,
-    /// The name of the fleet, until the directory has it.
+    /// The cluster name, until it has been written.
     cluster: Option<String>,
     /// `None` until the first snapshot, and after a failure: Linux marks pages as clean that it could not write, so a
     /// second sync would succeed without them (`Documentation/filesystems/vfs.rst`, "Handling errors during
@@ -117,7 +117,7 @@ pub(super) struct Store {
     _lock: Locked,
 }
 
-/// Tells a file from its copies, also from one that gets the same inode number: no call sets a birth time (inode(7)).
+/// Distinguishes a file from its copies, even if the inode number is reused: birth times cannot be set (inode(7)).
 fn location(file: &Metadata) -> u64 {
     let born = file.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
     file.ino().rotate_left(32) ^ born.as_nanos() as u64
@@ -130,28 +130,29 @@ fn read(path: &Path) -> Result<Option<Vec<u8>>, StoreError> {
     }
 }
 
-/// Makes a name durable, which the sync of its file does not (fsync(2)).
+/// Makes a directory entry durable, which syncing its file does not (fsync(2)).
 fn sync_parent(path: &Path) -> io::Result<()> {
     File::open(path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new(".")))?.sync_all()
 }
 
-/// A new file takes the place of the old one, whole or not at all.
+/// Replaces a file atomically and durably.
 pub(super) fn replace(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> Result<File, StoreError> {
     let mut new = path.as_os_str().to_owned();
     new.push(".new");
     let write = || {
         let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
         fill(&mut file)?;
+        // Sync before the rename, or a crash could leave the name pointing to incomplete data.
         file.sync_all()?;
         fs::rename(&new, path)?;
         sync_parent(path).map(|()| file)
     };
-    // On a full disk it would take the last room.
+    // Remove the temporary file, which could use up the last space on a full disk.
     write().inspect_err(|_| _ = fs::remove_file(&new)).map_err(StoreError::at(path))
 }
 
 impl Store {
-    /// Opens the directory for a member of this fleet, and makes it if need be.
+    /// Opens and locks the directory, creating it if necessary.
     pub(super) fn open(path: &Path, cluster: &str) -> Result<(Store, Found), StoreError> {
         let missing: Vec<_> = path.ancestors().take_while(|path| *path != Path::new("") && !path.exists()).collect();
         fs::DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(StoreError::at(path))?;
@@ -175,7 +176,7 @@ impl Store {
                 the file";
             StoreError::at(&path.join(RING))(io::Error::new(io::ErrorKind::InvalidData, text))
         })?;
-        // The name is written after the first commit record, so that was lost if only the name is here.
+        // The name is written after the first commit record, so a name without a record means that the record was lost.
         let commit = read(&path.join(COMMIT))?.or(named.as_ref().map(|_| Vec::new()));
         let commit = commit.map(|bytes| (bytes.into(), path.join(COMMIT).metadata().map_or(0, |file| location(&file))));
         let found = Found { ring, state: read(&path.join(STATE))?.unwrap_or_default(), commit };
@@ -183,23 +184,24 @@ impl Store {
         Ok((Store { path: path.to_owned(), cluster, state: None, commit: None, discards: false, _lock: lock }, found))
     }
 
-    /// Makes the number of a ring durable.
+    /// Persists a ring sequence number.
     pub(super) fn write_ring(&self, number: u64) -> Result<(), StoreError> {
         replace(&self.path.join(RING), |file| file.write_all(format!("{number}\n").as_bytes())).map(drop)
     }
 
-    /// Carries out these writes with one sync, and then stores the last commit record. `false` if they were dropped,
+    /// Performs the writes with one sync, then stores the last commit record. Returns `false` if they were dropped
     /// because they follow a failure.
     pub(super) fn write_state(&mut self, writes: &[(Write, Commit)]) -> Result<bool, StoreError> {
         let Some((_, commit)) = writes.last() else { return Ok(false) };
+        // The file is put back only on success, so nothing is ever appended after a partial write.
         let (path, mut file, mut appended) = (self.path.join(STATE), self.state.take(), Vec::new());
-        // What comes before a snapshot is part of it.
+        // A snapshot includes all writes before it.
         let first = writes.iter().rposition(|(write, _)| matches!(write, Write::Replace(_))).unwrap_or(0);
         for (write, commit) in &writes[first..] {
             if let Write::Replace(bytes) = write {
                 self.keep_discarded();
                 file = Some(replace(&path, |file| file.write_all(bytes))?);
-                // At once: without its record, the new file is not vouched for after a crash.
+                // Immediately: after a crash, the new file is not trusted without its record.
                 self.write_commit(*commit)?;
             } else if let Write::Append(bytes) = write {
                 appended.extend_from_slice(bytes);
@@ -209,10 +211,12 @@ impl Store {
         if !appended.is_empty() {
             file.write_all(&appended).and_then(|()| file.sync_data()).map_err(StoreError::at(&path))?;
         }
+        // Writes to an unlinked file succeed but are gone after a restart, so they must not be acknowledged.
         if file.metadata().map_err(StoreError::at(&path))?.nlink() == 0 {
             self.commit = None;
             return Err(StoreError::at(&path)(io::Error::other("it was deleted or replaced while in use")));
         }
+        // After the sync of the data: a record that is ahead of the file would look like data loss after a crash.
         if self.commit.as_ref().is_none_or(|(_, _, last)| last != commit) {
             self.write_commit(*commit)?;
         }
@@ -220,7 +224,7 @@ impl Store {
         Ok(true)
     }
 
-    /// The repair goes on without this if the file is missing, or the file system has no links.
+    /// Best effort: the repair continues if the file is missing or the file system has no hard links.
     fn keep_discarded(&mut self) {
         if std::mem::take(&mut self.discards) {
             let _ = fs::remove_file(self.path.join(DISCARDED));
@@ -228,7 +232,7 @@ impl Store {
         }
     }
 
-    /// The first record of a run makes a new file, so that no earlier copy of the directory passes for this one.
+    /// The first record of each run creates a new file, so that an older copy of the directory can be detected.
     fn write_commit(&mut self, commit: Commit) -> Result<(), StoreError> {
         let path = self.path.join(COMMIT);
         let (file, here) = if let Some((file, here, _)) = self.commit.take() {
@@ -251,7 +255,7 @@ impl Store {
         Ok(())
     }
 
-    /// Writes what waits together. `ring` is a number that is not on disk yet.
+    /// Writes a batch of jobs. `ring` is a sequence number that is not durable yet.
     fn write(&mut self, jobs: impl Iterator<Item = Job>, ring: &mut Option<u64>, done: &impl Fn(Stored)) {
         let (mut writes, mut last) = (Vec::new(), 0);
         for job in jobs {
@@ -264,6 +268,7 @@ impl Store {
                 }
             }
         }
+        // Ring sequence first, so that stored state never refers to a ring whose number a restart could reuse.
         let written = ring.map_or(Ok(()), |number| self.write_ring(number)).and_then(|()| {
             ring.take().map(Stored::Ring).into_iter().for_each(done);
             self.write_state(&writes)
@@ -278,7 +283,7 @@ impl Store {
         }
     }
 
-    /// Gives the directory to a thread that carries out what comes in, and tells `done` what is on disk.
+    /// Starts the storage thread, which reports each result to `done`.
     pub(super) fn serve(mut self, done: impl Fn(Stored) + Send + 'static) -> io::Result<Writer> {
         let ((jobs, waiting), (end, ended)) = (mpsc::channel::<Job>(), mpsc::channel::<()>());
         let work = move || {
@@ -290,10 +295,12 @@ impl Store {
                 };
                 self.write(first.into_iter().chain(waiting.try_iter()), &mut ring, &done);
             }
-            // Nor does a copy from within this run pass. If that fails, the record that is there stays valid.
+            // Recreate the record, so that copies made during this run are detected too. On failure the old one stays
+            // valid.
             if let Some((_, _, commit)) = self.commit.take() {
                 let _ = self.write_commit(commit);
             }
+            // Unlock the directory before signalling the end, so that it can be reopened immediately.
             drop((self, end));
         };
         threads::spawn("fleet-disk", work)?;
@@ -301,7 +308,7 @@ impl Store {
     }
 }
 
-/// The thread that waits for the disk. Dropped, all that can be is written and the directory free, unless the disk
+/// The handle of the storage thread. Dropping it flushes pending writes and unlocks the directory, unless the disk
 /// hangs.
 pub(super) struct Writer {
     jobs: Option<mpsc::Sender<Job>>,
@@ -310,14 +317,14 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// For others who write. The thread ends when they are gone, too.
+    /// Returns another sender. The thread runs until all senders are dropped.
     pub(super) fn jobs(&self) -> Option<mpsc::Sender<Job>> {
         self.jobs.clone()
     }
 
     pub(super) fn write(&self, job: Job) {
         if let Some(jobs) = &self.jobs {
-            // The thread ends only when nobody writes any more.
+            // The thread outlives all senders.
             let _ = jobs.send(job);
         }
     }

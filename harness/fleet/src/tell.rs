@@ -1,27 +1,26 @@
-//! Where a member's words and numbers go: to the program's own log, and to the crates `tracing` and `metrics` if these
-//! features are on.
+//! Logs and metrics: the program's log callback, and the optional `tracing` and `metrics` crates.
 
 use super::Config;
 use super::engine::Log;
 use super::roster::Roster;
 use totem_core::wire::NodeId;
 
-/// How much a line matters.
+/// The severity of a log line.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Level {
     Info,
     Warn,
 }
 
-/// What happens to a metric.
+/// An update to a metric.
 #[derive(Clone, Copy)]
 #[cfg_attr(not(feature = "metrics"), expect(dead_code))]
 pub(super) enum Reading {
-    /// A counter goes up.
+    /// Increments a counter.
     Count(u64),
-    /// A gauge is set.
+    /// Sets a gauge.
     Gauge(u64),
-    /// A histogram takes a time, in seconds.
+    /// Records a duration in a histogram, in seconds.
     Time(std::time::Duration),
 }
 
@@ -37,7 +36,7 @@ impl Config {
         let _ = level;
     }
 
-    /// Takes warnings.
+    /// Returns a callback that logs warnings.
     pub(super) fn warnings(&self) -> Log {
         let config = self.clone();
         std::sync::Arc::new(move |text| config.tell(Level::Warn, text))
@@ -70,7 +69,7 @@ macro_rules! spanned {
 pub(super) use spanned;
 
 impl Roster {
-    /// Tells a line of the ring's loop.
+    /// Logs a line from the ring.
     pub(super) fn tell_of_ring(&self, line: &str) {
         if let Some(line) = reworded(line, |node| self.name(node)) {
             self.config.tell(Level::Warn, &line);
@@ -78,8 +77,8 @@ impl Roster {
     }
 }
 
-/// The ring writes for administrators of Corosync. This is such a line with the members' names; `None` if the view says
-/// it, or it concerns no fleet.
+/// Rewrites a Corosync-style log line with member names. Returns `None` if the view already reports it, or it does not
+/// apply to fleets.
 fn reworded(line: &str, name: impl Fn(NodeId) -> String) -> Option<String> {
     let Some((part, text)) = line.strip_prefix('[').and_then(|line| line.split_once("] ")) else {
         return Some(line.to_owned());

@@ -1,25 +1,26 @@
-//! What keeps a member from its work, in words for its administrator.
+//! Health issues of a member, and their messages.
 
 use super::{ClusterId, StateFault};
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// Something around a member that keeps it from its work. It is in the [`View`](super::View) as long as it lasts.
+/// A health issue of a member. It is listed in the [`View`](super::View) until it is resolved.
+#[doc(alias = "HealthIssue")]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Trouble {
-    /// The host name of a member does not lead to it yet.
+    /// A member's host name does not resolve to that member yet.
     #[non_exhaustive]
     Unresolved {
         /// The member.
         member: String,
         /// The host name.
         host: String,
-        /// What the name service says.
+        /// The resolver's error.
         reason: String,
     },
-    /// This member's host name leads to another address of its machine than the one it listens at.
+    /// This member's host name resolves to a different local address than the one it listens on.
     #[non_exhaustive]
     Moved {
         /// The host name.
@@ -30,10 +31,10 @@ pub enum Trouble {
     /// This member's state directory cannot be written.
     #[non_exhaustive]
     Disk {
-        /// The directory, and what the system says.
+        /// The path and the I/O error.
         reason: String,
     },
-    /// This member is read-only, and one that it has tried does not feed it.
+    /// This read-only member cannot replicate from a voting member.
     #[non_exhaustive]
     Unfed {
         /// That member.
@@ -47,7 +48,7 @@ pub enum Trouble {
         /// The file.
         file: PathBuf,
     },
-    /// This member does not vouch for its state directory, until it has got the state from the others.
+    /// This member's stored state is damaged, and is not trusted until the others have replaced it.
     #[non_exhaustive]
     Damaged {
         /// The file.
@@ -55,7 +56,7 @@ pub enum Trouble {
         /// What is wrong with it.
         reason: String,
     },
-    /// Another member's state directory belongs to another fleet than this member's. Neither takes the other's state.
+    /// Another member's state directory belongs to a different fleet. Neither member accepts the other's state.
     #[non_exhaustive]
     Foreign {
         /// That member.
@@ -65,7 +66,7 @@ pub enum Trouble {
         /// This member's fleet, if it has a state.
         ours: Option<ClusterId>,
     },
-    /// A state has stopped at this member, which has given up its turns.
+    /// A replicated state has stopped on this member, which has released its leases.
     #[non_exhaustive]
     Stopped {
         /// Its name.
@@ -73,7 +74,7 @@ pub enum Trouble {
         /// Why.
         fault: StateFault,
     },
-    /// This member's copy of a state, or only the form of its snapshot, differs from that of others.
+    /// This member's replica of a state, or just its snapshot encoding, has diverged from that of others.
     #[non_exhaustive]
     Differs {
         /// Its name.

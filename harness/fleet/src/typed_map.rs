@@ -8,8 +8,8 @@ use std::marker::PhantomData;
 
 /// A [`Map`] from strings to values of a serde type. Writes return the new version.
 ///
-/// An entry that does not decode is a [`CodecError`] for its reader, and stays as it is. Unknown fields are skipped, so
-/// an older program that writes a value back drops them; `#[serde(deny_unknown_fields)]` prevents that.
+/// Reading an entry that does not decode returns a [`CodecError`] and leaves it unchanged. Unknown fields are skipped,
+/// so an older program that writes a value back drops them; `#[serde(deny_unknown_fields)]` prevents that.
 #[derive(Debug)]
 pub struct TypedMap<V> {
     map: Map,
@@ -26,9 +26,9 @@ impl<V> Clone for TypedMap<V> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Versioned<V> {
-    /// What was written.
+    /// The value.
     pub value: V,
-    /// For [`TypedMap::replace`].
+    /// Its version, for [`TypedMap::replace`].
     pub version: Position,
 }
 
@@ -36,7 +36,7 @@ fn versioned<V: DeserializeOwned>(entry: Entry) -> Result<Versioned<V>, CodecErr
     Ok(Versioned { value: decode(&entry.value)?, version: entry.version })
 }
 
-/// Follows the changes of a [`TypedMap`].
+/// A stream of changes, from [`TypedMap::watch`].
 #[derive(Debug)]
 pub struct TypedWatch<V> {
     watch: Watch,
@@ -51,9 +51,9 @@ pub struct TypedChange<V> {
     pub key: String,
     /// The new value; `None` if it was deleted.
     pub value: Result<Option<V>, CodecError>,
-    /// Where in the order of all changes.
+    /// Its position in the total order of changes.
     pub at: Position,
-    /// Changes were left out, because the reader was too far behind.
+    /// Whether changes were skipped because the reader was too far behind.
     pub lagged: bool,
 }
 
@@ -74,7 +74,7 @@ impl Map {
 }
 
 impl<V: Serialize + DeserializeOwned> TypedMap<V> {
-    /// Writes an entry, whatever was there.
+    /// Writes an entry unconditionally.
     pub async fn put(&self, key: &str, value: &V) -> Result<Position, RequestError> {
         Ok(result(self.map.put(key, encode(value)?).await)?.0)
     }
@@ -99,23 +99,23 @@ impl<V: Serialize + DeserializeOwned> TypedMap<V> {
         Ok(result(self.map.delete(key).await)?.0)
     }
 
-    /// Reads this member's copy, as [`Map::get`] does.
+    /// Reads the local replica, like [`Map::get`].
     pub async fn get(&self, key: &str) -> Result<Option<Versioned<V>>, CodecError> {
         self.map.get(key).await.map(versioned).transpose()
     }
 
-    /// The entries whose keys have this prefix, in the order of their keys.
+    /// Returns the entries whose keys start with `prefix`, sorted by key.
     pub async fn entries(&self, prefix: &str) -> Vec<(String, Result<Versioned<V>, CodecError>)> {
         let entries = self.map.entries(prefix).await.into_iter();
         entries.map(|(key, entry)| (String::from_utf8_lossy(&key).into(), versioned(entry))).collect()
     }
 
-    /// Waits until this member's copy is current, as [`Map::current`] does.
+    /// Waits until the local replica is up to date, like [`Map::current`].
     pub async fn current(&self) -> Result<&Self, Refusal> {
         self.map.current().await.map(|_| self)
     }
 
-    /// The entries whose keys have this prefix, then each change of them.
+    /// Watches the keys that start with `prefix`: first the existing entries, then each change.
     pub async fn watch(&self, prefix: &str) -> TypedWatch<V> {
         TypedWatch { watch: self.map.watch(prefix).await, value: PhantomData }
     }

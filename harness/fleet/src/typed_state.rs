@@ -7,14 +7,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use totem_core::services::{Fingerprint, IdempotencyTable};
 
-/// A replicated state machine, for [`Fleet::state`]. Its snapshot is its serde form, which must hold all of it.
+/// A replicated state machine, for [`Fleet::state`]. Snapshots use serde, so all of its state must be serialized.
 ///
 /// A member that cannot decode a command or snapshot, or would lose data in it, does not skip it: its state
 /// [stops](Refusal::Stopped), and it keeps the commands for a program that can.
 pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
-    /// What changes it; usually an enum.
+    /// The command type, usually an enum.
     type Command: Serialize + DeserializeOwned;
-    /// What the sender gets; a `Result` if commands can fail.
+    /// The reply to a command. Use a `Result` if commands can fail.
     type Reply: Serialize + DeserializeOwned;
 
     /// Applies a command. It must be deterministic: no clock, random numbers, files, or order of a `HashMap`.
@@ -37,13 +37,13 @@ impl<S: StateMachine> LaneState for Machine<S> {
     async fn step(&mut self, command: Bytes, context: &Context, digest: &mut Fingerprint) -> Result<Reply, Failure> {
         let applied = self.keys.apply(command, |command| {
             let reply = self.state.apply(decode_lossless(&command)?, context);
-            // The state has changed, so it goes on. The sender gets `RequestError::Reply`.
+            // The command has been applied, so the state continues. The sender gets `RequestError::Reply`.
             Ok::<_, Failure>(encode_unchecked(&reply).unwrap_or_default())
         });
-        // Every member refuses this alike, whatever its types are.
+        // Every member rejects this, whatever its types are, so the replicas stay equal.
         let Ok(reply) = applied else { return Ok(Err("not a typed command".into())) };
         let reply = reply?;
-        // Equal replies may list their entries in the order of a hash map.
+        // Ignore byte order: equal replies may serialize a hash map in different orders.
         let mut sorted = reply.to_vec();
         sorted.sort_unstable();
         digest.add(context, &Ok(sorted.into()));
@@ -61,7 +61,7 @@ impl<S: StateMachine> LaneState for Machine<S> {
     }
 }
 
-/// This member's copy of a [`StateMachine`].
+/// A handle to the local replica of a [`StateMachine`].
 #[derive(Debug)]
 pub struct TypedState<S>(Replicated<Machine<S>>);
 
@@ -72,13 +72,14 @@ impl<S> Clone for TypedState<S> {
 }
 
 impl<S: StateMachine> TypedState<S> {
-    /// Applies a command at all members. Sent again after [`RequestError::Unknown`], it may apply twice.
+    /// Applies a command on all members. Retrying after [`RequestError::Unknown`] may apply it twice.
     pub async fn command(&self, command: &S::Command) -> Result<S::Reply, RequestError> {
         self.send(None, command).await
     }
 
-    /// Applies a command unless one with this idempotency key was applied, and returns the reply to that first one. So
-    /// it can be retried from any member, also after restarts. Only the keys are compared, not the commands.
+    /// Applies a command at most once per idempotency key. A duplicate returns the original reply.
+    ///
+    /// It is safe to retry from any member, even after restarts. Only keys are compared, not commands.
     ///
     /// A state keeps its latest 100,000 keys, or as many as fit into 16 MiB with their replies. An older key counts as
     /// new. A retry that is refused says nothing about the calls before it.
@@ -93,12 +94,12 @@ impl<S: StateMachine> TypedState<S> {
         decode(&reply).map_err(RequestError::Reply)
     }
 
-    /// Reads this member's copy, which may be stale, as [`Replicated::read`] does.
+    /// Reads the local replica, which may be stale, like [`Replicated::read`].
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
         self.0.read(|machine| read(&machine.state)).await
     }
 
-    /// Reads it with every change that was done before the call.
+    /// A linearizable read: it sees every change committed before the call.
     ///
     /// # Errors
     /// There is no majority, or the state has stopped at this member.
@@ -111,9 +112,10 @@ impl<S: StateMachine> TypedState<S> {
 }
 
 impl Fleet {
-    /// Replicates a state machine that has this name and initial value at all members. It has a thread of its own, as
-    /// with [`replicated_slow`](Fleet::replicated_slow). Logs call it `typed/NAME`, and it shares nothing with a
-    /// [`State`](super::State) called `NAME`.
+    /// Registers a replicated state machine. All members must use the same name and initial value.
+    ///
+    /// It runs on its own thread, as with [`replicated_slow`](Fleet::replicated_slow). Logs call it `typed/NAME`, and
+    /// it is independent of any [`State`](super::State) called `NAME`.
     ///
     /// # Errors
     /// This program cannot decode the stored snapshot or commands, or has used the name already.

@@ -1,4 +1,4 @@
-//! Who is here, what they can do, and why not.
+//! Membership and quorum status.
 
 use super::engine::Shared;
 use super::{Fleet, Primary, Trouble, Why};
@@ -9,41 +9,44 @@ use totem_core::member::{Difference, Unreachable};
 use totem_core::services;
 use totem_core::wire::NodeId;
 
-/// Who is here. Printed, it also says why nothing can be done, which processes were started differently, and what this
-/// one waits for.
+/// The membership and quorum status, as this member sees it.
+///
+/// Its `Display` output also explains missing quorum, configuration mismatches and pending locks.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct View {
-    /// Names of the members that reach each other, this one included; ascending.
+    /// The connected members, including this one, sorted by name.
     pub members: Vec<String>,
-    /// Who was not there in the view before, or has restarted since.
+    /// The members that have joined or restarted since the previous view.
     pub came: Vec<String>,
-    /// Who was there in the view before and is gone, or has restarted since.
+    /// The members that have left or restarted since the previous view.
     pub went: Vec<String>,
-    /// Whether they are enough to grant and change anything.
+    /// Whether these members have quorum, so that they can grant locks and commit changes.
+    #[doc(alias = "quorate")]
     pub can_act: bool,
-    /// The same in detail.
+    /// The quorum status in detail.
     pub standing: Primary,
-    /// Members that have to be here once before anything is kept; none as a rule. Most are here for the first time, or
-    /// have lost their state directories; these may remember more. Turns and events work all the same. If they will not
-    /// come, [`Fleet::go_on_without_majority`] says so.
+    /// The members that must join once before writes are accepted; normally none.
+    ///
+    /// Most members are new or have lost their state directories, and these may hold newer data. Leader election and
+    /// events already work. If they will never join, call [`Fleet::go_on_without_majority`].
     pub awaited: Vec<String>,
-    /// What processes were told differently: each needs the same [`Config`](super::Config), but for its name and
-    /// directory.
+    /// Configuration mismatches. All members need the same [`Config`](super::Config), except for name and directory.
     pub differences: Vec<Difference>,
-    /// Names of the members that count for the majority and are not here; ascending.
+    /// The voting members that are not connected, sorted by name.
     pub missing: Vec<String>,
-    /// Addresses of members that have not answered for some seconds, and may simply be off. [`Views`] does not wake for
-    /// them. With evidence of a fault in the network, they are a [`Difference::Blocked`] instead.
+    /// Addresses that have not responded for several seconds; the members may simply be down. Changes do not wake
+    /// [`Views`]. With evidence of a network fault, they are reported as [`Difference::Blocked`] instead.
     pub unanswered: Vec<Unreachable>,
-    /// What else stands in the way.
+    /// Other health issues.
+    #[doc(alias = "health_issues")]
     pub troubles: Vec<Trouble>,
-    /// Why the turns and locks that this member has waited for longest do not come, in a fleet that can act: sixteen at
-    /// most, and up to half a second old. [`Views`] does not wake for them.
+    /// Why this member's oldest pending locks and elections (at most 16) are waiting. Empty without quorum, and up to
+    /// half a second old. Changes do not wake [`Views`].
     pub waits: Vec<Why>,
 }
 
-/// Parts of the view that nobody is woken for.
+/// The parts of the view whose changes do not wake [`Views`].
 #[derive(Default)]
 pub(super) struct Seen {
     pub(super) voters: BTreeSet<NodeId>,
@@ -89,7 +92,7 @@ impl fmt::Display for View {
     }
 }
 
-/// Where in the [`Config`](super::Config) a difference comes from.
+/// Names the [`Config`](super::Config) setting behind a mismatch.
 fn setting(difference: &Difference) -> &'static str {
     match difference {
         Difference::Key { .. } => " (compare `secret` and `cluster`)",
@@ -100,7 +103,7 @@ fn setting(difference: &Difference) -> &'static str {
     }
 }
 
-/// Why nothing is kept, and what to do.
+/// Explains why writes are refused, and what to do.
 fn awaited(names: &[String]) -> String {
     format!(
         "turns are given, but nothing is kept yet: no state directory here remembers anything, and {} may remember \
@@ -110,12 +113,12 @@ fn awaited(names: &[String]) -> String {
 }
 
 impl Fleet {
-    /// Who is here now; nobody before the members have found each other.
+    /// Returns the current view. It has no members until the first membership has formed.
     pub fn view(&self) -> View {
         self.line.shared.view()
     }
 
-    /// Follows who is here.
+    /// Subscribes to view changes.
     pub fn views(&self) -> Views {
         let shared = &self.line.shared;
         Views {
@@ -163,7 +166,7 @@ impl Shared {
     }
 }
 
-/// Follows who is in a fleet.
+/// A stream of views, from [`Fleet::views`].
 #[derive(Clone, Debug)]
 pub struct Views {
     views: watch::Receiver<Option<services::View>>,
@@ -174,8 +177,8 @@ pub struct Views {
 }
 
 impl Views {
-    /// The present view at first, then each new one; several that follow each other quickly become one. `None` when the
-    /// member has left.
+    /// Returns the current view first, then each new one. Rapid changes are coalesced. Returns `None` once the member
+    /// has left.
     pub async fn next(&mut self) -> Option<View> {
         if !std::mem::take(&mut self.fresh) || self.views.borrow().is_none() {
             loop {

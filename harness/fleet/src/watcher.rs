@@ -1,4 +1,4 @@
-//! A read-only member: it is in no ring, and follows one of those that are.
+//! A read-only member. It is not in the ring, and replicates from a voting member over TCP.
 
 use super::channel::{self, Frame, GREETING, Reader, Writer, foreign};
 use super::clock::{self, Clock};
@@ -20,10 +20,10 @@ use totem_core::services::{self, Services};
 /// The pause after all members were tried.
 const AGAIN: Duration = Duration::from_millis(500);
 
-/// Somebody who waits until the copy is current.
+/// The reply channel of a request.
 pub(super) type Asker = oneshot::Sender<Outcome>;
 
-/// Starts such a member.
+/// Starts a read-only member.
 pub(super) fn open(config: &Config) -> Result<Line, JoinError> {
     let mut wants = super::services_config(config);
     (wants.read_only, wants.recall) = (true, 0);
@@ -46,7 +46,7 @@ pub(super) fn open(config: &Config) -> Result<Line, JoinError> {
     Ok(Line::new(post, ended, thread.thread().id()))
 }
 
-/// The loop of its services.
+/// Its event loop.
 fn serve(core: &mut Core, inputs: &mpsc::Receiver<Input>) {
     while !core.is_gone() {
         match inputs.recv_timeout(core.review.due.saturating_sub(clock::now())) {
@@ -68,13 +68,13 @@ fn is_unfed(trouble: &Trouble) -> bool {
     matches!(trouble, Trouble::Unfed { .. })
 }
 
-/// Follows one member after the other, for ever.
+/// Follows a member, and fails over to the next, forever.
 async fn watch(post: Post, mut askers: UnboundedReceiver<Asker>) {
     let mut troubles = BTreeMap::new();
     loop {
         let roster = post.roster();
         let mut members: Vec<_> = roster.written.iter().collect();
-        // Watchers spread over the members by their names.
+        // Spread the watchers over the members by the hash of their names.
         let first = Config::number(&roster.config.name).0 as usize % members.len().max(1);
         members.rotate_left(first);
         for (member, endpoints) in members {
@@ -82,7 +82,7 @@ async fn watch(post: Post, mut askers: UnboundedReceiver<Asker>) {
                 Ok((reader, writer)) => follow(reader, writer, &post, &mut askers).await,
                 Err(error) => error,
             };
-            // It only wants a snapshot of the states that it has not registered.
+            // Not a failure: it reconnects to get a snapshot of the states that it has not registered.
             if ended.kind() == io::ErrorKind::Interrupted {
                 continue;
             }
@@ -113,7 +113,7 @@ fn reason(error: &io::Error) -> String {
     }
 }
 
-/// Connects to a member, at whichever of these addresses it is.
+/// Connects to a member, trying each address of its host name.
 async fn find(member: &str, endpoint: &Endpoint, config: &Config) -> io::Result<(Reader, Writer)> {
     let unresolved = |reason| io::Error::other(format!("'{}' does not resolve: {reason}", endpoint.host));
     let mut last = io::Error::other(format!("it is not at {endpoint}"));
@@ -127,7 +127,7 @@ async fn find(member: &str, endpoint: &Endpoint, config: &Config) -> io::Result<
     Err(last)
 }
 
-/// Follows a member, and says why that has ended.
+/// Follows a member, and returns the error that ended the connection.
 async fn follow(reader: Reader, writer: Writer, post: &Post, askers: &mut UnboundedReceiver<Asker>) -> io::Error {
     let (sent, waiting) = unbounded_channel();
     let ended = tokio::select! {
@@ -145,7 +145,8 @@ async fn speak(
 ) -> io::Result<()> {
     let Some(bookmark) = post.ask(|core| core.services().bookmark()).await else { return Ok(()) };
     writer.write(Frame::From(bookmark)).await?;
-    // One question is under way at a time, for all who asked before it left.
+    // One barrier is in flight at a time. It covers only callers that asked before it was sent: a later caller could
+    // miss a write that was committed in between.
     let mut all = Vec::new();
     while askers.recv_many(&mut all, usize::MAX).await > 0 {
         let (answer, answered) = oneshot::channel();
@@ -161,7 +162,7 @@ async fn listen(
     post: &Post,
     mut waiting: UnboundedReceiver<(Vec<Asker>, oneshot::Sender<()>)>,
 ) -> io::Result<()> {
-    // Long enough for the members to regroup.
+    // Long enough for a membership change.
     let silence = GREETING + post.roster().config.silence * 4;
     let connected = clock::now();
     loop {
@@ -172,7 +173,8 @@ async fn listen(
                     core.services.handle_feed(clock::now(), records, complete).map(|()| core.services.needs_snapshot())
                 });
                 let needs_snapshot = taken.await.transpose().map_err(io::Error::other)? == Some(true);
-                // Not at once, because the member's own copy may have as many commands. And no question is left open.
+                // Not right after connecting, because the member's own log may be just as long, nor while a barrier is
+                // pending.
                 if complete && needs_snapshot && clock::now() > connected + GREETING && waiting.is_empty() {
                     return Err(io::ErrorKind::Interrupted.into());
                 }

@@ -1,54 +1,55 @@
-//! Why something does not come, or was refused.
+//! Explains why a lock is not granted, or a request was refused.
 
 use super::engine::Core;
 use super::{Fleet, Refusal, Token, View};
 use std::fmt;
 use std::time::Duration;
 
-/// Members before this one that are named.
+/// How many earlier waiters are listed.
 const AHEAD: usize = 8;
 
-/// Why a turn or a lock does not come, or a change was refused. Printed, it is a sentence for whoever runs the program.
+/// The reason why a lock or leadership is not granted, or a request was refused. Displays as a message for operators.
 #[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Why {
-    /// The fleet cannot do it: the view says who is missing, and what differs.
+    /// The fleet is unavailable. The view lists missing members and configuration mismatches.
     Fleet(Box<View>),
-    /// Somebody has come or gone, and the members are not done with that.
+    /// A membership change is in progress.
     Regrouping,
-    /// A member that is here has it, for as long as it wants.
+    /// A connected member holds the lock.
     #[non_exhaustive]
     Held {
-        /// The turn or lock.
+        /// The name of the lock or election.
         name: String,
-        /// The member, which may be this one; the first, if several share it.
+        /// The holder, which may be this member. For a shared lock, the first holder.
         by: String,
         /// Its token.
         token: Token,
-        /// How long its lease lasts when it is no longer renewed.
+        /// How long its lease lasts without renewal.
         lease: Duration,
-        /// Who gets it before this member does; eight at most.
+        /// The members ahead of this one in the queue, at most eight.
         ahead: Vec<String>,
     },
-    /// Its holder is gone, and may be at work until its lease is over.
+    /// The holder is gone, and its lease is expiring. It may still be working until then.
+    #[doc(alias = "Expiring")]
     #[non_exhaustive]
     Lapsing {
-        /// The turn or lock.
+        /// The name of the lock or election.
         name: String,
-        /// The member; `None` in a fleet that has just begun, and cannot know who had it.
+        /// The holder, or `None` if the fleet has just started and cannot know it.
         by: Option<String>,
-        /// How long that still takes.
+        /// The time until the lease expires.
         left: Duration,
     },
-    /// Nobody has it.
+    /// The lock is free.
     #[non_exhaustive]
     Free {
-        /// The turn or lock.
+        /// The name of the lock or election.
         name: String,
-        /// Who gets it before this member does, together with other locks that are not free.
+        /// The members ahead of this one in the queue, which also wait for other locks.
         ahead: Vec<String>,
     },
-    /// The refusal says all that there is to say.
+    /// A refusal that needs no further explanation.
     Refused(Refusal),
 }
 
@@ -88,7 +89,7 @@ impl Why {
 }
 
 impl Core {
-    /// Why these locks do not come: the first of them that is not free says it.
+    /// Explains the wait for these locks by the first one that is held.
     pub(super) fn why(&self, names: &[String]) -> Why {
         if self.upstream.is_some() {
             return Why::Refused(Refusal::ReadOnly);
@@ -123,7 +124,7 @@ impl Core {
 }
 
 impl Fleet {
-    /// Why the turn or lock of this name does not come, as things stand: who is missing, or who holds it and for how
+    /// Explains why the lock or leadership called `name` is not granted: who is missing, or who holds it and for how
     /// long.
     pub async fn why(&self, name: impl Into<String>) -> Why {
         self.why_not(vec![name.into()]).await
@@ -133,8 +134,7 @@ impl Fleet {
         self.ask(move |core| core.why(&names)).await.unwrap_or(Why::Refused(Refusal::Withdrawn))
     }
 
-    /// A refusal with the names behind it, as things stand: who is missing for a majority, or who has the lock that was
-    /// not free.
+    /// Adds current details to a refusal: which members are missing for quorum, or who holds the lock.
     pub async fn explain(&self, refusal: Refusal) -> Why {
         let plain = Why::Refused(refusal.clone());
         self.ask(move |core| core.explain(refusal)).await.unwrap_or(plain)

@@ -25,10 +25,10 @@ use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
-/// Much longer than anything here takes on a machine that has time for it.
+/// Far longer than any step takes on an idle machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A silence that a busy machine does not cause.
+/// A failure detection timeout that a busy machine does not trigger.
 const LONG: Duration = Duration::from_secs(3);
 
 const SECRET: [u8; 32] = [7; 32];
@@ -101,7 +101,7 @@ fn main() -> ExitCode {
     libtest_mimic::run(&arguments, trials).exit_code()
 }
 
-/// Three ports after each other that nobody uses, without the number before them. No two tests get the same.
+/// Returns the base for three consecutive free ports, which start at base + 1. Each test gets different ones.
 fn port() -> u16 {
     static ASKED: AtomicU16 = AtomicU16::new(0);
     let free =
@@ -135,7 +135,7 @@ async fn together(fleets: &[&Fleet]) {
     }
 }
 
-/// Waits until that is so.
+/// Waits until the condition holds.
 async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     let waits = async {
         while !is_so().await {
@@ -171,7 +171,7 @@ fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
             .expect("somebody is the one");
             assert!(last.is_none_or(|last| token > last), "round {round}: {token} after {last:?}");
             last = Some(token);
-            // nobody else is, for as long as this one goes on
+            // No other member leads while this one does.
             let [holder, other] = seats.get_disjoint_mut([who, (who + 1) % 3]).unwrap();
             let Ok(turn) = timeout(LONG, holder.turn()).await else { missed("the turn was lost") };
             let turn = turn.unwrap();
@@ -186,14 +186,14 @@ fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
                     holder.resign().await;
                 }
                 1 => turn.hand_over().await,
-                // whoever does not wait until the others know has handed over all the same
+                // The handover takes effect even if its future is cancelled.
                 _ => _ = timeout(Duration::ZERO, turn.hand_over()).await,
             }
         }
     });
 }
 
-/// Before something that cannot be undone, the others say whether it is still this member's turn.
+/// Before an irreversible action, the other members confirm the lease.
 fn the_others_confirm_a_turn_while_they_are_there() {
     unless_starved(async || {
         let [one, two, three] = three().await;
@@ -213,7 +213,7 @@ fn the_others_confirm_a_turn_while_they_are_there() {
 async fn a_map_is_the_same_everywhere() {
     let fleets = three().await;
     let [one, two, three] = fleets.each_ref().map(|fleet| fleet.map("prices"));
-    // Who comes late is given the whole state, and hears only of the latest value.
+    // A late member gets a snapshot, and sees only the latest value.
     let mut changes = three.current().await.unwrap().watch("t").await;
     let done = timeout(PATIENCE, one.put("tea", "3")).await.expect("an outcome");
     assert!(matches!(done, Outcome::Done { .. }), "{done:?}");
@@ -286,7 +286,7 @@ fn members_come_and_go_while_it_runs() {
         let [one, two, three] = joined(&self::members(port), |config| config).await;
         put(&one, "1").await;
 
-        // one more: told at one member, known to all
+        // Adding a member on one process reaches all.
         members.push(("n4".to_owned(), format!("127.0.0.1:{}", self::port() + 1)));
         one.add_member("n4", &members[3].1).await.in_time().unwrap();
         let four =
@@ -295,7 +295,7 @@ fn members_come_and_go_while_it_runs() {
         four.current().await.in_time().unwrap();
         assert_eq!(four.map("test").get("key").await.unwrap().value, "1");
 
-        // another takes the place of one that is gone
+        // Replace a lost member.
         three.leave().await;
         let address = format!("127.0.0.1:{}", self::port() + 1);
         two.replace_member("n3", "n5", &address).await.in_time().unwrap();
@@ -305,7 +305,7 @@ fn members_come_and_go_while_it_runs() {
         until("all know the names", async || one.view().members == ["n1", "n2", "n4", "n5"]).await;
         put(&five, "2").await;
 
-        // one less, in the middle of its work: its process leaves by itself, and has stopped when that is told
+        // Remove the leader: it leaves by itself, and has stopped when the call returns.
         let mut turns = four.exactly_one("a");
         let turn = timeout(PATIENCE, turns.turn()).await.expect("a free lock").expect("a member");
         one.remove_member("n4").await.in_time().unwrap();
@@ -329,7 +329,7 @@ fn the_secret_changes_without_an_interruption() {
         let other = "another secret of 32 characters.";
         let first = one.clone();
         let first = tokio::spawn(async move { first.change_secret(other).await });
-        // as long as not all know it, the old one is in use
+        // The old secret stays in use until all members have the new one.
         put(&two, "between").await;
         assert!(!first.is_finished());
         let (second, third) = tokio::join!(two.change_secret(other), three.change_secret(other));
@@ -357,7 +357,7 @@ async fn after_the_loss_of_a_majority_the_rest_goes_on_when_told() {
     put(&one, "more").await;
 }
 
-/// Takes the turn, and ends if it is ever lost.
+/// Becomes the leader, and ends if the lease is ever lost.
 async fn keeps(fleet: &Fleet) -> tokio::task::JoinHandle<()> {
     let mut seat = fleet.exactly_one("billing");
     drop(timeout(PATIENCE, seat.turn()).await.expect("a turn").expect("a member"));
@@ -415,7 +415,7 @@ fn who_is_not_listed_stays_out_and_both_sides_say_so() {
         deadline(!kept.is_finished(), "the turn was lost");
         stranger.leave().await;
 
-        // whoever lists only itself would be a second one that is the one
+        // A process that lists only itself would become a second leader.
         let alone = join("n3", &members[2..]).await.unwrap();
         assert!(timeout(PATIENCE, alone.exactly_one("billing").turn()).await.expect("an answer").is_none());
     });
@@ -434,7 +434,7 @@ fn a_list_changes_from_process_to_process() {
             fleets.push(join(name, &three).await.unwrap());
         }
         let kept = keeps(&fleets[2]).await;
-        // the new one is early
+        // The new member starts before the others list it.
         fleets.push(join("n4", &four).await.unwrap());
         for n in [0, 1] {
             fleets.remove(n).leave().await;
@@ -444,7 +444,7 @@ fn a_list_changes_from_process_to_process() {
         until("the new one votes", async || fleets[0].look(|services| services.voters().len()).await == Some(4)).await;
         deadline(!kept.is_finished(), "the turn was lost");
 
-        // and back again, while it runs
+        // Revert the list while it is running.
         kept.abort();
         for n in [0, 1, 2] {
             fleets.remove(n).leave().await;
@@ -479,7 +479,7 @@ async fn two_of_three_begin_although_the_third_is_not_there_yet() {
     put(&one, "kept").await;
 }
 
-/// Takes longer for each command than a member may be silent.
+/// Takes longer than `suspect_after` for each command.
 struct Slow(Duration);
 
 impl State for Slow {

@@ -1,4 +1,4 @@
-//! Deadlines that no member can meet while its machine gives it no processor, such as the renewal of a lease.
+//! Retries tests that miss a deadline, such as a lease renewal, because of CPU starvation.
 //!
 //! Only a [`MissedDeadline`] is retried. A failed assertion, or any other panic, is final.
 

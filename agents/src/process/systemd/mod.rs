@@ -16,13 +16,13 @@ use zbus::{Connection, OwnedObjectPath, connection};
 
 /// How long after an operation's timeout its job is given up [RA-5.3].
 const GRACE: Duration = Duration::from_secs(5);
-/// The longest time between two looks at a unit's state.
+/// The longest interval between polls of a unit's state.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The time between two attempts to reach a manager that has left the bus.
 const RETRY: Duration = Duration::from_millis(200);
 /// This directory exists if systemd manages the machine.
 const RUNS_HERE: &str = "/run/systemd/system";
-/// For questions that belong to no operation.
+/// The timeout for queries outside an operation.
 const LOOK_UP: Duration = Duration::from_secs(20);
 
 /// The connection to the service manager, made when it is first needed and made again after it broke.

@@ -1,4 +1,4 @@
-//! A cluster of fencers: what a driver does for them, in virtual time, with agents that do as they are told.
+//! A driver for a cluster of fencers, with virtual time and scripted agents.
 
 use agents::fencer::{Destination, Fencer, Level, LevelTarget, Message, Options, Output, Request, Source, Verdict};
 use agents::standard::{Call, Exit, Parameters, RunId};
@@ -48,9 +48,9 @@ pub(crate) struct Run {
 pub(crate) struct Cluster {
     pub(crate) now: Duration,
     pub(crate) fencers: BTreeMap<String, Fencer>,
-    /// Nodes that are no more: nothing reaches them, nothing comes from them.
+    /// Dead nodes, which neither send nor receive.
     pub(crate) dead: BTreeSet<String>,
-    /// Nodes whose messages are lost although nobody knows.
+    /// Nodes whose messages are silently dropped.
     pub(crate) silent: Vec<String>,
     pub(crate) agents: BTreeMap<String, Agent>,
     pub(crate) ran: Vec<Run>,
@@ -67,7 +67,7 @@ pub(crate) struct Cluster {
     hanging: Vec<(String, RunId, usize)>,
 }
 
-/// What an agent says of itself, by its name.
+/// The meta-data of an agent.
 fn metadata(agent: &str) -> Exit {
     let on = match agent {
         "fence_auto" => "<action name='on' automatic='1'/>",

@@ -1,4 +1,4 @@
-//! What fencers remember, and how they come to remember the same [CT-9.10], [CT-9.13].
+//! The fencing history and its synchronization [CT-9.10], [CT-9.13].
 
 use super::cluster::{Agent, Cluster, START};
 use agents::fencer::{Message, OperationId, OperationState, Record, Request};

@@ -26,7 +26,7 @@ fn totals_by_the_specified_table() {
     assert_eq!(total(&long, &[&["a"], &["b"], &["c"]], "off", 5, 0), 4807);
     assert_eq!(total(&[("a", &[]), ("b", &[]), ("c", &[])], &[], "off", 2, 0), 7);
     assert_eq!(total(&[("a", &[]), ("b", &[]), ("c", &[])], &[], "off", 5, 0), 18);
-    // Seen with the released fencer, 2.1.5.
+    // Recorded with Pacemaker 2.1.5.
     assert_eq!(total(&[("a", &[]), ("b", &[])], &[], "off", 8, 0), 19);
     assert_eq!(total(&[("a", &[])], &[&["a"]], "off", 5, 0), 6);
     assert_eq!(total(&[("a", &[]), ("b", &[])], &[&["a"], &["b"]], "off", 20, 0), 48);

@@ -54,7 +54,7 @@ fn device() -> impl Strategy<Value = Device> {
     (0..3_usize, 0..8_u8, 0..26_usize, (0..4_u8, 0..4_u8)).prop_map(|(node, behaves, kind, delay)| Device {
         node,
         behaves,
-        // One that is broken is asked again for ever, which costs time: seldom.
+        // Broken agents are rare, because their endless retries slow the test down.
         kind: if kind == 25 { 6 } else { kind % 6 },
         delay,
     })
@@ -116,7 +116,7 @@ impl Plan {
         self.devices.iter().any(|device| device.kind == 6)
     }
 
-    /// Carries it out. The answers that must come, by token, are those of nodes that live on.
+    /// Runs the plan. Only requests of surviving nodes must be answered; they are identified by token.
     fn play(&self) -> (Cluster, BTreeMap<String, Duration>) {
         let mut c = Cluster::new(&NODES);
         for (at, device) in self.devices.iter().enumerate() {
@@ -173,8 +173,7 @@ impl Plan {
         let place = |run: &Run| levels.iter().position(|level| level.contains(&run.device.as_str()));
         let mut done = vec![Vec::new(); levels.len()];
         let mut last = 0;
-        // A device whose peer was given up may still be trying while others have their turn: only its first try must be
-        // in order.
+        // A device on a timed-out peer may still retry while later ones run, so only first attempts must be in order.
         let mut tried = BTreeSet::new();
         let mut again = false;
         for run in c.ran.iter().filter(|run| matches!(run.action.as_str(), "off" | "on" | "reboot")) {
@@ -205,8 +204,7 @@ impl Plan {
             }
         }
         let complete = levels.iter().zip(&done).any(|(level, done)| level.len() == done.len());
-        // A watchdog fences without a device; and whoever dies or is not heard may have succeeded without anybody
-        // knowing.
+        // A watchdog fences without a device, and a dead or silent node may have succeeded unnoticed.
         if !self.watchdog && self.dies.is_none() && self.silent.is_none() && !again {
             for verdict in &c.verdicts {
                 prop_assert_eq!(verdict.result.is_ok(), complete, "{:?}", verdict);

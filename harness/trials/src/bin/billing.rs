@@ -1,5 +1,5 @@
-//! A service for Kubernetes, with logs, metrics, probes and an orderly end: one of its pods numbers invoices, and all
-//! of them answer for the last one. `billing.yaml` beside this crate's manifest runs it.
+//! A Kubernetes service with logs, metrics, probes and graceful shutdown. One pod numbers invoices, and every pod
+//! serves the latest number. `billing.yaml` in this crate deploys it.
 
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -35,8 +35,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .with_state(fleet.clone());
     let listener = TcpListener::bind((setting("POD_IP")?, 8080)).await?;
 
-    // On SIGTERM the invoice in hand is finished and the turn handed over, then open requests are answered, then the
-    // member leaves.
+    // On SIGTERM: finish the current invoice, hand over leadership, answer open requests, then leave.
     let billing = bill(fleet.clone(), async move { _ = terminate.recv().await });
     axum::serve(listener, routes).with_graceful_shutdown(billing).await?;
     fleet.leave().await;

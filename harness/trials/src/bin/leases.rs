@@ -22,7 +22,7 @@ struct Ledger {
 
 #[derive(Clone, Copy, Debug, PartialEq, Hash)]
 struct Grant {
-    /// `None`: a process that has ended, or whoever was forgotten.
+    /// `None` for a process that has ended, or an unknown holder.
     holder: Option<usize>,
     /// The last ring in which it may have renewed its lease.
     renewed: Ring,
@@ -31,7 +31,7 @@ struct Grant {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Hash)]
 struct Member {
     ledger: Option<Ledger>,
-    /// Who is in the ring of its ledger; nobody after a crash.
+    /// The members of its ledger's ring; empty after a crash.
     with: &'static [usize],
     /// Most members of that ring came to it from another one, without a crash.
     unbroken: bool,
@@ -73,7 +73,7 @@ impl World {
         self.believes(at) && self.members[at].lease > 0
     }
 
-    /// Whether all members of this one's ring are still in it. Once that has ended, it has for good.
+    /// Whether all members of this member's ring are still in it. Once false, it stays false.
     fn is_whole(&self, at: usize) -> bool {
         let ring = self.members[at].ring();
         ring.is_some() && self.members[at].with.iter().all(|other| self.members[*other].ring() == ring)
@@ -85,7 +85,7 @@ impl World {
         self.is_whole(by).then(|| with.iter().for_each(|at| self.members[*at].ledger = Some(Ledger { ring, grant })))
     }
 
-    /// Clears what no rule will read again, so that states which differ only in that are one.
+    /// Clears fields that no rule reads again, so that equivalent states are merged.
     fn tidy(&mut self) {
         let renewed = self.members.map(|member| member.grant().map(|grant| grant.renewed));
         for at in 0..MEMBERS {
@@ -131,7 +131,7 @@ impl World {
 #[derive(Clone, Debug, PartialEq)]
 enum Action {
     Tick,
-    /// These form a ring. Whoever is left out does not learn of it.
+    /// These members form a ring. Excluded members are not notified.
     Form(&'static [usize]),
     Token(usize),
     Take(usize),

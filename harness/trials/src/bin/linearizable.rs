@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 type Words<'a> = Vec<&'a str>;
 
-/// An entry, a lock and a queue, as they behave for one caller at a time.
+/// The sequential specification of a map entry, a lock and a queue.
 #[derive(Clone, Default)]
 struct Object<'a> {
     value: Option<&'a str>,
@@ -37,7 +37,7 @@ impl<'a> SequentialSpec for Object<'a> {
         "ok".to_owned()
     }
 
-    /// Grants and messages may have gone to callers that did not live to tell, so more than one answer is right.
+    /// Grants and messages may have gone to callers that crashed before recording them, so several answers are valid.
     fn is_valid_step(&mut self, question: &Words<'a>, answer: &String) -> bool {
         match question[..] {
             ["lock"] => answer.parse().is_ok_and(|token| std::mem::replace(&mut self.token, token) < token),
@@ -52,14 +52,14 @@ impl Object<'_> {
         let (taken, attempts) = answer.split_once(' ')?;
         let (place, attempts) =
             (self.messages.iter().position(|(message, _)| *message == taken)?, attempts.parse::<i64>().ok()?);
-        // None overtakes one that nobody has had.
+        // Delivery is in order, so all earlier messages were delivered at least once.
         self.messages[..place].iter_mut().for_each(|(_, given)| *given = 1.max(*given));
         Some(std::mem::replace(&mut self.messages[place].1, attempts + 1) <= attempts)
     }
 }
 
 /// How many calls there were, if the lines of this object are linearizable.
-fn judge(lines: &[Words<'_>]) -> Result<usize, String> {
+fn check(lines: &[Words<'_>]) -> Result<usize, Box<dyn std::error::Error>> {
     let mut tester = LinearizabilityTester::new(Object::default());
     // The tester's threads, each with the call that it waits for.
     let mut threads: Vec<Option<&str>> = Vec::new();
@@ -80,10 +80,10 @@ fn judge(lines: &[Words<'_>]) -> Result<usize, String> {
                 threads[thread] = None;
                 tester.on_return(thread, line[2..].join(" "))?;
             }
-            _ => return Err(format!("neither call nor answer: {line:?}")),
+            _ => return Err(format!("neither call nor answer: {line:?}").into()),
         }
     }
-    if tester.is_consistent() { Ok(tester.len()) } else { Err("not linearizable".to_owned()) }
+    if tester.is_consistent() { Ok(tester.len()) } else { Err("not linearizable".into()) }
 }
 
 fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
@@ -95,7 +95,7 @@ fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
     }
     let mut calls: BTreeMap<&str, usize> = BTreeMap::new();
     for (object, lines) in &objects {
-        match judge(lines) {
+        match check(lines) {
             Ok(count) => *calls.entry(object.split('/').next().unwrap_or(object)).or_default() += count,
             Err(why) => {
                 println!("{object}: {why}");
