@@ -55,7 +55,7 @@ fn main() {
     let mut host = Host::new().agent("shop", "Cache", |_resource| Cache::default());
     for action in ["monitor", "start", "promote", "monitor", "demote", "stop", "monitor"] {
         let operation = Operation::new("cache", AgentName::ocf("shop", "Cache"), action).timeout_ms(1000);
-        host.request(Duration::ZERO, operation).expect("there is room in the queue");
+        host.request(Duration::ZERO, operation).expect("the queue is not full");
     }
     let mut codes = Vec::new();
     loop {

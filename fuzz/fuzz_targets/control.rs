@@ -25,13 +25,13 @@ fuzz_target!(|data: &[u8]| {
 
     let mut server = Server::open(node.clone()).expect("a socket");
     let mut tool = UnixStream::connect(node).expect("it listens");
-    tool.write_all(&line).expect("there is room");
+    tool.write_all(&line).expect("it fits into the socket buffer");
     server.serve(|_| Answer::Ok);
     drop(server);
     tool.read_exact(&mut [0]).expect("an answer");
 
     let listener = UnixListener::bind(&other).expect("a socket");
     let mut client = Client::connect(&other).expect("it listens");
-    listener.accept().and_then(|(mut stream, _)| stream.write_all(&line)).expect("there is room");
+    listener.accept().and_then(|(mut stream, _)| stream.write_all(&line)).expect("it fits into the socket buffer");
     while client.next_answer().is_ok() {}
 });

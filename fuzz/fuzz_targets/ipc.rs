@@ -52,7 +52,7 @@ impl KeyStore for Store {
 type Datagrams = Vec<(SocketAddr, Bytes)>;
 
 /// One iteration of a driver whose datagrams loop back in the next one.
-fn turn(now: &mut Duration, sent: &mut Datagrams, member: &mut Member, server: &mut Server, store: &mut Store) {
+fn run_once(now: &mut Duration, sent: &mut Datagrams, member: &mut Member, server: &mut Server, store: &mut Store) {
     *now += Duration::from_millis(20);
     server.work(*now, member, store);
     sent.drain(..).for_each(|(from, datagram)| member.handle_datagram(*now, LinkIx(0), from, datagram));
@@ -84,7 +84,7 @@ fuzz_target!(|data: &[u8]| {
     let mut member = Member::new(member::Config::of(&CONFIG, options), Identity::new(NodeId(1), 1), now).unwrap();
     let mut sent = Vec::new();
     while member.status().synchronising {
-        turn(&mut now, &mut sent, &mut member, &mut server, &mut store);
+        run_once(&mut now, &mut sent, &mut member, &mut server, &mut store);
     }
     let client = |n: u8| (ClientId(u64::from(n % 10)), Service::ALL[usize::from(n % 5)]);
     (0..10)
@@ -92,7 +92,7 @@ fuzz_target!(|data: &[u8]| {
         .for_each(|(id, service)| server.handle_connect(id, Peer::new(service, 1, id.0 as u32 / 5, "fuzz")));
     // Fields are sparse, so a request is encoded as its client, its number, and pairs of offset and byte.
     for line in data.split(|byte| *byte == 0xfe).take(32) {
-        turn(&mut now, &mut sent, &mut member, &mut server, &mut store);
+        run_once(&mut now, &mut sent, &mut member, &mut server, &mut store);
         let [who, number, fields @ ..] = line else { continue };
         let ((id, service), mut bytes) = (client(*who), vec![0; 600]);
         for pair in fields.chunks_exact(2) {
@@ -108,7 +108,7 @@ fuzz_target!(|data: &[u8]| {
     (0..10).for_each(|n| server.handle_hang_up(client(n).0));
     for _ in 0..200 {
         if server.status().clients > 0 {
-            turn(&mut now, &mut sent, &mut member, &mut server, &mut store);
+            run_once(&mut now, &mut sent, &mut member, &mut server, &mut store);
         }
     }
     assert_eq!(server.status().clients, 0);

@@ -12,7 +12,7 @@ const SAMPLE: &[u8] = br#"{"number":1,"time":5,"node":"n1","kind":"node","operat
 
 fuzz_target!(|data: &[u8]| {
     let folder = folder();
-    std::fs::write(folder.path().join("events-1.jsonl"), damaged(SAMPLE, data)).expect("room for a file");
+    std::fs::write(folder.path().join("events-1.jsonl"), damaged(SAMPLE, data)).expect("disk space");
     let mut writer = Writer::open(folder.path(), Limits::default()).expect("damage is no error");
     writer.write(Entry::new("n1", Kind::Engine, "goes on"));
     writer.flush();

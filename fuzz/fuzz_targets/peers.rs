@@ -30,14 +30,23 @@ fuzz_target!(|data: &[u8]| {
     let processes: Vec<Address> = members.iter().map(|&node| Address { node, pid: 9, reason: Reason::None }).collect();
     let kind = ConfigurationKind::Regular;
     let mut inputs = vec![
-        Output::Configuration(ConfigurationChange { kind, ring, members: members.clone(), left: vec![], joined: vec![] }),
+        Output::Configuration(ConfigurationChange {
+            kind,
+            ring,
+            members: members.clone(),
+            left: vec![],
+            joined: vec![],
+        }),
         Output::Quorum(QuorumChange { quorate: true, ring, members }),
     ];
     inputs.extend(Group::ALL.map(|group| {
         let (members, joined) = (processes.clone(), processes.clone());
         Output::Group(GroupChange { to, group: group.name(), members, left: vec![], joined })
     }));
-    let message = |group: Group, payload| Output::Message { to, group: group.name(), from: NodeId(2), pid: 9, ring, seq: 1, payload };
+    let message = |group: Group, payload| {
+        let group = group.name();
+        Output::Message { to, group, from: NodeId(2), pid: 9, ring, seq: 1, payload }
+    };
     let (groups, texts) = &*SAMPLES;
     for (&group, text) in groups.iter().zip(metronome_fuzz::one_damaged(texts, data)) {
         inputs.push(message(group, framed(group, "birch", Some("ash"), &text)));

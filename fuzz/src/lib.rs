@@ -60,7 +60,7 @@ pub fn state_directory(data: &[u8]) -> tempfile::TempDir {
     for (name, content) in
         names.iter().zip(one_damaged(&names.map(|name| fs::read(source.join(name)).expect("a sample")), data))
     {
-        fs::write(folder.path().join(name), content).expect("room for a file");
+        fs::write(folder.path().join(name), content).expect("disk space");
     }
     folder
 }

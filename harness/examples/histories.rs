@@ -2,7 +2,8 @@
 //! `harness/trials`.
 //!
 //! ```text
-//! histories simulate FILE FIRST_SEED SEEDS [stale]    under random faults; `stale` reads without `current`, which a checker must find
+//! histories simulate FILE FIRST_SEED SEEDS [stale]    under random faults; `stale` reads without `current`,
+//!                                                     which a checker must find
 //! histories member FILE NAME PORT DIRECTORY           one of three real processes, which all append to the file
 //! ```
 //!
@@ -54,7 +55,7 @@ impl Client<'_> {
     async fn call(&self, question: &str, answer: impl Future<Output = Option<String>>) {
         let call = self.word();
         let note = |text: String| {
-            (&self.history.0).write_all(format!("{} {call} {text}\n", self.object).as_bytes()).expect("room")
+            (&self.history.0).write_all(format!("{} {call} {text}\n", self.object).as_bytes()).expect("disk space")
         };
         note(format!("> {question}"));
         // Without a timeout, a client would make no further calls during a partition.
@@ -106,7 +107,7 @@ impl Client<'_> {
         self.call(&holds, async { lock.is_mine().then(|| "ok".to_owned()) }).await;
     }
 
-    #[allow(deprecated, reason = "tests the released queue")]
+    #[allow(deprecated, reason = "tests the deprecated queue")]
     async fn queue(&self, choice: u8) {
         let (queue, new) = (self.fleet.queue(&self.object), self.word());
         match choice {
@@ -137,7 +138,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-#[allow(deprecated, reason = "tests the released queue")]
+#[allow(deprecated, reason = "tests the deprecated queue")]
 async fn work(fleet: Fleet, history: Arc<History>, stale: bool) {
     let mut rng = ChaCha8Rng::seed_from_u64(fleet.name().bytes().map(u64::from).sum::<u64>() + history.len());
     loop {

@@ -84,7 +84,7 @@ impl Executor {
         self.alerts.len()
     }
 
-    pub(super) fn alert_too_long(&mut self, run: RunId) {
+    pub(super) fn alert_timed_out(&mut self, run: RunId) {
         if let Some(running) = self.alerts.get_mut(&run) {
             running.expired = true;
             self.outputs.push_back(Output::Kill { run, scope: KillScope::Group });

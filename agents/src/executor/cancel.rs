@@ -42,11 +42,7 @@ impl Executor {
         let Some(op) = self.ops.get_mut(&key) else { return };
         match op.stage {
             // Not yet started (rc 0), or a fence resource's repetition that queues again (rc of its last run).
-            Stage::Pending => {
-                let rc = op.last_rc;
-                self.finish_cancelled(now, key, rc);
-            }
-            Stage::Blocked => {
+            Stage::Pending | Stage::Blocked => {
                 let rc = op.last_rc;
                 self.finish_cancelled(now, key, rc);
             }

@@ -24,7 +24,7 @@ impl Executor {
         }
         let ran = !never_ran(&exit);
         let mut result = if expired { timed_out(&call) } else { outcome(&call, exit) };
-        self.judge_presence(key, &call, ran, &mut result);
+        self.update_presence(key, &call, ran, &mut result);
         if cancelled {
             // Killed because of the cancellation: nothing is known, which counts as 0 [RA-8.7].
             if signalled {

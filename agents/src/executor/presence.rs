@@ -43,7 +43,7 @@ impl Executor {
 
     /// Updates the resource's presence from a result. If the agent never ran, a stop of an absent resource becomes a
     /// success, and a probe reports "not installed".
-    pub(super) fn judge_presence(&mut self, key: OpKey, call: &Call, ran: bool, result: &mut Outcome) {
+    pub(super) fn update_presence(&mut self, key: OpKey, call: &Call, ran: bool, result: &mut Outcome) {
         let Some(resource) = self.ops.get(&key).and_then(|op| self.resources.get_mut(&op.request.resource)) else {
             return;
         };

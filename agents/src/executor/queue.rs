@@ -226,9 +226,9 @@ impl Executor {
 
     /// Whether the resource has no run in flight, and the parallel limit allows another.
     fn may_spawn(&self, key: OpKey) -> bool {
-        let room = self.options.parallel_limit.is_none_or(|limit| self.in_flight.len() < limit.max(1));
+        let below_limit = self.options.parallel_limit.is_none_or(|limit| self.in_flight.len() < limit.max(1));
         // Checking `active` is not enough: repeated monitors bypass the queue, and a run can outlive its registration.
-        room && self.ops.get(&key).is_some_and(|op| !self.in_flight.contains_key(&op.request.resource))
+        below_limit && self.ops.get(&key).is_some_and(|op| !self.in_flight.contains_key(&op.request.resource))
     }
 
     /// Starts what was blocked and no longer is, in order of arrival.

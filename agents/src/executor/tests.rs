@@ -249,7 +249,7 @@ fn the_same_id_with_another_type_is_replaced() {
 }
 
 #[test]
-fn a_probe_of_a_unit_between_two_states_looks_again() {
+fn a_probe_of_a_unit_in_transition_is_repeated() {
     let mut e = Executor::new(Options::default());
     e.request(ms(0), unit("monitor")).unwrap();
     let mut now = 0;
@@ -294,7 +294,7 @@ fn a_probe_of_a_unit_that_stays_between_two_states_times_out() {
 }
 
 #[test]
-fn a_later_look_without_an_answer_is_a_timeout_only_when_the_time_is_up() {
+fn a_failed_follow_up_is_a_timeout_only_after_the_deadline() {
     for (at, status) in [(999, ExecutionStatus::Error), (1000, ExecutionStatus::Timeout)] {
         let mut e = Executor::new(Options::default());
         e.request(ms(0), unit("monitor").timeout_ms(1000)).unwrap();

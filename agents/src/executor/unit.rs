@@ -14,7 +14,7 @@ impl Executor {
     pub(super) fn follow_up(&mut self, now: Duration, key: OpKey, result: &mut Outcome) -> bool {
         if result.status != ExecutionStatus::Pending {
             // The last poll may have only milliseconds left. If it fails then, that is a timeout and not a bus error.
-            if result.status == ExecutionStatus::Error && self.has_looked_to_the_end(now, key) {
+            if result.status == ExecutionStatus::Error && self.probe_timed_out(now, key) {
                 out_of_time(result);
             }
             return false;
@@ -61,7 +61,7 @@ impl Executor {
     }
 
     /// Whether a repeated probe has used up its timeout.
-    fn has_looked_to_the_end(&self, now: Duration, key: OpKey) -> bool {
+    fn probe_timed_out(&self, now: Duration, key: OpKey) -> bool {
         let again = self.ops.get(&key).filter(|op| op.remaining_ms.is_some());
         again.is_some_and(|op| op.first_run.is_some_and(|(first, _)| elapsed_ms(first, now) >= op.request.timeout_ms))
     }

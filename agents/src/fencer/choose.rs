@@ -1,7 +1,7 @@
 //! Chooses the next peer and device, and how long they may take [CT-9.6], [CT-9.7].
 
 use super::message::{ActionOffer, DeviceOffer};
-use super::operation::{Owned, Phase, phase_of, stretched};
+use super::operation::{Owned, Phase, phase_of, with_margin};
 
 /// The next step of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -11,7 +11,7 @@ pub(super) enum Choice {
     /// Replies are outstanding, and may offer a better device.
     Wait,
     /// No peer can perform the current step.
-    Nobody,
+    NoPeer,
 }
 
 impl Phase {
@@ -68,7 +68,7 @@ impl Owned {
     pub(super) fn choose(&self, target: &str) -> Choice {
         let device = if self.has_topology() { self.devices.get(self.cursor) } else { None };
         if self.has_topology() && device.is_none() {
-            return Choice::Nobody;
+            return Choice::NoPeer;
         }
         let find = |on_target: bool, verified: bool| {
             self.offers.iter().find(|(peer, offers)| {
@@ -90,7 +90,7 @@ impl Owned {
         }
         match found {
             Some((peer, _)) => Choice::Ask { peer: peer.clone(), device: device.cloned() },
-            None => Choice::Nobody,
+            None => Choice::NoPeer,
         }
     }
 
@@ -143,7 +143,7 @@ impl Owned {
                 .fold(0, u64::saturating_add)
         };
         let sum = if sum == 0 { self.request.timeout_s } else { sum };
-        stretched(sum.saturating_add(self.request.delay_s.unwrap_or(0)))
+        with_margin(sum.saturating_add(self.request.delay_s.unwrap_or(0)))
     }
 
     /// The timeout for one peer.
@@ -154,7 +154,7 @@ impl Owned {
             .map(|offer| self.device_limit_s(self.part(offer)))
             .fold(0, u64::saturating_add);
         let sum = if sum == 0 { self.request.timeout_s } else { sum };
-        stretched(self.delay_s.unwrap_or(0)).saturating_add(stretched(sum))
+        with_margin(self.delay_s.unwrap_or(0)).saturating_add(with_margin(sum))
     }
 
     fn peer_devices(&self, peer: &str) -> impl Iterator<Item = &DeviceOffer> {

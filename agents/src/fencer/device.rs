@@ -25,7 +25,7 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(20);
 /// The state of a fence agent's meta-data.
 #[derive(Debug, Default)]
 pub(super) struct Agent {
-    pub(super) knowledge: Knowledge,
+    pub(super) state: MetadataState,
     /// Failed attempts to get its meta-data.
     failures: u32,
     /// The last attempt had to be killed.
@@ -33,10 +33,10 @@ pub(super) struct Agent {
 }
 
 #[derive(Debug, Default)]
-pub(super) enum Knowledge {
+pub(super) enum MetadataState {
     #[default]
-    Unasked,
-    Asked,
+    NotRequested,
+    Requested,
     /// Getting it has failed, and is tried again.
     Failed,
     /// There is no such agent.
@@ -196,7 +196,7 @@ impl Fencer {
                 Source::Cib => device.cib = true,
             }
         }
-        self.learn(now, agent);
+        self.ensure_metadata(now, agent);
     }
 
     /// Removes a registration. Once neither source holds the device, it is deleted and its queued jobs fail.
@@ -287,21 +287,21 @@ impl Fencer {
         if device.is_watchdog() {
             return Capabilities { reboot: true, ..Capabilities::default() };
         }
-        let mut capabilities = match self.agents.get(&device.agent).map(|a| &a.knowledge) {
-            Some(Knowledge::Known(capabilities)) => capabilities.clone(),
+        let mut capabilities = match self.agents.get(&device.agent).map(|a| &a.state) {
+            Some(MetadataState::Known(capabilities)) => capabilities.clone(),
             _ => Capabilities::default(),
         };
         capabilities.automatic |= device.parameters.get("provides").is_some_and(|p| p == "unfencing");
         capabilities
     }
 
-    fn learn(&mut self, now: Duration, agent: &str) {
+    fn ensure_metadata(&mut self, now: Duration, agent: &str) {
         if agent == WATCHDOG_AGENT || agent == "#watchdog" {
             return;
         }
         let entry = self.agents.entry(agent.to_owned()).or_default();
         // A missing agent may have been installed since.
-        if matches!(entry.knowledge, Knowledge::Unasked | Knowledge::Missing) {
+        if matches!(entry.state, MetadataState::NotRequested | MetadataState::Missing) {
             self.ask_metadata(now, agent);
         }
     }
@@ -309,7 +309,7 @@ impl Fencer {
     /// Retries failed meta-data requests immediately, except for agents that hung and would delay fencing.
     pub(super) fn ask_failed_agents(&mut self, now: Duration) {
         let failed =
-            self.agents.iter().filter(|(_, agent)| matches!(agent.knowledge, Knowledge::Failed) && !agent.hangs);
+            self.agents.iter().filter(|(_, agent)| matches!(agent.state, MetadataState::Failed) && !agent.hangs);
         for agent in failed.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
             self.timers.retain(|(_, timer)| !matches!(timer, Timer::Metadata(of) if *of == agent));
             self.ask_metadata(now, &agent);
@@ -319,8 +319,8 @@ impl Fencer {
     /// The action to run after `tries` attempts. An agent without `reboot` gets `off`. One without meta-data gets
     /// `reboot` first, so that no machine stays off needlessly.
     pub(super) fn action_of<'a>(&self, device: &Device, wanted: &'a str, tries: u64) -> &'a str {
-        let reboots = match self.agents.get(&device.agent).map(|agent| &agent.knowledge) {
-            Some(Knowledge::Known(capabilities)) => capabilities.reboot,
+        let reboots = match self.agents.get(&device.agent).map(|agent| &agent.state) {
+            Some(MetadataState::Known(capabilities)) => capabilities.reboot,
             _ => tries == 0,
         };
         if wanted == "reboot" && !reboots { "off" } else { wanted }
@@ -333,7 +333,7 @@ impl Fencer {
             self.agents.remove(agent);
             return;
         }
-        entry.knowledge = Knowledge::Asked;
+        entry.state = MetadataState::Requested;
         let run = self.run_id();
         self.runs.insert(run, Running::Metadata(agent.to_owned()));
         self.timers.insert((now.saturating_add(METADATA_TIMEOUT), Timer::Deadline(run)));
@@ -356,20 +356,20 @@ impl Fencer {
             Exit::Exited { code: 0, stdout, .. } => Metadata::parse(&stdout).ok(),
             Exit::Answered(answer) if answer.rc == ExitStatus::OK => Metadata::parse(&answer.output).ok(),
             Exit::NotStarted(error) if error.kind == crate::standard::call::OsErrorKind::Missing => {
-                entry.knowledge = Knowledge::Missing;
-                self.knowledge_changed(now, agent);
+                entry.state = MetadataState::Missing;
+                self.metadata_changed(now, agent);
                 return;
             }
             _ => None,
         };
         if let Some(metadata) = parsed {
-            *entry = Agent { knowledge: Knowledge::Known(Capabilities::of(&metadata)), ..Agent::default() };
+            *entry = Agent { state: MetadataState::Known(Capabilities::of(&metadata)), ..Agent::default() };
         } else {
             let pause = Duration::from_secs(10 << entry.failures.min(4));
             entry.failures += 1;
-            entry.knowledge = Knowledge::Failed;
+            entry.state = MetadataState::Failed;
             self.timers.insert((now.saturating_add(pause), Timer::Metadata(agent.to_owned())));
         }
-        self.knowledge_changed(now, agent);
+        self.metadata_changed(now, agent);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::job::Goal;
 use super::message::{FenceResult, OperationId, Order};
-use super::search::Wanted;
+use super::search::Purpose;
 use super::{Destination, Fencer, Message};
 use crate::standard::ExecutionStatus;
 use core::time::Duration;
@@ -30,7 +30,7 @@ impl Fencer {
                 let reason = format!("Device '{device}' not found");
                 self.conclude_execution(id, FenceResult::failed(1, ExecutionStatus::NoFenceDevice, reason));
             }
-            None => self.search(now, &target, &action, allow_self, Wanted::Execution(id)),
+            None => self.search(now, &target, &action, allow_self, Purpose::Execution(id)),
         }
     }
 

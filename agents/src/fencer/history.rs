@@ -24,7 +24,7 @@ impl Fencer {
 
     /// When this node learned that the operation had started; `None` if it saw only the result, or nothing.
     pub fn began(&self, id: &OperationId) -> Option<Duration> {
-        self.operations.get(id).filter(|operation| operation.whole).map(|operation| operation.created)
+        self.operations.get(id).filter(|operation| operation.seen_pending).map(|operation| operation.created)
     }
 
     /// Whether this node saw the operation from its request onwards. One that was already running, or was merged with

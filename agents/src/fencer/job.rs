@@ -188,7 +188,7 @@ impl Fencer {
         self.job_done(now, id, FenceResult::ok());
     }
 
-    pub(super) fn run_too_long(&mut self, run: RunId) {
+    pub(super) fn run_timed_out(&mut self, run: RunId) {
         let Some(running) = self.runs.get(&run) else { return };
         if let Running::Job(id) = running
             && let Some(job) = self.jobs.get_mut(id)

@@ -15,14 +15,16 @@
 //! let mut fencer = Fencer::new(Options::new("n1", 7));
 //! let now = Duration::ZERO;
 //! fencer.handle_peers(now, ["n1", "n2"]);
-//! fencer.register_device(now, "pdu", "fence_apc", [("pcmk_host_list".to_owned(), "n2".to_owned())].into(), Source::Cib);
+//! let parameters = [("pcmk_host_list".to_owned(), "n2".to_owned())].into();
+//! let metadata = "<resource-agent name='fence_apc'><actions><action name='off'/></actions></resource-agent>";
+//! fencer.register_device(now, "pdu", "fence_apc", parameters, Source::Cib);
 //! fencer.request(now, Request::new("controller", "n2", "off", 60));
 //! let mut ran = Vec::new();
 //! while let Some(output) = fencer.poll_output() {
 //!     match output {
 //!         Output::Send { to: Destination::All, message } => fencer.handle_message(now, "n1", message),
 //!         Output::Run(call) if call.action == "metadata" => fencer.handle_exit(now, call.run, Exit::Exited {
-//!             code: 0, stdout: "<resource-agent name='fence_apc'><actions><action name='off'/></actions></resource-agent>".into(), stderr: String::new() }),
+//!             code: 0, stdout: metadata.into(), stderr: String::new() }),
 //!         Output::Run(call) => {
 //!             ran.push((call.resource.clone(), call.action.clone()));
 //!             fencer.handle_exit(now, call.run, Exit::code(0));
@@ -127,7 +129,7 @@ pub struct Fencer {
     agents: BTreeMap<String, device::Agent>,
     levels: Vec<Level>,
     /// Levels that were registered manually.
-    own_levels: Vec<Level>,
+    manual_levels: Vec<Level>,
     operations: BTreeMap<OperationId, operation::Operation>,
     /// The request that was relayed under a place-holder, and the operation that took it over.
     relayed: BTreeMap<OperationId, operation::Relayed>,
@@ -162,7 +164,7 @@ impl Fencer {
             devices: BTreeMap::new(),
             agents: BTreeMap::new(),
             levels: Vec::new(),
-            own_levels: Vec::new(),
+            manual_levels: Vec::new(),
             operations: BTreeMap::new(),
             relayed: BTreeMap::new(),
             searches: BTreeMap::new(),
@@ -295,14 +297,14 @@ impl Fencer {
             }
             let Some((_, timer)) = self.timers.pop_first() else { break };
             match timer {
-                Timer::Query(id) => self.query_over(now, &id),
-                Timer::Peer(id) => self.peer_silent(now, &id),
-                Timer::Total(id) => self.total_over(now, &id),
+                Timer::Query(id) => self.query_timed_out(now, &id),
+                Timer::Peer(id) => self.peer_timed_out(now, &id),
+                Timer::Total(id) => self.operation_timed_out(now, &id),
                 Timer::Watchdog(id) => self.count_down(now, &id),
                 Timer::Job(job) => self.job_ready(now, job),
-                Timer::Deadline(run) => self.run_too_long(run),
+                Timer::Deadline(run) => self.run_timed_out(run),
                 Timer::Metadata(agent) => self.ask_metadata(now, &agent),
-                Timer::Relay(placeholder) => self.relay_silent(now, &placeholder),
+                Timer::Relay(placeholder) => self.relay_timed_out(now, &placeholder),
             }
             self.settle(now);
         }

@@ -1,7 +1,7 @@
 //! Owning an operation: from the request to the first device [CT-9.6].
 
 use super::message::{DeviceOffer, FenceResult, OperationId, OperationState, Order, Record};
-use super::search::Wanted;
+use super::search::Purpose;
 use super::{Destination, Fencer, Message, Output, Request, Timer, Verdict};
 use crate::standard::ExecutionStatus;
 use core::time::Duration;
@@ -26,13 +26,13 @@ pub(super) struct Operation {
     pub(super) serial: u64,
     pub(super) created: Duration,
     /// This node saw it while it was pending.
-    pub(super) whole: bool,
+    pub(super) seen_pending: bool,
     /// This node saw its request, and it was not merged with another operation.
     pub(super) witnessed: bool,
     /// What only the owner knows.
     pub(super) owned: Option<Box<Owned>>,
     /// A request made here that gets this operation's result.
-    pub(super) asker: Option<Request>,
+    pub(super) local_request: Option<Request>,
     /// The operation with the same effect that this one waits for.
     pub(super) duplicate_of: Option<OperationId>,
 }
@@ -80,7 +80,7 @@ pub(super) struct Relayed {
 }
 
 /// Adds a margin of 20%, rounded down.
-pub(super) fn stretched(seconds: u64) -> u64 {
+pub(super) fn with_margin(seconds: u64) -> u64 {
     u64::try_from(u128::from(seconds) * 12 / 10).unwrap_or(u64::MAX)
 }
 
@@ -141,12 +141,20 @@ impl Fencer {
         }
     }
 
-    pub(super) fn note(&mut self, now: Duration, record: Record, asker: Option<Request>) {
+    pub(super) fn note(&mut self, now: Duration, record: Record, local_request: Option<Request>) {
         let serial = self.number();
         let id = record.id.clone();
-        let whole = !record.state.is_final();
-        let operation =
-            Operation { record, serial, created: now, whole, witnessed: false, owned: None, asker, duplicate_of: None };
+        let seen_pending = !record.state.is_final();
+        let operation = Operation {
+            record,
+            serial,
+            created: now,
+            seen_pending,
+            witnessed: false,
+            owned: None,
+            local_request,
+            duplicate_of: None,
+        };
         self.operations.insert(id, operation);
         self.trim_history();
     }
@@ -167,7 +175,7 @@ impl Fencer {
     fn relay(&mut self, now: Duration, id: &OperationId, request: &Request) -> bool {
         let me = &self.options.node;
         let Some(peer) = self.peers.iter().find(|p| !p.eq_ignore_ascii_case(me)).cloned() else { return false };
-        let wait = Duration::from_secs(stretched(request.timeout_s).saturating_add(60));
+        let wait = Duration::from_secs(with_margin(request.timeout_s).saturating_add(60));
         self.timers.insert((now.saturating_add(wait), Timer::Relay(id.clone())));
         self.relayed.insert(id.clone(), Relayed { request: request.clone(), to: peer.clone() });
         let message = Message::Relay { request: request.clone(), placeholder: id.clone() };
@@ -188,7 +196,7 @@ impl Fencer {
         }
     }
 
-    pub(super) fn relay_silent(&mut self, _now: Duration, id: &OperationId) {
+    pub(super) fn relay_timed_out(&mut self, _now: Duration, id: &OperationId) {
         let Some(relayed) = self.relayed.remove(id) else { return };
         let reason = "No peer took over the request to fence this node";
         let result = FenceResult::failed(1, ExecutionStatus::Timeout, reason);
@@ -232,17 +240,17 @@ impl Fencer {
         now: Duration,
         id: &OperationId,
         request: Request,
-        asker: Option<Request>,
+        local_request: Option<Request>,
         relayed: Option<OperationId>,
     ) {
         let record = self.record(id, &request);
-        self.note(now, record, asker);
+        self.note(now, record, local_request);
         if let Some(operation) = self.operations.get_mut(id) {
             operation.witnessed = true;
         }
         let levels = self.levels_for(&request.target);
         let allow_self = request.allow_self;
-        let query_ends = now.saturating_add(Duration::from_secs(stretched(request.timeout_s)));
+        let query_ends = now.saturating_add(Duration::from_secs(with_margin(request.timeout_s)));
         let owned = Owned {
             delay_s: request.delay_s,
             devices: levels.first().cloned().unwrap_or_default(),
@@ -314,11 +322,11 @@ impl Fencer {
             }
         }
         if let (Some(relayed), Some(operation)) = (relayed, self.operations.get_mut(&id)) {
-            operation.asker = Some(relayed.request);
+            operation.local_request = Some(relayed.request);
         }
         if record.state == OperationState::Query {
-            let wanted = Wanted::Offer { owner: record.origin.clone(), id };
-            self.search(now, &record.target, &record.action, allow_self, wanted);
+            let purpose = Purpose::Offer { owner: record.origin.clone(), id };
+            self.search(now, &record.target, &record.action, allow_self, purpose);
         }
     }
 
@@ -334,7 +342,7 @@ impl Fencer {
         self.consider(now, id);
     }
 
-    pub(super) fn query_over(&mut self, now: Duration, id: &OperationId) {
+    pub(super) fn query_timed_out(&mut self, now: Duration, id: &OperationId) {
         if let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) {
             owned.querying = false;
             if owned.asked.is_none() {
@@ -386,14 +394,14 @@ impl Fencer {
         };
         // The requested delay is for the first device only.
         owned.delay_s = owned.delay_s.map(|_| 0);
-        let falls_alone = self.watchdog_falls(id, peer, device);
+        let self_fences = self.is_watchdog_self_fencing(id, peer, device);
         if let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) {
             owned.watchdog = None;
         }
         if let Some(total_s) = total {
-            self.start_total(now, id, total_s, falls_alone);
+            self.start_total(now, id, total_s, self_fences);
         }
-        match watchdog.filter(|_| falls_alone) {
+        match watchdog.filter(|_| self_fences) {
             Some(wait) => self.await_watchdog(now, id, wait),
             None => self.arm(id, now.saturating_add(Duration::from_secs(limit_s)), Timer::Peer(id.clone())),
         }

@@ -7,8 +7,8 @@ use super::{Destination, Fencer, Output, Timer, WATCHDOG_DEVICE};
 use crate::standard::ExecutionStatus;
 use core::time::Duration;
 
-const TOTAL_OVER: &str = "Fencing did not complete within a total timeout based on the configured timeout and retries \
-    for any devices attempted";
+const TOTAL_TIMEOUT: &str = "Fencing did not complete within a total timeout based on the configured timeout and \
+    retries for any devices attempted";
 
 impl Fencer {
     /// Finds and starts the next step of an operation that waits for nothing.
@@ -19,14 +19,14 @@ impl Fencer {
             match owned.choose(&operation.record.target) {
                 Choice::Wait => return,
                 Choice::Ask { peer, device } => return self.ask(now, id, &peer, device.as_deref()),
-                Choice::Nobody if owned.phase == Phase::On => {
+                Choice::NoPeer if owned.phase == Phase::On => {
                     // The target is off, so fencing has succeeded even if it cannot be powered on again.
                     if !self.next_part(now, id) {
                         return;
                     }
                 }
-                Choice::Nobody => {
-                    if self.watchdog_alone(now, id) || !self.next_level(now, id) {
+                Choice::NoPeer => {
+                    if self.fall_back_to_watchdog(now, id) || !self.next_level(now, id) {
                         return;
                     }
                 }
@@ -147,7 +147,7 @@ impl Fencer {
     }
 
     /// Handles a peer's timeout by trying another peer, without the requested delay.
-    pub(super) fn peer_silent(&mut self, now: Duration, id: &OperationId) {
+    pub(super) fn peer_timed_out(&mut self, now: Duration, id: &OperationId) {
         let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) else { return };
         let Some((peer, _)) = owned.asked.take() else { return };
         owned.delay_s = owned.delay_s.map(|_| 0);
@@ -158,13 +158,13 @@ impl Fencer {
         self.advance(now, id);
     }
 
-    pub(super) fn total_over(&mut self, now: Duration, id: &OperationId) {
+    pub(super) fn operation_timed_out(&mut self, now: Duration, id: &OperationId) {
         let Some(owned) = self.operations.get(id).and_then(|o| o.owned.as_ref()) else { return };
         // The `on` phase starts only after every device has confirmed `off`, so the target is fenced.
         let result = if owned.phase == Phase::On {
             FenceResult::ok()
         } else {
-            FenceResult::failed(1, ExecutionStatus::Timeout, TOTAL_OVER)
+            FenceResult::failed(1, ExecutionStatus::Timeout, TOTAL_TIMEOUT)
         };
         self.conclude(now, id, result);
     }
@@ -178,7 +178,7 @@ impl Fencer {
     }
 
     /// Whether this step asks the target to self-fence with its watchdog.
-    pub(super) fn watchdog_falls(&self, id: &OperationId, peer: &str, device: Option<&str>) -> bool {
+    pub(super) fn is_watchdog_self_fencing(&self, id: &OperationId, peer: &str, device: Option<&str>) -> bool {
         let Some(operation) = self.operations.get(id) else { return false };
         let Some(owned) = operation.owned.as_ref() else { return false };
         let target = &operation.record.target;
@@ -190,13 +190,13 @@ impl Fencer {
     }
 
     /// Falls back to the target's watchdog when no peer can perform the current step [CT-9.8].
-    fn watchdog_alone(&mut self, now: Duration, id: &OperationId) -> bool {
+    fn fall_back_to_watchdog(&mut self, now: Duration, id: &OperationId) -> bool {
         let Some(wait) = self.watchdog else { return false };
         let Some(operation) = self.operations.get(id) else { return false };
         let Some(owned) = operation.owned.as_ref() else { return false };
-        let turn = !owned.has_topology() || owned.devices.get(owned.cursor).is_some_and(|d| d == WATCHDOG_DEVICE);
+        let is_next = !owned.has_topology() || owned.devices.get(owned.cursor).is_some_and(|d| d == WATCHDOG_DEVICE);
         let (target, action) = (operation.record.target.clone(), owned.phase_action().to_owned());
-        if !turn || owned.failure.is_some() && !owned.has_topology() || !self.watchdog_applies(&target, &action) {
+        if !is_next || owned.failure.is_some() && !owned.has_topology() || !self.watchdog_applies(&target, &action) {
             return false;
         }
         // A target that is in the cluster and was not asked goes on feeding its watchdog.
@@ -254,25 +254,25 @@ impl Fencer {
         let id = record.id.clone();
         if self.operations.get(&id).is_some_and(|o| o.record.state.is_final()) {
             // A duplicate, unless it is this node's own manual confirmation coming back.
-            let asked = self.operations.get_mut(&id).and_then(|o| o.asker.take());
+            let asked = self.operations.get_mut(&id).and_then(|o| o.local_request.take());
             if asked.is_none() {
                 return;
             }
-            self.tell(&record, merged, asked);
+            self.notify(&record, merged, asked);
             return;
         }
         if !self.operations.contains_key(&id) {
             self.note(now, record.clone(), None);
         }
         self.disarm(&id, |_| true);
-        let mut asker = None;
+        let mut local_request = None;
         if let Some(operation) = self.operations.get_mut(&id) {
             operation.record = record.clone();
             operation.owned = None;
             operation.duplicate_of = None;
-            asker = operation.asker.take();
+            local_request = operation.local_request.take();
         }
-        self.tell(&record, merged, asker);
+        self.notify(&record, merged, local_request);
         self.finish_duplicates(now, &record);
         self.trim_history();
     }
@@ -296,8 +296,8 @@ impl Fencer {
             operation.duplicate_of = None;
             let record = operation.record.clone();
             // A request that this node relayed to the lost owner will get no other answer.
-            let asker = operation.asker.take();
-            self.answer(&record, asker);
+            let local_request = operation.local_request.take();
+            self.answer(&record, local_request);
             self.disarm(&id, |_| true);
             self.finish_duplicates(now, &record);
         }
@@ -321,14 +321,14 @@ impl Fencer {
         }
     }
 
-    fn tell(&mut self, record: &Record, merged: bool, asker: Option<super::Request>) {
+    fn notify(&mut self, record: &Record, merged: bool, local_request: Option<super::Request>) {
         self.outputs.push_back(Output::Notify { record: record.clone(), merged });
-        self.answer(record, asker);
+        self.answer(record, local_request);
     }
 
     /// Answers the request that was made on this node.
-    fn answer(&mut self, record: &Record, asker: Option<super::Request>) {
-        if let (Some(request), Some(result)) = (asker, record.result.clone()) {
+    fn answer(&mut self, record: &Record, local_request: Option<super::Request>) {
+        if let (Some(request), Some(result)) = (local_request, record.result.clone()) {
             let verdict = verdict(&record.id, &request, record.delegate.clone(), result);
             self.outputs.push_back(Output::Done(verdict));
         }

@@ -1,6 +1,6 @@
 //! Which devices of this node can fence a target [CT-9.3].
 
-use super::device::{Capabilities, Device, DynamicList, Knowledge};
+use super::device::{Capabilities, Device, DynamicList, MetadataState};
 use super::job::Goal;
 use super::message::{ActionOffer, DeviceOffer, FenceResult, OperationId};
 use super::parameters::{self, HostCheck};
@@ -16,7 +16,7 @@ const CHECK_TIMEOUT_MS: u64 = 60_000;
 
 /// What a search is for.
 #[derive(Debug)]
-pub(super) enum Wanted {
+pub(super) enum Purpose {
     /// An answer to a query.
     Offer { owner: String, id: OperationId },
     /// The devices of an execution.
@@ -27,7 +27,7 @@ pub(super) enum Wanted {
 
 #[derive(Debug)]
 pub(super) struct Search {
-    wanted: Wanted,
+    purpose: Purpose,
     target: String,
     action: String,
     allow_self: bool,
@@ -36,7 +36,7 @@ pub(super) struct Search {
     capable: Vec<String>,
 }
 
-enum Able {
+enum Capability {
     Yes,
     No,
     /// The agent's meta-data or list is on its way.
@@ -47,12 +47,12 @@ enum Able {
 
 impl Fencer {
     /// Asks every device, in order of id; the search ends when all have answered.
-    pub(super) fn search(&mut self, now: Duration, target: &str, action: &str, allow_self: bool, wanted: Wanted) {
+    pub(super) fn search(&mut self, now: Duration, target: &str, action: &str, allow_self: bool, purpose: Purpose) {
         self.ask_failed_agents(now);
         let id = self.number();
         let waiting: BTreeSet<String> = self.devices.keys().cloned().collect();
         let search = Search {
-            wanted,
+            purpose,
             target: target.to_owned(),
             action: action.to_owned(),
             allow_self,
@@ -61,31 +61,31 @@ impl Fencer {
         };
         self.searches.insert(id, search);
         for device in waiting {
-            self.judge(now, id, &device);
+            self.check_device(now, id, &device);
         }
         self.search_over(now, id);
     }
 
     /// Checks whether a device is capable, or starts the agent run that finds out.
-    fn judge(&mut self, now: Duration, id: u64, device: &str) {
+    fn check_device(&mut self, now: Duration, id: u64, device: &str) {
         let Some(search) = self.searches.get(&id) else { return };
         match self.able(now, device, &search.target, &search.action, search.allow_self) {
-            Able::Yes => self.answered(now, id, device, true),
-            Able::No => self.answered(now, id, device, false),
-            Able::AskStatus => {
+            Capability::Yes => self.answered(now, id, device, true),
+            Capability::No => self.answered(now, id, device, false),
+            Capability::AskStatus => {
                 let target = search.target.clone();
                 let goal = Goal::Status(id);
                 self.enqueue(now, device, "status", Some(&target), CHECK_TIMEOUT_MS, None, goal, "search");
             }
-            Able::Later => self.refresh_list(now, device),
+            Capability::Later => self.refresh_list(now, device),
         }
     }
 
     fn refresh_list(&mut self, now: Duration, device: &str) {
         let Some(entry) = self.devices.get(device) else { return };
         let known = matches!(
-            self.agents.get(&entry.agent).map(|a| &a.knowledge),
-            Some(Knowledge::Known(_) | Knowledge::Failed)
+            self.agents.get(&entry.agent).map(|a| &a.state),
+            Some(MetadataState::Known(_) | MetadataState::Failed)
         );
         let Some(entry) = self.devices.get_mut(device) else { return };
         if known && !entry.listing {
@@ -94,40 +94,40 @@ impl Fencer {
         }
     }
 
-    fn able(&self, now: Duration, device: &str, target: &str, action: &str, allow_self: bool) -> Able {
-        let Some(device) = self.devices.get(device) else { return Able::No };
+    fn able(&self, now: Duration, device: &str, target: &str, action: &str, allow_self: bool) -> Capability {
+        let Some(device) = self.devices.get(device) else { return Capability::No };
         if !device.is_watchdog() {
-            match self.agents.get(&device.agent).map(|a| &a.knowledge) {
-                Some(Knowledge::Unasked | Knowledge::Asked) => return Able::Later,
-                Some(Knowledge::Missing) | None => return Able::No,
-                Some(Knowledge::Failed | Knowledge::Known(_)) => {}
+            match self.agents.get(&device.agent).map(|a| &a.state) {
+                Some(MetadataState::NotRequested | MetadataState::Requested) => return Capability::Later,
+                Some(MetadataState::Missing) | None => return Capability::No,
+                Some(MetadataState::Failed | MetadataState::Known(_)) => {}
             }
         }
         let capabilities = self.capabilities(device);
         if action == "on" && !capabilities.on {
-            return Able::No;
+            return Capability::No;
         }
         let allowed = |action: &str, allow_self: bool| self.allowed(device, &capabilities, action, target, allow_self);
         let eligible =
             allowed(action, allow_self) || (action == "reboot" && (allowed("off", allow_self) || allowed("on", false)));
         if !eligible {
-            return Able::No;
+            return Capability::No;
         }
         if device.is_watchdog() && device.targets.is_empty() {
-            return if self.is_me(target) { Able::Yes } else { Able::No };
+            return if self.is_me(target) { Capability::Yes } else { Capability::No };
         }
-        let yes = |it: bool| if it { Able::Yes } else { Able::No };
+        let yes = |it: bool| if it { Capability::Yes } else { Capability::No };
         match device.host_check(&capabilities) {
-            HostCheck::None => Able::Yes,
+            HostCheck::None => Capability::Yes,
             HostCheck::StaticList => yes(device.lists(target)),
             HostCheck::DynamicList => match &device.dynamic {
                 Some(list) if now.saturating_sub(list.at) < LIST_AGE && !list.hosts.is_empty() => {
                     yes(list.has(device.alias(target).unwrap_or(target)))
                 }
-                _ => Able::Later,
+                _ => Capability::Later,
             },
-            HostCheck::Status => Able::AskStatus,
-            HostCheck::Invalid => Able::No,
+            HostCheck::Status => Capability::AskStatus,
+            HostCheck::Invalid => Capability::No,
         }
     }
 
@@ -159,14 +159,14 @@ impl Fencer {
             return;
         }
         let Some(search) = self.searches.remove(&id) else { return };
-        match search.wanted {
-            Wanted::Execution(execution) => self.devices_found(now, execution, search.capable),
-            Wanted::Tool(number) => {
+        match search.purpose {
+            Purpose::Execution(execution) => self.devices_found(now, execution, search.capable),
+            Purpose::Tool(number) => {
                 let mut devices = search.capable;
                 devices.sort();
                 self.found.push_back((number, Found::Devices(devices)));
             }
-            Wanted::Offer { owner, id } => {
+            Purpose::Offer { owner, id } => {
                 let devices = search.capable.iter().filter_map(|device| {
                     let device = self.devices.get(device)?;
                     Some(self.offer(device, &search.target, &search.action, search.allow_self))
@@ -233,13 +233,13 @@ impl Fencer {
     }
 
     /// The meta-data of an agent has changed: checks the devices that waited for it.
-    pub(super) fn knowledge_changed(&mut self, now: Duration, agent: &str) {
+    pub(super) fn metadata_changed(&mut self, now: Duration, agent: &str) {
         let devices: Vec<String> = self.devices.values().filter(|d| d.agent == agent).map(|d| d.id.clone()).collect();
         for device in devices {
             let waiting: Vec<u64> =
                 self.searches.iter().filter(|(_, s)| s.waiting.contains(&device)).map(|(id, _)| *id).collect();
             for search in waiting {
-                self.judge(now, search, &device);
+                self.check_device(now, search, &device);
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use super::job::Goal;
 use super::message::FenceResult;
-use super::search::Wanted;
+use super::search::Purpose;
 use super::{Fencer, Level, LevelError, LevelTarget};
 use crate::standard::ExecutionStatus;
 use core::time::Duration;
@@ -21,7 +21,7 @@ impl Fencer {
     /// Looks for the devices of this node that can turn `target` off; agents may have to be asked. The answer comes out
     /// of [`Fencer::poll_found`] with this number.
     pub fn find_devices(&mut self, now: Duration, number: u64, target: &str) {
-        self.search(now, target, "off", true, Wanted::Tool(number));
+        self.search(now, target, "off", true, Purpose::Tool(number));
         self.settle(now);
     }
 
@@ -50,13 +50,13 @@ impl Fencer {
     /// An index outside 1..=9 or a bad pattern.
     pub fn register_level(&mut self, level: Level) -> Result<(), LevelError> {
         level.check()?;
-        self.own_levels.push(level);
+        self.manual_levels.push(level);
         Ok(())
     }
 
     /// Removes one or all of the levels that [`Fencer::register_level`] added for a target.
     pub fn remove_level(&mut self, target: &LevelTarget, index: Option<u32>) {
-        self.own_levels.retain(|level| level.target != *target || index.is_some_and(|index| index != level.index));
+        self.manual_levels.retain(|level| level.target != *target || index.is_some_and(|index| index != level.index));
     }
 }
 
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn own_levels_stand_beside_the_configured_ones() {
+    fn manual_levels_add_to_configured_ones() {
         let mut fencer = Fencer::new(Options::new("n1", 1));
         let level =
             |index, device: &str| Level { index, target: LevelTarget::Name("n2".into()), devices: vec![device.into()] };

@@ -73,7 +73,7 @@ impl Fencer {
                 self.attributes.get(node).and_then(|a| a.get(name)).is_some_and(|v| v == value)
             }
         };
-        let levels = || self.levels.iter().chain(&self.own_levels);
+        let levels = || self.levels.iter().chain(&self.manual_levels);
         let Some(entry) = levels().find(named).or_else(|| levels().find(matching)) else {
             return Vec::new();
         };

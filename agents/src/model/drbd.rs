@@ -1,8 +1,8 @@
 //! `ocf:linbit:drbd` [RA-13].
 
 use super::behaviour::Behaviour;
+use super::context::{Context, because, exit};
 use super::replicas::Disk;
-use super::scene::{Scene, because, exit};
 use super::state::Role;
 use crate::standard::Exit;
 use core::time::Duration;
@@ -11,11 +11,11 @@ use core::time::Duration;
 const FAILED_PROMOTE: Duration = Duration::from_secs(15);
 
 /// The promotion score; `None` = none [RA-13.5].
-pub(super) fn score_of(scene: &Scene<'_>, resource: &str, [a, b, c, d]: [i64; 4]) -> Option<i64> {
+pub(super) fn score_of(context: &Context<'_>, resource: &str, [a, b, c, d]: [i64; 4]) -> Option<i64> {
     let _ = a;
-    let replicas = &scene.state.shared.drbd;
-    let side = replicas.side(resource, scene.node).filter(|side| side.up)?;
-    let peers = replicas.peers(resource, scene.node);
+    let replicas = &context.state.shared.drbd;
+    let side = replicas.side(resource, context.node).filter(|side| side.up)?;
+    let peers = replicas.peers(resource, context.node);
     let peer_good = peers.iter().any(|p| replicas.side(resource, p).is_some_and(|s| s.disk == Disk::UpToDate));
     let known = replicas.sides.get(resource).is_none_or(|sides| sides.len() <= 1 + peers.len());
     let score = match side.disk {
@@ -31,12 +31,12 @@ pub(super) fn score_of(scene: &Scene<'_>, resource: &str, [a, b, c, d]: [i64; 4]
 pub(super) struct Drbd;
 
 impl Drbd {
-    fn resource<'a>(scene: &Scene<'a>) -> &'a str {
-        scene.param("drbd_resource").unwrap_or_default()
+    fn resource<'a>(context: &Context<'a>) -> &'a str {
+        context.param("drbd_resource").unwrap_or_default()
     }
 
-    fn steps(scene: &Scene<'_>) -> [i64; 4] {
-        let numbers = scene.param("adjust_master_score").map(|text| {
+    fn steps(context: &Context<'_>) -> [i64; 4] {
+        let numbers = context.param("adjust_master_score").map(|text| {
             text.split_whitespace().map(str::parse::<i64>).collect::<Result<Vec<_>, _>>().unwrap_or_default()
         });
         match numbers.as_deref() {
@@ -46,16 +46,16 @@ impl Drbd {
     }
 
     /// The checks before every action [RA-13.3].
-    fn misconfigured(scene: &Scene<'_>) -> Option<Exit> {
-        let action = scene.call.action.as_str();
-        if Self::resource(scene).is_empty() {
+    fn misconfigured(context: &Context<'_>) -> Option<Exit> {
+        let action = context.call.action.as_str();
+        if Self::resource(context).is_empty() {
             return Some(exit(if action == "stop" { 0 } else { 6 }));
         }
         if action == "stop" {
             return None;
         }
         let meta = |new: &str, old: &str| {
-            scene.call.meta(new).or_else(|| scene.call.meta(old)).and_then(|v| v.parse::<i64>().ok())
+            context.call.meta(new).or_else(|| context.call.meta(old)).and_then(|v| v.parse::<i64>().ok())
         };
         for (what, value, op, limit) in [
             ("clone-node-max", meta("clone_node_max", "clone_node_max"), "-eq", 1),
@@ -72,19 +72,20 @@ impl Drbd {
             }
         }
         let needs_notify = matches!(action, "start" | "promote" | "demote" | "notify" | "reload");
-        let notifies = scene.call.meta("notify") == Some("true") || scene.flag("ignore_missing_notifications", false);
+        let notifies =
+            context.call.meta("notify") == Some("true") || context.flag("ignore_missing_notifications", false);
         (needs_notify && !notifies).then(|| {
             because(6, "you really should enable notify when using this RA (or set ignore_missing_notifications=true)")
         })
     }
 
-    fn update_score(scene: &mut Scene<'_>) {
-        let score = score_of(scene, Self::resource(scene), Self::steps(scene));
-        scene.score(score);
+    fn update_score(context: &mut Context<'_>) {
+        let score = score_of(context, Self::resource(context), Self::steps(context));
+        context.score(score);
     }
 
-    fn status(scene: &Scene<'_>) -> u8 {
-        match scene.state.shared.drbd.side(Self::resource(scene), scene.node) {
+    fn status(context: &Context<'_>) -> u8 {
+        match context.state.shared.drbd.side(Self::resource(context), context.node) {
             Some(side) if side.up && side.primary => 8,
             Some(side) if side.up => 0,
             _ => 7,
@@ -92,48 +93,48 @@ impl Drbd {
     }
 
     /// With `stop_outdates_secondary`: while another node stays Primary, this one's data will be old.
-    fn maybe_outdate(scene: &mut Scene<'_>) {
+    fn maybe_outdate(context: &mut Context<'_>) {
         let meta = |name: &str| {
-            scene.call.meta(name).unwrap_or_default().split_whitespace().map(str::to_owned).collect::<Vec<_>>()
+            context.call.meta(name).unwrap_or_default().split_whitespace().map(str::to_owned).collect::<Vec<_>>()
         };
         let stopping = meta("notify_stop_uname");
-        let other = meta("notify_master_uname").into_iter().any(|n| n != scene.node && !stopping.contains(&n));
-        if scene.flag("stop_outdates_secondary", false) && other {
-            let (resource, node) = (Self::resource(scene).to_owned(), scene.node.to_owned());
-            scene.state.shared.drbd.side_mut(&resource, &node).disk = Disk::Outdated;
+        let other = meta("notify_master_uname").into_iter().any(|n| n != context.node && !stopping.contains(&n));
+        if context.flag("stop_outdates_secondary", false) && other {
+            let (resource, node) = (Self::resource(context).to_owned(), context.node.to_owned());
+            context.state.shared.drbd.side_mut(&resource, &node).disk = Disk::Outdated;
         }
     }
 }
 
 impl Behaviour for Drbd {
-    fn duration(&self, scene: &Scene<'_>) -> Duration {
-        let resource = Self::resource(scene);
-        match scene.call.action.as_str() {
+    fn duration(&self, context: &Context<'_>) -> Duration {
+        let resource = Self::resource(context);
+        match context.call.action.as_str() {
             "start" => Duration::from_millis(500),
-            "promote" if !scene.state.shared.drbd.may_promote(resource, scene.node) => FAILED_PROMOTE.mul_f64(1.2),
+            "promote" if !context.state.shared.drbd.may_promote(resource, context.node) => FAILED_PROMOTE.mul_f64(1.2),
             "promote" | "demote" | "stop" => Duration::from_millis(200),
             _ => Duration::from_millis(50),
         }
     }
 
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        let action = scene.call.action.as_str();
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        let action = context.call.action.as_str();
         if action == "meta-data" {
             return exit(0);
         }
-        if let Some(bad) = Self::misconfigured(scene) {
+        if let Some(bad) = Self::misconfigured(context) {
             return bad;
         }
-        let (resource, node) = (Self::resource(scene).to_owned(), scene.node.to_owned());
-        scene.state.settle_replicas(scene.now);
-        let status = Self::status(scene);
-        let replicas = &mut scene.state.shared.drbd;
+        let (resource, node) = (Self::resource(context).to_owned(), context.node.to_owned());
+        context.state.settle_replicas(context.now);
+        let status = Self::status(context);
+        let replicas = &mut context.state.shared.drbd;
         let result = match (action, status) {
-            ("monitor" | "status", 7) if scene.call.interval_ms == 0 => return exit(7),
+            ("monitor" | "status", 7) if context.call.interval_ms == 0 => return exit(7),
             ("monitor" | "status", status) => exit(status),
             ("start", _) => {
                 let allowed_two =
-                    scene.call.meta("master_max").or_else(|| scene.call.meta("promoted_max")) == Some("2");
+                    context.call.meta("master_max").or_else(|| context.call.meta("promoted_max")) == Some("2");
                 if allowed_two {
                     replicas.two_primaries.insert(resource.clone());
                 }
@@ -158,15 +159,15 @@ impl Behaviour for Drbd {
             ("stop", _) => {
                 let side = replicas.side_mut(&resource, &node);
                 (side.up, side.primary, side.stand_alone) = (false, false, false);
-                scene.state.settle_replicas(scene.now);
-                Self::maybe_outdate(scene);
-                scene.score(None);
+                context.state.settle_replicas(context.now);
+                Self::maybe_outdate(context);
+                context.score(None);
                 return exit(0);
             }
             ("notify", _) => {
-                let post = scene.call.meta("notify_type") == Some("post");
+                let post = context.call.meta("notify_type") == Some("post");
                 if post && status != 7 {
-                    Self::update_score(scene);
+                    Self::update_score(context);
                 }
                 return exit(0);
             }
@@ -174,15 +175,15 @@ impl Behaviour for Drbd {
             ("reload" | "validate-all", _) => exit(0),
             _ => return exit(3),
         };
-        scene.state.settle_replicas(scene.now);
+        context.state.settle_replicas(context.now);
         if action != "validate-all" {
-            Self::update_score(scene);
+            Self::update_score(context);
         }
         result
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        match Self::status(scene) {
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        match Self::status(context) {
             8 => Some(Role::Promoted),
             0 => Some(Role::Started),
             _ => None,

@@ -1,6 +1,6 @@
 //! Every agent that the specification models [RA-10] to [RA-14], and every way to fail.
 
-use super::tests::Stage;
+use super::tests::Fixture;
 use super::*;
 use crate::standard::AgentName;
 
@@ -111,7 +111,7 @@ const FENCE: &[&str] = &[
 /// Whatever agent, whatever action: it ends, with a code that its standard allows.
 #[test]
 fn every_model_answers_every_action() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     for name in OCF {
         let agent = format!("ocf:{name}");
         for action in [
@@ -163,14 +163,14 @@ fn call(run: u64, agent: &str, action: &str) -> Call {
 
 /// Every kind of fault can be injected into every agent, for exactly the requested number of runs.
 #[test]
-fn every_model_fails_on_cue() {
+fn faults_can_be_injected_into_every_model() {
     let ocf = OCF.iter().map(|name| format!("ocf:{name}"));
     let fence = FENCE.iter().map(|name| format!("stonith:{name}"));
     let others = ["lsb:svc", "systemd:httpd", "ocf:own:Thing"].map(str::to_owned);
     for agent in ocf.chain(fence).chain(others) {
         let action = if agent.starts_with("stonith") { "reboot" } else { "start" };
         for fault in [
-            Fault::Exit { code: 42, reason: Some("on cue".to_owned()) },
+            Fault::Exit { code: 42, reason: Some("injected".to_owned()) },
             Fault::Lie { code: 43 },
             Fault::Hang,
             Fault::Stuck,
@@ -179,14 +179,14 @@ fn every_model_fails_on_cue() {
             Fault::Flood { bytes: 70_000 },
             Fault::Missing,
         ] {
-            let mut s = Stage::new();
+            let mut s = Fixture::new();
             s.world.cue(Cue::new(fault.clone()).node("n1").resource("r").action(action).times(1));
             let call = call(1, &agent, action);
             let plan = s.world.start(s.now, "n1", &call, &mut s.rng);
             let end = plan.ends.map(|at| s.world.finish(at, "n1", call.run).expect("it runs").exit);
             let what = format!("{agent} {fault:?}: {:?} {end:?}", plan.ends).chars().take(300).collect::<String>();
             match fault {
-                Fault::Exit { code, .. } => assert_eq!(end, Some(Exit::reason(code, "on cue")), "{what}"),
+                Fault::Exit { code, .. } => assert_eq!(end, Some(Exit::reason(code, "injected")), "{what}"),
                 Fault::Lie { code } => assert_eq!(end, Some(Exit::code(code)), "{what}"),
                 Fault::Hang => {
                     assert_eq!(plan.ends, None, "{what}");

@@ -1,19 +1,19 @@
 //! Fence agents and power switches [RA-14].
 
 use super::behaviour::{Behaviour, usual_duration};
-use super::scene::{Effect, Scene, exit};
+use super::context::{Context, Effect, exit};
 use super::state::Role;
 use crate::standard::Exit;
 use core::time::Duration;
 
-fn target(scene: &Scene<'_>) -> Option<String> {
-    let outlet = scene.param("plug").or_else(|| scene.param("port")).or_else(|| scene.param("nodename"));
-    outlet.map(|outlet| scene.state.shared.behind(outlet.split(',').next().unwrap_or(outlet)))
+fn target(context: &Context<'_>) -> Option<String> {
+    let outlet = context.param("plug").or_else(|| context.param("port")).or_else(|| context.param("nodename"));
+    outlet.map(|outlet| context.state.shared.behind(outlet.split(',').next().unwrap_or(outlet)))
 }
 
 /// The agent's meta-data, for the fencer that asks for it.
-fn metadata(scene: &Scene<'_>) -> Exit {
-    let name = scene.call.agent.type_name.as_str();
+fn metadata(context: &Context<'_>) -> Exit {
+    let name = context.call.agent.type_name.as_str();
     let fabric = matches!(name, "fence_scsi" | "fence_mpath") || name.ends_with("_auto_unfence");
     let on = match (fabric, name.ends_with("_no_on")) {
         (_, true) => "",
@@ -22,7 +22,7 @@ fn metadata(scene: &Scene<'_>) -> Exit {
     };
     let resets_only = matches!(name, "ssh" | "external/ssh" | "suicide" | "meatware" | "fence_legacy");
     let reboot = if fabric || name.ends_with("_no_reboot") { "" } else { "<action name=\"reboot\"/>" };
-    let list = if scene.state.shared.listing_agents.contains(name) { "<action name=\"list\"/>" } else { "" };
+    let list = if context.state.shared.listing_agents.contains(name) { "<action name=\"list\"/>" } else { "" };
     let off = if resets_only { "" } else { "<action name=\"off\"/>" };
     let port = if name == "fence_legacy" { "" } else { "<parameter name=\"plug\"/>" };
     let text = format!(
@@ -32,20 +32,20 @@ fn metadata(scene: &Scene<'_>) -> Exit {
     Exit::Exited { code: 0, stdout: text, stderr: String::new() }
 }
 
-fn off(scene: &mut Scene<'_>, node: &str) {
-    scene.state.shared.powered_off.insert(node.to_owned());
-    scene.state.node_down(scene.now, node);
-    scene.effects.push(Effect::PowerOff { node: node.to_owned() });
+fn off(context: &mut Context<'_>, node: &str) {
+    context.state.shared.powered_off.insert(node.to_owned());
+    context.state.node_down(context.now, node);
+    context.effects.push(Effect::PowerOff { node: node.to_owned() });
 }
 
-fn on(scene: &mut Scene<'_>, node: &str) {
-    scene.state.shared.powered_off.remove(node);
-    scene.effects.push(Effect::PowerOn { node: node.to_owned() });
+fn on(context: &mut Context<'_>, node: &str) {
+    context.state.shared.powered_off.remove(node);
+    context.effects.push(Effect::PowerOn { node: node.to_owned() });
 }
 
-fn reset(scene: &mut Scene<'_>, node: &str) -> Exit {
-    off(scene, node);
-    on(scene, node);
+fn reset(context: &mut Context<'_>, node: &str) -> Exit {
+    off(context, node);
+    on(context, node);
     exit(0)
 }
 
@@ -54,41 +54,41 @@ fn reset(scene: &mut Scene<'_>, node: &str) -> Exit {
 pub(super) struct Power;
 
 impl Behaviour for Power {
-    fn duration(&self, scene: &Scene<'_>) -> Duration {
-        let delay = scene.number("delay", 0).clamp(0, 3600).unsigned_abs();
-        let waits = matches!(scene.call.action.as_str(), "on" | "off" | "reboot");
-        usual_duration(&scene.call.action) + Duration::from_secs(if waits { delay } else { 0 })
+    fn duration(&self, context: &Context<'_>) -> Duration {
+        let delay = context.number("delay", 0).clamp(0, 3600).unsigned_abs();
+        let waits = matches!(context.call.action.as_str(), "on" | "off" | "reboot");
+        usual_duration(&context.call.action) + Duration::from_secs(if waits { delay } else { 0 })
     }
 
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        let action = scene.call.action.as_str();
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        let action = context.call.action.as_str();
         if action == "metadata" {
-            return metadata(scene);
+            return metadata(context);
         }
-        if scene.state.shared.unreachable_devices.contains(&scene.call.resource) {
+        if context.state.shared.unreachable_devices.contains(&context.call.resource) {
             return exit(1);
         }
-        let test = scene.call.agent.type_name.starts_with("fence_dummy");
-        if test && !self.simulated(scene) {
+        let test = context.call.agent.type_name.starts_with("fence_dummy");
+        if test && !self.simulated(context) {
             let stderr = format!("simulated {action} failure\n");
             return Exit::Exited { code: 1, stdout: String::new(), stderr };
         }
-        match (action, target(scene)) {
-            ("off", Some(node)) => off(scene, &node),
-            ("on", Some(node)) => on(scene, &node),
+        match (action, target(context)) {
+            ("off", Some(node)) => off(context, &node),
+            ("on", Some(node)) => on(context, &node),
             ("reboot", Some(node)) => {
-                let was_on = scene.state.shared.powered(&node);
-                off(scene, &node);
+                let was_on = context.state.shared.powered(&node);
+                off(context, &node);
                 // A virtual machine that was off is not turned on.
-                if was_on || !matches!(scene.call.agent.type_name.as_str(), "fence_xvm" | "fence_virt") {
-                    on(scene, &node);
+                if was_on || !matches!(context.call.agent.type_name.as_str(), "fence_xvm" | "fence_virt") {
+                    on(context, &node);
                 }
             }
-            ("status", Some(node)) => return exit(if scene.state.shared.powered(&node) { 0 } else { 2 }),
+            ("status", Some(node)) => return exit(if context.state.shared.powered(&node) { 0 } else { 2 }),
             ("list", _) => {
                 let hosts =
-                    scene.param("mock_dynamic_hosts").map(|h| h.split_whitespace().map(str::to_owned).collect());
-                let hosts: Vec<String> = hosts.unwrap_or_else(|| scene.state.outlets());
+                    context.param("mock_dynamic_hosts").map(|h| h.split_whitespace().map(str::to_owned).collect());
+                let hosts: Vec<String> = hosts.unwrap_or_else(|| context.state.outlets());
                 let lines: String = hosts.iter().map(|outlet| format!("{outlet},\n")).collect();
                 return Exit::Exited { code: 0, stdout: lines, stderr: String::new() };
             }
@@ -98,7 +98,7 @@ impl Behaviour for Power {
         exit(0)
     }
 
-    fn role(&self, _: &Scene<'_>) -> Option<Role> {
+    fn role(&self, _: &Context<'_>) -> Option<Role> {
         None
     }
 }
@@ -106,11 +106,11 @@ impl Behaviour for Power {
 impl Power {
     /// The test agent passes, fails or decides randomly. Here the default is to pass, so the seed matters only on
     /// request.
-    fn simulated(&self, scene: &Scene<'_>) -> bool {
-        let mode = if scene.call.action == "monitor" { scene.param("monitor_mode") } else { scene.param("mode") };
+    fn simulated(&self, context: &Context<'_>) -> bool {
+        let mode = if context.call.action == "monitor" { context.param("monitor_mode") } else { context.param("mode") };
         match mode {
             Some("fail") => false,
-            Some("random") => scene.luck.is_multiple_of(2),
+            Some("random") => context.random.is_multiple_of(2),
             _ => true,
         }
     }
@@ -120,22 +120,22 @@ impl Power {
 pub(super) struct Fabric;
 
 impl Fabric {
-    fn disks<'a>(scene: &Scene<'a>) -> Vec<&'a str> {
-        let disks = scene.param("devices").unwrap_or("/dev/shared");
+    fn disks<'a>(context: &Context<'a>) -> Vec<&'a str> {
+        let disks = context.param("devices").unwrap_or("/dev/shared");
         disks.split([',', ' ']).filter(|d| !d.is_empty()).collect()
     }
 }
 
 impl Behaviour for Fabric {
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        if scene.call.action == "metadata" {
-            return metadata(scene);
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        if context.call.action == "metadata" {
+            return metadata(context);
         }
-        let disks = Self::disks(scene);
-        let node = target(scene);
-        let here = scene.node.to_owned();
-        let keys = &mut scene.state.shared.keys;
-        match (scene.call.action.as_str(), node) {
+        let disks = Self::disks(context);
+        let node = target(context);
+        let here = context.node.to_owned();
+        let keys = &mut context.state.shared.keys;
+        match (context.call.action.as_str(), node) {
             ("on", Some(node)) => {
                 for disk in disks {
                     keys.entry(disk.to_owned()).or_default().insert(node.clone());
@@ -165,7 +165,7 @@ impl Behaviour for Fabric {
         }
     }
 
-    fn role(&self, _: &Scene<'_>) -> Option<Role> {
+    fn role(&self, _: &Context<'_>) -> Option<Role> {
         None
     }
 }
@@ -174,41 +174,41 @@ impl Behaviour for Fabric {
 pub(super) struct Sbd;
 
 impl Behaviour for Sbd {
-    fn duration(&self, scene: &Scene<'_>) -> Duration {
+    fn duration(&self, context: &Context<'_>) -> Duration {
         // The disk's message wait time.
-        let waits = matches!(scene.call.action.as_str(), "off" | "reboot");
-        if waits { Duration::from_secs(10) } else { usual_duration(&scene.call.action) }
+        let waits = matches!(context.call.action.as_str(), "off" | "reboot");
+        if waits { Duration::from_secs(10) } else { usual_duration(&context.call.action) }
     }
 
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        if scene.call.action == "metadata" {
-            return metadata(scene);
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        if context.call.action == "metadata" {
+            return metadata(context);
         }
-        if scene.param("devices").is_none() {
+        if context.param("devices").is_none() {
             return exit(1);
         }
-        match (scene.call.action.as_str(), target(scene)) {
+        match (context.call.action.as_str(), target(context)) {
             ("off", Some(node)) => {
-                scene.state.shared.slots.insert(node.clone(), "off".to_owned());
-                off(scene, &node);
+                context.state.shared.slots.insert(node.clone(), "off".to_owned());
+                off(context, &node);
                 exit(0)
             }
             ("reboot", Some(node)) => {
-                scene.state.shared.slots.insert(node.clone(), "reset".to_owned());
-                reset(scene, &node)
+                context.state.shared.slots.insert(node.clone(), "reset".to_owned());
+                reset(context, &node)
             }
             ("on", Some(node)) => {
-                scene.state.shared.slots.remove(&node);
-                on(scene, &node);
+                context.state.shared.slots.remove(&node);
+                on(context, &node);
                 exit(0)
             }
-            ("status", Some(node)) => exit(if scene.state.shared.slots.contains_key(&node) { 2 } else { 0 }),
+            ("status", Some(node)) => exit(if context.state.shared.slots.contains_key(&node) { 2 } else { 0 }),
             ("monitor" | "status" | "validate-all" | "list", _) => exit(0),
             _ => exit(1),
         }
     }
 
-    fn role(&self, _: &Scene<'_>) -> Option<Role> {
+    fn role(&self, _: &Context<'_>) -> Option<Role> {
         None
     }
 }
@@ -226,50 +226,52 @@ pub(super) enum Plugin {
 }
 
 impl Plugin {
-    fn kills(&self, scene: &mut Scene<'_>, node: &str) -> Exit {
-        let reachable = scene.state.is_up(node) && !scene.state.is_cut(scene.node, node);
+    fn kills(&self, context: &mut Context<'_>, node: &str) -> Exit {
+        let reachable = context.state.is_up(node) && !context.state.is_cut(context.node, node);
         match self {
             Self::Null => exit(0),
-            Self::Meatware => exit(u8::from(!scene.state.shared.confirmed.remove(node))),
-            Self::Ssh if reachable => reset(scene, node),
+            Self::Meatware => exit(u8::from(!context.state.shared.confirmed.remove(node))),
+            Self::Ssh if reachable => reset(context, node),
             Self::Ssh => {
-                let gone = !scene.state.is_up(node) && scene.flag("livedangerously", false);
+                let gone = !context.state.is_up(node) && context.flag("livedangerously", false);
                 exit(u8::from(!gone))
             }
-            Self::Suicide if node == scene.node => reset(scene, node),
+            Self::Suicide if node == context.node => reset(context, node),
             Self::Suicide => exit(1),
         }
     }
 }
 
 impl Behaviour for Plugin {
-    fn duration(&self, scene: &Scene<'_>) -> Duration {
-        let reset = scene.call.action == "reboot";
+    fn duration(&self, context: &Context<'_>) -> Duration {
+        let reset = context.call.action == "reboot";
         match self {
             Self::Ssh if reset => Duration::from_secs(4),
             // Without a manual confirmation, it runs until the timeout.
-            Self::Meatware if reset && !target(scene).is_some_and(|n| scene.state.shared.confirmed.contains(&n)) => {
+            Self::Meatware
+                if reset && !target(context).is_some_and(|n| context.state.shared.confirmed.contains(&n)) =>
+            {
                 Duration::from_secs(3600)
             }
             _ => usual_duration("monitor"),
         }
     }
 
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        match (scene.call.action.as_str(), target(scene)) {
-            ("metadata", _) => metadata(scene),
-            ("reboot" | "off", Some(node)) => self.kills(scene, &node),
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        match (context.call.action.as_str(), target(context)) {
+            ("metadata", _) => metadata(context),
+            ("reboot" | "off", Some(node)) => self.kills(context, &node),
             ("on", _) => exit(u8::from(!matches!(self, Self::Null))),
             ("monitor" | "status" | "validate-all", _) => exit(0),
             ("list", _) => {
-                let hosts = scene.param("hostlist").unwrap_or_default().replace(' ', "\n");
+                let hosts = context.param("hostlist").unwrap_or_default().replace(' ', "\n");
                 Exit::Exited { code: 0, stdout: hosts, stderr: String::new() }
             }
             _ => exit(1),
         }
     }
 
-    fn role(&self, _: &Scene<'_>) -> Option<Role> {
+    fn role(&self, _: &Context<'_>) -> Option<Role> {
         None
     }
 }
@@ -278,15 +280,15 @@ impl Behaviour for Plugin {
 pub(super) struct Watchdog;
 
 impl Behaviour for Watchdog {
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        if scene.call.action == "metadata" {
-            return metadata(scene);
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        if context.call.action == "metadata" {
+            return metadata(context);
         }
         let text = "Watchdog fencing may be initiated only by the cluster, not this agent.\n";
         Exit::Exited { code: 1, stdout: String::new(), stderr: text.to_owned() }
     }
 
-    fn role(&self, _: &Scene<'_>) -> Option<Role> {
+    fn role(&self, _: &Context<'_>) -> Option<Role> {
         None
     }
 }
@@ -295,22 +297,22 @@ impl Behaviour for Watchdog {
 pub(super) struct Kdump;
 
 impl Behaviour for Kdump {
-    fn duration(&self, scene: &Scene<'_>) -> Duration {
-        let came = target(scene).is_some_and(|node| scene.state.shared.crashed.contains(&node));
-        let wait = scene.number("timeout", 60).clamp(0, 3600).unsigned_abs();
-        if came || scene.call.action == "metadata" { Duration::from_secs(1) } else { Duration::from_secs(wait) }
+    fn duration(&self, context: &Context<'_>) -> Duration {
+        let came = target(context).is_some_and(|node| context.state.shared.crashed.contains(&node));
+        let wait = context.number("timeout", 60).clamp(0, 3600).unsigned_abs();
+        if came || context.call.action == "metadata" { Duration::from_secs(1) } else { Duration::from_secs(wait) }
     }
 
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        match (scene.call.action.as_str(), target(scene)) {
-            ("metadata", _) => metadata(scene),
-            ("off" | "reboot", Some(node)) => exit(u8::from(!scene.state.shared.crashed.contains(&node))),
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        match (context.call.action.as_str(), target(context)) {
+            ("metadata", _) => metadata(context),
+            ("off" | "reboot", Some(node)) => exit(u8::from(!context.state.shared.crashed.contains(&node))),
             ("monitor" | "validate-all" | "list", _) => exit(0),
             _ => exit(1),
         }
     }
 
-    fn role(&self, _: &Scene<'_>) -> Option<Role> {
+    fn role(&self, _: &Context<'_>) -> Option<Role> {
         None
     }
 }

@@ -1,38 +1,38 @@
 //! Small agents of the provider `heartbeat`: pseudo resources and single objects such as routes [RA-12.1].
 
 use super::behaviour::{Behaviour, usual_duration};
-use super::scene::{Scene, because, exit};
+use super::context::{Context, because, exit};
 use super::state::Role;
 use crate::standard::Exit;
 use core::time::Duration;
 
 /// Whether an object exists on a node.
-pub(super) fn has(scene: &Scene<'_>, thing: &str) -> bool {
-    scene.here().things.contains_key(thing)
+pub(super) fn has(context: &Context<'_>, object: &str) -> bool {
+    context.here().objects.contains_key(object)
 }
 
 /// Creates it.
-pub(super) fn put(scene: &mut Scene<'_>, thing: &str, value: &str) {
-    scene.here_mut().things.insert(thing.to_owned(), value.to_owned());
+pub(super) fn put(context: &mut Context<'_>, object: &str, value: &str) {
+    context.here_mut().objects.insert(object.to_owned(), value.to_owned());
 }
 
 /// Removes it.
-pub(super) fn take(scene: &mut Scene<'_>, thing: &str) {
-    scene.here_mut().things.remove(thing);
+pub(super) fn take(context: &mut Context<'_>, object: &str) {
+    context.here_mut().objects.remove(object);
 }
 
 /// Starts, stops or monitors an object; `None` for other actions.
-pub(super) fn simple(scene: &mut Scene<'_>, thing: &str) -> Option<Exit> {
-    Some(match scene.call.action.as_str() {
+pub(super) fn simple(context: &mut Context<'_>, object: &str) -> Option<Exit> {
+    Some(match context.call.action.as_str() {
         "start" => {
-            put(scene, thing, "");
+            put(context, object, "");
             exit(0)
         }
         "stop" => {
-            take(scene, thing);
+            take(context, object);
             exit(0)
         }
-        "monitor" => exit(if has(scene, thing) { 0 } else { 7 }),
+        "monitor" => exit(if has(context, object) { 0 } else { 7 }),
         "validate-all" | "meta-data" => exit(0),
         _ => return None,
     })
@@ -46,20 +46,20 @@ pub(super) fn started(present: bool) -> Option<Role> {
 pub(super) struct Dummy;
 
 impl Dummy {
-    fn file(scene: &Scene<'_>) -> String {
-        let default = || format!("/run/resource-agents/Dummy-{}.state", scene.call.resource);
-        scene.param("state").map_or_else(default, str::to_owned)
+    fn file(context: &Context<'_>) -> String {
+        let default = || format!("/run/resource-agents/Dummy-{}.state", context.call.resource);
+        context.param("state").map_or_else(default, str::to_owned)
     }
 }
 
 impl Behaviour for Dummy {
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        let file = Self::file(scene);
-        match scene.call.action.as_str() {
-            "start" | "migrate_from" => scene.write(&file, ""),
-            "stop" | "migrate_to" => scene.remove_file(&file),
-            "monitor" if scene.has_file(&file) => {}
-            "monitor" if scene.call.interval_ms > 0 => return because(7, "No process state file found"),
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        let file = Self::file(context);
+        match context.call.action.as_str() {
+            "start" | "migrate_from" => context.write(&file, ""),
+            "stop" | "migrate_to" => context.remove_file(&file),
+            "monitor" if context.has_file(&file) => {}
+            "monitor" if context.call.interval_ms > 0 => return because(7, "No process state file found"),
             "monitor" => return exit(7),
             "reload" | "validate-all" | "meta-data" => {}
             _ => return exit(3),
@@ -67,8 +67,8 @@ impl Behaviour for Dummy {
         exit(0)
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        started(scene.has_file(&Self::file(scene)))
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        started(context.has_file(&Self::file(context)))
     }
 }
 
@@ -77,10 +77,10 @@ pub(super) struct Delay;
 
 impl Delay {
     /// Each delay in milliseconds; `None` if one is no number.
-    fn delays(scene: &Scene<'_>) -> Option<[u64; 3]> {
-        let start = scene.param("startdelay").unwrap_or("20");
-        let stop = scene.param("stopdelay").unwrap_or("30");
-        let monitor = scene.param("mondelay").unwrap_or("30");
+    fn delays(context: &Context<'_>) -> Option<[u64; 3]> {
+        let start = context.param("startdelay").unwrap_or("20");
+        let stop = context.param("stopdelay").unwrap_or("30");
+        let monitor = context.param("mondelay").unwrap_or("30");
         let mut delays = [0; 3];
         for (slot, text) in delays.iter_mut().zip([start, stop, monitor]) {
             let digits = text.bytes().all(|b| b.is_ascii_digit() || b == b'.');
@@ -92,10 +92,10 @@ impl Delay {
 }
 
 impl Behaviour for Delay {
-    fn duration(&self, scene: &Scene<'_>) -> Duration {
-        let Some([start, stop, monitor]) = Self::delays(scene) else { return usual_duration("monitor") };
-        let there = has(scene, &format!("Delay_{}", scene.call.resource));
-        Duration::from_millis(match scene.call.action.as_str() {
+    fn duration(&self, context: &Context<'_>) -> Duration {
+        let Some([start, stop, monitor]) = Self::delays(context) else { return usual_duration("monitor") };
+        let there = has(context, &format!("Delay_{}", context.call.resource));
+        Duration::from_millis(match context.call.action.as_str() {
             "start" if !there => start,
             "stop" if there => stop,
             "monitor" => monitor,
@@ -103,17 +103,17 @@ impl Behaviour for Delay {
         })
     }
 
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        let known = matches!(scene.call.action.as_str(), "start" | "stop" | "monitor" | "validate-all");
-        if known && Self::delays(scene).is_none() {
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        let known = matches!(context.call.action.as_str(), "start" | "stop" | "monitor" | "validate-all");
+        if known && Self::delays(context).is_none() {
             return because(2, "Some of the instance parameters are invalid");
         }
-        let thing = format!("Delay_{}", scene.call.resource);
-        simple(scene, &thing).unwrap_or_else(|| exit(2))
+        let object = format!("Delay_{}", context.call.resource);
+        simple(context, &object).unwrap_or_else(|| exit(2))
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        started(has(scene, &format!("Delay_{}", scene.call.resource)))
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        started(has(context, &format!("Delay_{}", context.call.resource)))
     }
 }
 
@@ -127,20 +127,20 @@ pub(super) struct Pseudo {
 }
 
 impl Pseudo {
-    fn thing(&self, scene: &Scene<'_>) -> String {
-        format!("{}_{}", self.prefix, scene.call.resource)
+    fn object(&self, context: &Context<'_>) -> String {
+        format!("{}_{}", self.prefix, context.call.resource)
     }
 }
 
 impl Behaviour for Pseudo {
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        if scene.call.action == "meta-data" {
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        if context.call.action == "meta-data" {
             return exit(0);
         }
-        if let Some(missing) = self.required.iter().find(|name| scene.param(name).is_none()) {
-            let code = match scene.call.action.as_str() {
+        if let Some(missing) = self.required.iter().find(|name| context.param(name).is_none()) {
+            let code = match context.call.action.as_str() {
                 "stop" => self.missing.1,
-                "monitor" if scene.call.is_probe() => self.missing.0,
+                "monitor" if context.call.is_probe() => self.missing.0,
                 "start" | "monitor" | "validate-all" => self.missing.2,
                 _ => 3,
             };
@@ -151,12 +151,12 @@ impl Behaviour for Pseudo {
             };
             return if code == 0 || code == 7 { exit(code) } else { because(code, reason) };
         }
-        let thing = self.thing(scene);
-        simple(scene, &thing).unwrap_or_else(|| exit(3))
+        let object = self.object(context);
+        simple(context, &object).unwrap_or_else(|| exit(3))
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        started(has(scene, &self.thing(scene)))
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        started(has(context, &self.object(context)))
     }
 }
 
@@ -164,19 +164,19 @@ impl Behaviour for Pseudo {
 pub(super) struct Xinetd;
 
 impl Xinetd {
-    fn file(scene: &Scene<'_>) -> String {
-        format!("/etc/xinetd.d/{}", scene.param("service").unwrap_or_default())
+    fn file(context: &Context<'_>) -> String {
+        format!("/etc/xinetd.d/{}", context.param("service").unwrap_or_default())
     }
 }
 
 impl Behaviour for Xinetd {
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        if scene.param("service").is_none() {
-            return exit(if scene.call.action == "start" { 6 } else { 7 });
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        if context.param("service").is_none() {
+            return exit(if context.call.action == "start" { 6 } else { 7 });
         }
-        let file = Self::file(scene);
-        let action = scene.call.action.as_str();
-        let disk = scene.disk_mut();
+        let file = Self::file(context);
+        let action = context.call.action.as_str();
+        let disk = context.disk_mut();
         match action {
             "start" => {
                 disk.insert(file, "no".to_owned());
@@ -192,9 +192,9 @@ impl Behaviour for Xinetd {
         }
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        let disk = scene.state.shared.disks.get(scene.node);
-        started(disk.and_then(|d| d.get(&Self::file(scene))).is_some_and(|v| v == "no"))
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        let disk = context.state.shared.disks.get(context.node);
+        started(disk.and_then(|d| d.get(&Self::file(context))).is_some_and(|v| v == "no"))
     }
 }
 
@@ -202,29 +202,29 @@ impl Behaviour for Xinetd {
 pub(super) struct Route;
 
 impl Route {
-    fn thing(scene: &Scene<'_>) -> String {
-        let part = |name: &str| scene.param(name).unwrap_or_default().to_owned();
+    fn object(context: &Context<'_>) -> String {
+        let part = |name: &str| context.param(name).unwrap_or_default().to_owned();
         let parts = ["destination", "device", "gateway", "source", "table"].map(part);
         format!("route:{}", parts.join(" "))
     }
 }
 
 impl Behaviour for Route {
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        let complete = scene.param("destination").is_some()
-            && (scene.param("device").is_some() || scene.param("gateway").is_some());
-        if !complete && matches!(scene.call.action.as_str(), "start" | "validate-all") {
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        let complete = context.param("destination").is_some()
+            && (context.param("device").is_some() || context.param("gateway").is_some());
+        if !complete && matches!(context.call.action.as_str(), "start" | "validate-all") {
             return exit(6);
         }
-        let thing = Self::thing(scene);
-        if scene.call.action == "reload" {
+        let object = Self::object(context);
+        if context.call.action == "reload" {
             return exit(0);
         }
-        simple(scene, &thing).unwrap_or_else(|| exit(3))
+        simple(context, &object).unwrap_or_else(|| exit(3))
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        started(has(scene, &Self::thing(scene)))
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        started(has(context, &Self::object(context)))
     }
 }
 
@@ -232,17 +232,17 @@ impl Behaviour for Route {
 pub(super) struct Symlink;
 
 impl Symlink {
-    fn things(scene: &Scene<'_>) -> (String, String, String) {
-        let link = scene.param("link").unwrap_or_default().to_owned();
-        let backup = format!("file:{link}{}", scene.param("backup_suffix").unwrap_or_default());
-        (format!("file:{link}"), format!("link to {}", scene.param("target").unwrap_or_default()), backup)
+    fn objects(context: &Context<'_>) -> (String, String, String) {
+        let link = context.param("link").unwrap_or_default().to_owned();
+        let backup = format!("file:{link}{}", context.param("backup_suffix").unwrap_or_default());
+        (format!("file:{link}"), format!("link to {}", context.param("target").unwrap_or_default()), backup)
     }
 
-    fn foreign(scene: &Scene<'_>, link: &str, target: &str) -> Option<String> {
-        let name = scene.param("link").unwrap_or_default();
-        let there = scene.here().things.get(link).filter(|v| *v != target)?;
+    fn foreign(context: &Context<'_>, link: &str, target: &str) -> Option<String> {
+        let name = context.param("link").unwrap_or_default();
+        let there = context.here().objects.get(link).filter(|v| *v != target)?;
         Some(if there.starts_with("link to ") {
-            format!("{name} does not point to {}!", scene.param("target").unwrap_or_default())
+            format!("{name} does not point to {}!", context.param("target").unwrap_or_default())
         } else {
             format!("{name} exists but is not a symbolic link!")
         })
@@ -250,37 +250,37 @@ impl Symlink {
 }
 
 impl Behaviour for Symlink {
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        let (link, target, backup) = Self::things(scene);
-        let backs_up = scene.param("backup_suffix").is_some();
-        if let (Some(reason), false) = (Self::foreign(scene, &link, &target), backs_up) {
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        let (link, target, backup) = Self::objects(context);
+        let backs_up = context.param("backup_suffix").is_some();
+        if let (Some(reason), false) = (Self::foreign(context, &link, &target), backs_up) {
             return because(5, reason);
         }
-        match scene.call.action.as_str() {
+        match context.call.action.as_str() {
             "start" => {
-                if let Some(other) = scene.here_mut().things.remove(&link).filter(|v| *v != target) {
-                    put(scene, &backup, &other);
+                if let Some(other) = context.here_mut().objects.remove(&link).filter(|v| *v != target) {
+                    put(context, &backup, &other);
                 }
-                put(scene, &link, &target);
+                put(context, &link, &target);
             }
             "stop" => {
-                if scene.here().things.get(&link) == Some(&target) {
-                    take(scene, &link);
-                    if let Some(other) = scene.here_mut().things.remove(&backup) {
-                        put(scene, &link, &other);
+                if context.here().objects.get(&link) == Some(&target) {
+                    take(context, &link);
+                    if let Some(other) = context.here_mut().objects.remove(&backup) {
+                        put(context, &link, &other);
                     }
                 }
             }
-            "monitor" if scene.here().things.get(&link) != Some(&target) => return exit(7),
+            "monitor" if context.here().objects.get(&link) != Some(&target) => return exit(7),
             "monitor" | "validate-all" | "meta-data" => {}
             _ => return exit(3),
         }
         exit(0)
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        let (link, target, _) = Self::things(scene);
-        started(scene.here().things.get(&link) == Some(&target))
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        let (link, target, _) = Self::objects(context);
+        started(context.here().objects.get(&link) == Some(&target))
     }
 }
 
@@ -288,36 +288,36 @@ impl Behaviour for Symlink {
 pub(super) struct Anything;
 
 impl Behaviour for Anything {
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        if scene.param("binfile").is_none() && matches!(scene.call.action.as_str(), "start" | "validate-all") {
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        if context.param("binfile").is_none() && matches!(context.call.action.as_str(), "start" | "validate-all") {
             return exit(6);
         }
-        let pid_file = format!("/run/anything_{}.pid", scene.call.resource);
-        let process = format!("process:{}", scene.call.resource);
-        match scene.call.action.as_str() {
+        let pid_file = format!("/run/anything_{}.pid", context.call.resource);
+        let process = format!("process:{}", context.call.resource);
+        match context.call.action.as_str() {
             "start" => {
-                scene.write(&pid_file, "1");
-                put(scene, &process, "");
+                context.write(&pid_file, "1");
+                put(context, &process, "");
             }
             "stop" => {
-                scene.remove_file(&pid_file);
-                take(scene, &process);
+                context.remove_file(&pid_file);
+                take(context, &process);
             }
-            "monitor" if !scene.has_file(&pid_file) => return exit(7),
+            "monitor" if !context.has_file(&pid_file) => return exit(7),
             // A pid file without its process is a failure, not a stopped service.
-            "monitor" if !has(scene, &process) => return exit(1),
+            "monitor" if !has(context, &process) => return exit(1),
             "monitor" | "validate-all" | "meta-data" => {}
             _ => return exit(3),
         }
         exit(0)
     }
 
-    fn crash(&self, scene: &mut Scene<'_>) {
-        let process = format!("process:{}", scene.call.resource);
-        take(scene, &process);
+    fn crash(&self, context: &mut Context<'_>) {
+        let process = format!("process:{}", context.call.resource);
+        take(context, &process);
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        started(has(scene, &format!("process:{}", scene.call.resource)))
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        started(has(context, &format!("process:{}", context.call.resource)))
     }
 }

@@ -21,8 +21,8 @@
 //! let mut world = World::new("demo");
 //! let mut rng = rand::rngs::ChaCha8Rng::seed_from_u64(1);
 //! let call = Call {
-//!     run: RunId(1), resource: "db".into(), agent: AgentName::ocf("pacemaker", "Dummy"), action: "start".into(), interval_ms: 0,
-//!     timeout_ms: 20_000, parameters: std::sync::Arc::default(),
+//!     run: RunId(1), resource: "db".into(), agent: AgentName::ocf("pacemaker", "Dummy"), action: "start".into(),
+//!     interval_ms: 0, timeout_ms: 20_000, parameters: std::sync::Arc::default(),
 //! };
 //! let ends = world.start(Duration::ZERO, "n1", &call, &mut rng).ends.unwrap();
 //! let ended = world.finish(ends, "n1", call.run).unwrap();
@@ -33,17 +33,17 @@
 mod address;
 mod behaviour;
 mod catalogue;
-mod cue;
+mod context;
 mod database;
 mod drbd;
 #[cfg(test)]
 mod every_model;
+mod fault;
 mod fence;
 mod heartbeat;
 mod observers;
 mod pacemaker;
 mod replicas;
-mod scene;
 mod server;
 mod service;
 mod state;
@@ -51,15 +51,15 @@ mod storage;
 #[cfg(test)]
 mod tests;
 
-pub use cue::{Cue, Fault};
-pub use scene::Effect;
+pub use context::Effect;
+pub use fault::{Cue, Fault};
 pub use state::{Conflict, Instance, Role};
 
 use crate::executor::KillScope;
 use crate::standard::{AgentName, Call, Exit, RunId, Standard};
+use context::Context;
 use core::time::Duration;
 use rand::Rng;
-use scene::Scene;
 use state::State;
 use std::collections::BTreeMap;
 
@@ -84,14 +84,14 @@ struct Running {
     call: Call,
     fault: Option<Fault>,
     /// A random number, drawn at the start so that the end needs no source of randomness.
-    luck: u64,
+    random: u64,
 }
 
 /// Everything that simulated agents act upon.
 #[derive(Debug)]
 pub struct World {
     state: State,
-    cues: Vec<Cue>,
+    faults: Vec<Cue>,
     running: BTreeMap<(String, RunId), Running>,
     /// By the agent's full name.
     metadata: BTreeMap<String, String>,
@@ -101,7 +101,13 @@ pub struct World {
 impl World {
     /// An empty world of one cluster. Nodes are created when they are first mentioned. The name is only for the reader.
     pub fn new(_cluster: &str) -> Self {
-        Self { state: State::new(), cues: Vec::new(), running: BTreeMap::new(), metadata: BTreeMap::new(), calls: None }
+        Self {
+            state: State::new(),
+            faults: Vec::new(),
+            running: BTreeMap::new(),
+            metadata: BTreeMap::new(),
+            calls: None,
+        }
     }
 
     /// Sets what an OCF agent prints for `meta-data`. Without that, none of its parameters is reloadable.
@@ -122,13 +128,13 @@ impl World {
     /// Injects a fault into matching runs that start from now on.
     #[doc(alias = "inject_fault")]
     pub fn cue(&mut self, cue: Cue) {
-        self.cues.push(cue);
+        self.faults.push(cue);
     }
 
     /// Removes all injected faults.
     #[doc(alias = "clear_faults")]
     pub fn clear_cues(&mut self) {
-        self.cues.clear();
+        self.faults.clear();
     }
 
     /// A run begins.
@@ -136,21 +142,21 @@ impl World {
         if let Some(calls) = &mut self.calls {
             calls.push((node.to_owned(), call.clone()));
         }
-        let luck = rng.next_u64();
-        let fault = cue::take(&mut self.cues, now, node, call);
+        let random = rng.next_u64();
+        let fault = fault::take(&mut self.faults, now, node, call);
         if call.agent.standard == Standard::Systemd && call.action == "stop" {
             // The init system drops the start that is still queued.
             self.running.retain(|(n, _), r| n != node || r.call.resource != call.resource || r.call.action != "start");
         }
         self.state.node_mut(node);
-        let scene = Scene::new(now, node, call, luck, &mut self.state);
-        let natural = catalogue::of(&call.agent).duration(&scene);
-        let natural = behaviour::jitter(natural, luck);
+        let context = Context::new(now, node, call, random, &mut self.state);
+        let natural = catalogue::of(&call.agent).duration(&context);
+        let natural = behaviour::jitter(natural, random);
         let lasts = match &fault {
             Some(fault) => fault.lasts(natural),
             None => Some(natural),
         };
-        self.running.insert((node.to_owned(), call.run), Running { call: call.clone(), fault, luck });
+        self.running.insert((node.to_owned(), call.run), Running { call: call.clone(), fault, random });
         Plan { ends: lasts.map(|lasts| now.saturating_add(lasts)) }
     }
 
@@ -172,10 +178,10 @@ impl World {
             return Ended { exit, effects: Vec::new() };
         }
         let behaviour = catalogue::of(&call.agent);
-        let mut scene = Scene::new(now, node, call, running.luck, &mut self.state);
-        let mut exit = behaviour.act(&mut scene);
-        let role = behaviour.role(&scene);
-        let effects = scene.effects;
+        let mut context = Context::new(now, node, call, running.random, &mut self.state);
+        let mut exit = behaviour.act(&mut context);
+        let role = behaviour.role(&context);
+        let effects = context.effects;
         self.state.observe(node, call, role);
         if let Some(fault) = &running.fault {
             exit = fault.reported(exit);
@@ -186,7 +192,7 @@ impl World {
     /// Takes the first injected fault that matches a run whose agent has no model here.
     #[doc(alias = "take_fault")]
     pub fn take_cue(&mut self, now: Duration, node: &str, call: &Call) -> Option<Fault> {
-        cue::take(&mut self.cues, now, node, call)
+        fault::take(&mut self.faults, now, node, call)
     }
 
     /// Records the role in which such a run left its resource; `None`: it is not active.
@@ -203,7 +209,7 @@ impl World {
         }
         let running = self.running.remove(&key)?;
         // Children that were not killed finish the work; otherwise it is a matter of chance how far it got.
-        if running.fault.is_none() && (scope == KillScope::Process || running.luck % 2 == 1) {
+        if running.fault.is_none() && (scope == KillScope::Process || running.random % 2 == 1) {
             let _ = self.end(now, node, &running);
         }
         Some(Exit::killed())
@@ -302,9 +308,9 @@ impl World {
         let Some((_, call)) = self.state.node_mut(node).instances.remove(resource) else { return false };
         self.state.changes += 1;
         let call = Call { action: "stop".to_owned(), interval_ms: 0, ..call };
-        let mut scene = Scene::new(now, node, &call, 0, &mut self.state);
+        let mut context = Context::new(now, node, &call, 0, &mut self.state);
         // A crashed service cannot clear its scores and other attributes, so the effects are discarded.
-        catalogue::of(&call.agent).crash(&mut scene);
+        catalogue::of(&call.agent).crash(&mut context);
         true
     }
 

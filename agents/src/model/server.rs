@@ -2,13 +2,13 @@
 //! [RA-12.6], [RA-12.9], [RA-12.11], [RA-12.12].
 
 use super::behaviour::{Behaviour, usual_duration};
+use super::context::{Context, because, exit};
 use super::heartbeat::{has, put, started, take};
-use super::scene::{Scene, because, exit};
 use super::state::Role;
 use crate::standard::Exit;
 use core::time::Duration;
 
-/// A server of one process. Its software can be missing on a node ([`super::World::uninstall`]).
+/// A server of one process. Its software can be missing on a node ([`super::World::set_installed`]).
 pub(super) struct Server {
     /// Software missing: probe, recurring monitor, stop, and all else.
     pub(super) missing: (u8, u8, u8, u8),
@@ -16,40 +16,40 @@ pub(super) struct Server {
 }
 
 impl Server {
-    fn thing(scene: &Scene<'_>) -> String {
-        format!("process:{}", scene.call.resource)
+    fn object(context: &Context<'_>) -> String {
+        format!("process:{}", context.call.resource)
     }
 }
 
 impl Behaviour for Server {
-    fn duration(&self, scene: &Scene<'_>) -> Duration {
-        let slow = matches!(scene.call.action.as_str(), "start" | "stop");
-        if slow { Duration::from_millis(500) } else { usual_duration(&scene.call.action) }
+    fn duration(&self, context: &Context<'_>) -> Duration {
+        let slow = matches!(context.call.action.as_str(), "start" | "stop");
+        if slow { Duration::from_millis(500) } else { usual_duration(&context.call.action) }
     }
 
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        let action = scene.call.action.as_str();
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        let action = context.call.action.as_str();
         if action == "meta-data" {
             return exit(0);
         }
-        if scene.is_missing() {
+        if context.is_missing() {
             let (probe, monitor, stop, other) = self.missing;
             let code = match action {
-                "monitor" | "status" if scene.call.is_probe() => probe,
+                "monitor" | "status" if context.call.is_probe() => probe,
                 "monitor" | "status" => monitor,
                 "stop" => stop,
                 _ => other,
             };
             return if matches!(code, 0 | 7) { exit(code) } else { because(code, self.reason) };
         }
-        let thing = Self::thing(scene);
-        let running = has(scene, &thing);
+        let object = Self::object(context);
+        let running = has(context, &object);
         match action {
-            "start" => put(scene, &thing, ""),
-            "stop" => take(scene, &thing),
-            "reload" if !running => put(scene, &thing, ""),
+            "start" => put(context, &object, ""),
+            "stop" => take(context, &object),
+            "reload" if !running => put(context, &object, ""),
             "monitor" | "status" if !running => return exit(7),
-            "monitor" if has(scene, &format!("sick:{}", scene.call.resource)) => {
+            "monitor" if has(context, &format!("sick:{}", context.call.resource)) => {
                 return because(1, "Failed to access httpd status page.");
             }
             "monitor" | "status" | "reload" | "validate-all" => {}
@@ -58,8 +58,8 @@ impl Behaviour for Server {
         exit(0)
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        started(has(scene, &Self::thing(scene)))
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        started(has(context, &Self::object(context)))
     }
 }
 
@@ -68,15 +68,15 @@ pub(super) struct Domain;
 
 impl Domain {
     /// The file's stem stands for the `<name>` inside it.
-    fn name(scene: &Scene<'_>) -> Option<String> {
-        let file = scene.param("config")?.rsplit('/').next()?;
+    fn name(context: &Context<'_>) -> Option<String> {
+        let file = context.param("config")?.rsplit('/').next()?;
         Some(file.strip_suffix(".xml").unwrap_or(file).to_owned())
     }
 }
 
 impl Behaviour for Domain {
-    fn duration(&self, scene: &Scene<'_>) -> Duration {
-        Duration::from_millis(match scene.call.action.as_str() {
+    fn duration(&self, context: &Context<'_>) -> Duration {
+        Duration::from_millis(match context.call.action.as_str() {
             "start" => 2000,
             "stop" => 5000,
             "migrate_to" => 3000,
@@ -84,32 +84,32 @@ impl Behaviour for Domain {
         })
     }
 
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        if scene.call.action == "meta-data" {
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        if context.call.action == "meta-data" {
             return exit(0);
         }
-        let Some(name) = Self::name(scene) else { return because(6, "config: required parameter not set") };
-        let running = scene.here().domains.contains(&name);
-        match scene.call.action.as_str() {
+        let Some(name) = Self::name(context) else { return because(6, "config: required parameter not set") };
+        let running = context.here().domains.contains(&name);
+        match context.call.action.as_str() {
             "start" => {
-                scene.here_mut().domains.insert(name);
+                context.here_mut().domains.insert(name);
             }
             "stop" => {
-                scene.here_mut().domains.remove(&name);
+                context.here_mut().domains.remove(&name);
             }
             "monitor" | "status" if !running => return exit(7),
             "migrate_to" => {
                 if !running {
                     return because(1, format!("{name}: migrate_to: Not active locally!"));
                 }
-                let Some(target) = scene.call.meta("migrate_target").map(str::to_owned) else { return exit(1) };
-                if !scene.state.is_up(&target) || scene.state.is_cut(scene.node, &target) {
+                let Some(target) = context.call.meta("migrate_target").map(str::to_owned) else { return exit(1) };
+                if !context.state.is_up(&target) || context.state.is_cut(context.node, &target) {
                     return because(1, format!("{name}: live migration to {target} failed: 1"));
                 }
-                scene.here_mut().domains.remove(&name);
-                scene.state.node_mut(&target).domains.insert(name);
+                context.here_mut().domains.remove(&name);
+                context.state.node_mut(&target).domains.insert(name);
                 // The machine runs there from now on. `migrate_from` only checks that.
-                scene.state.observe(&target, scene.call, Some(Role::Started));
+                context.state.observe(&target, context.call, Some(Role::Started));
             }
             "migrate_from" if !running => return exit(1),
             "monitor" | "status" | "migrate_from" | "validate-all" => {}
@@ -118,8 +118,8 @@ impl Behaviour for Domain {
         exit(0)
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        started(Self::name(scene).is_some_and(|name| scene.here().domains.contains(&name)))
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        started(Self::name(context).is_some_and(|name| context.here().domains.contains(&name)))
     }
 }
 
@@ -127,21 +127,21 @@ impl Behaviour for Domain {
 pub(super) struct Container;
 
 impl Container {
-    fn thing(scene: &Scene<'_>) -> String {
-        let name = scene.param("name").map_or_else(|| scene.call.resource.replace(':', "-"), str::to_owned);
+    fn object(context: &Context<'_>) -> String {
+        let name = context.param("name").map_or_else(|| context.call.resource.replace(':', "-"), str::to_owned);
         format!("container:{name}")
     }
 }
 
 impl Behaviour for Container {
-    fn duration(&self, scene: &Scene<'_>) -> Duration {
-        if scene.call.action == "start" { Duration::from_secs(1) } else { usual_duration(&scene.call.action) }
+    fn duration(&self, context: &Context<'_>) -> Duration {
+        if context.call.action == "start" { Duration::from_secs(1) } else { usual_duration(&context.call.action) }
     }
 
-    fn act(&self, scene: &mut Scene<'_>) -> Exit {
-        let action = scene.call.action.as_str();
-        let docker = scene.call.agent.type_name == "docker";
-        if scene.is_missing() && action != "meta-data" {
+    fn act(&self, context: &mut Context<'_>) -> Exit {
+        let action = context.call.action.as_str();
+        let docker = context.call.agent.type_name == "docker";
+        if context.is_missing() && action != "meta-data" {
             return exit(match (docker, action) {
                 (true, "start") => 5,
                 (true, _) => 1,
@@ -150,21 +150,21 @@ impl Behaviour for Container {
                 (false, _) => 1,
             });
         }
-        if scene.param("image").is_none() && matches!(action, "start" | "validate-all") {
+        if context.param("image").is_none() && matches!(action, "start" | "validate-all") {
             return exit(6);
         }
-        let thing = Self::thing(scene);
+        let object = Self::object(context);
         match action {
-            "start" => put(scene, &thing, ""),
-            "stop" => take(scene, &thing),
-            "monitor" | "status" if !has(scene, &thing) => return exit(7),
+            "start" => put(context, &object, ""),
+            "stop" => take(context, &object),
+            "monitor" | "status" if !has(context, &object) => return exit(7),
             "monitor" | "status" | "validate-all" | "meta-data" => {}
             _ => return exit(3),
         }
         exit(0)
     }
 
-    fn role(&self, scene: &Scene<'_>) -> Option<Role> {
-        started(has(scene, &Self::thing(scene)))
+    fn role(&self, context: &Context<'_>) -> Option<Role> {
+        started(has(context, &Self::object(context)))
     }
 }

@@ -83,7 +83,7 @@ pub(super) struct Node {
     /// Virtual machines that run.
     pub(super) domains: BTreeSet<String>,
     /// Other objects that can exist on a node, by kind and name (`route:...`, `export:...`), with a value.
-    pub(super) things: BTreeMap<String, String>,
+    pub(super) objects: BTreeMap<String, String>,
     /// What is active, by resource id, with the call that was last seen of it.
     pub(super) instances: BTreeMap<String, (Role, Call)>,
     /// Resources that `migrate_to` has sent here, and whose agent has not run here since.

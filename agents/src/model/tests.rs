@@ -6,7 +6,7 @@ use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 
 /// A world in which tests run agents.
-pub(super) struct Stage {
+pub(super) struct Fixture {
     pub(super) world: World,
     pub(super) rng: ChaCha8Rng,
     pub(super) now: Duration,
@@ -14,7 +14,7 @@ pub(super) struct Stage {
     effects: Vec<Effect>,
 }
 
-impl Stage {
+impl Fixture {
     pub(super) fn new() -> Self {
         let rng = ChaCha8Rng::seed_from_u64(3);
         Self { world: World::new("test"), rng, now: Duration::ZERO, run: 0, effects: Vec::new() }
@@ -75,7 +75,7 @@ fn code(exit: &Exit) -> u8 {
 
 #[test]
 fn pacemaker_dummy() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     let actions = [
         "monitor",
         "start",
@@ -100,7 +100,7 @@ fn pacemaker_dummy() {
 
 #[test]
 fn pacemaker_stateful_with_its_scores() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     let mut codes = Vec::new();
     let mut scores = Vec::new();
     for action in [
@@ -132,7 +132,7 @@ fn pacemaker_stateful_with_its_scores() {
 
 #[test]
 fn heartbeat_sequences() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     let dummy = [
         "monitor",
         "start",
@@ -172,7 +172,7 @@ fn missing_software() {
         ("ldirectord", 5, 5, 5, 5),
         ("podman", 1, 1, 0, 5),
     ] {
-        let mut s = Stage::new();
+        let mut s = Fixture::new();
         s.world.set_installed("n1", agent, false);
         let name = format!("ocf:heartbeat:{agent}");
         let recurring = code(&s.exit("n1", &name, "r", "monitor", 10_000, &[]));
@@ -189,7 +189,7 @@ fn missing_software() {
 
 #[test]
 fn one_address_on_two_nodes_is_a_conflict() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     let ip = [("ip", "10.0.0.9")];
     assert_eq!(s.codes("ocf:heartbeat:IPaddr2", &["monitor", "start", "start", "monitor"], &ip), [7, 0, 0, 0]);
     assert!(s.world.conflicts().is_empty());
@@ -202,7 +202,7 @@ fn one_address_on_two_nodes_is_a_conflict() {
 
 #[test]
 fn a_local_file_system_may_be_mounted_once() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     let local = [("device", "/dev/sda1"), ("directory", "/data"), ("fstype", "ext4")];
     s.rc("n1", "ocf:heartbeat:Filesystem", "start", &local);
     s.rc("n2", "ocf:heartbeat:Filesystem", "start", &local);
@@ -222,7 +222,7 @@ const R0: [(&str, &str); 2] = [("drbd_resource", "r0"), ("CRM_meta_notify", "tru
 
 #[test]
 fn drbd_scores_steer_promotion() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     assert_eq!(s.rc("n1", DRBD, "start", &R0), 0);
     assert_eq!(s.score(), Some(Some("1000".into())), "alone");
     s.rc("n2", DRBD, "start", &R0);
@@ -244,7 +244,7 @@ fn drbd_scores_steer_promotion() {
 
 #[test]
 fn two_primaries_without_a_link_are_a_split_brain() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     for node in ["n1", "n2"] {
         s.rc(node, DRBD, "start", &R0);
     }
@@ -262,7 +262,7 @@ fn two_primaries_without_a_link_are_a_split_brain() {
 
 #[test]
 fn drbd_demands_notifications() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     assert_eq!(s.rc("n1", DRBD, "start", &[("drbd_resource", "r0")]), 6);
     assert_eq!(s.rc("n1", DRBD, "monitor", &[("drbd_resource", "r0")]), 7);
     let two = [("drbd_resource", "r0"), ("CRM_meta_clone_node_max", "2")];
@@ -272,8 +272,8 @@ fn drbd_demands_notifications() {
 }
 
 #[test]
-fn pgsql_promotes_the_newest_after_three_looks_and_remembers_a_crash() {
-    let mut s = Stage::new();
+fn pgsql_promotes_the_newest_after_three_monitors_and_remembers_a_crash() {
+    let mut s = Fixture::new();
     let p = [("rep_mode", "sync"), ("node_list", "n1 n2"), ("CRM_meta_master_max", "1")];
     let pg = "ocf:heartbeat:pgsql";
     assert_eq!((s.rc("n1", pg, "start", &p), s.rc("n2", pg, "start", &p)), (0, 0));
@@ -290,11 +290,11 @@ fn pgsql_promotes_the_newest_after_three_looks_and_remembers_a_crash() {
 
 #[test]
 fn ping_counts_hosts_that_answer() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     let p = [("host_list", "a b c"), ("multiplier", "100"), ("failure_score", "150")];
     s.world.set_host_answers("b", false);
     assert_eq!(s.rc("n1", "ocf:pacemaker:ping", "start", &p), 0);
-    let published = |s: &Stage| match &s.effects[..] {
+    let published = |s: &Fixture| match &s.effects[..] {
         [Effect::Attribute { name, value, .. }] => (name.clone(), value.clone()),
         other => panic!("{other:?}"),
     };
@@ -307,7 +307,7 @@ fn ping_counts_hosts_that_answer() {
 
 #[test]
 fn fence_agents_take_power_or_keys() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     s.world.wire("7", "n2");
     s.rc("n2", "ocf:pacemaker:Dummy", "start", &[]);
     assert_eq!(s.rc("n1", "stonith:fence_apc", "status", &[("plug", "7")]), 0);
@@ -333,15 +333,15 @@ fn fence_agents_take_power_or_keys() {
 
 #[test]
 fn units_and_init_scripts() {
-    let mut s = Stage::new();
+    let mut s = Fixture::new();
     assert_eq!(s.codes("lsb:svc", &["stop", "monitor", "start", "monitor"], &[]), [0, 3, 0, 0]);
     let monitor = s.exit("n1", "systemd:httpd", "u", "monitor", 0, &[]);
     assert_eq!(monitor, Exit::Answered(Answer::done(crate::standard::ExitStatus(7)).because("inactive")));
 }
 
 #[test]
-fn faults_come_on_cue_and_only_as_often() {
-    let mut s = Stage::new();
+fn injected_faults_apply_only_as_often_as_requested() {
+    let mut s = Fixture::new();
     let agent = "ocf:pacemaker:Dummy";
     s.world.cue(Cue::new(Fault::Exit { code: 5, reason: None }).node("n1").action("start").times(1));
     assert_eq!((s.rc("n2", agent, "start", &[]), s.rc("n1", agent, "start", &[])), (0, 5));

@@ -23,8 +23,8 @@
 //! let mut registry = Registry::default();
 //! registry.register("demo", "Listener", |_| Box::new(Listener::default()));
 //! let call = |run, action: &str| Call {
-//!     run: RunId(run), resource: "web".into(), agent: AgentName::ocf("demo", "Listener"), action: action.into(), interval_ms: 0,
-//!     timeout_ms: 0, parameters: Default::default(),
+//!     run: RunId(run), resource: "web".into(), agent: AgentName::ocf("demo", "Listener"), action: action.into(),
+//!     interval_ms: 0, timeout_ms: 0, parameters: Default::default(),
 //! };
 //! registry.begin(Duration::ZERO, &call(1, "start"));
 //! assert_eq!(registry.poll(Duration::ZERO), Some((RunId(1), Exit::Answered(Answer::done(ExitStatus::OK)))));

@@ -6,9 +6,9 @@ use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
-type Maker = Box<dyn FnMut(&str) -> Box<dyn Agent> + Send>;
+type Factory = Box<dyn FnMut(&str) -> Box<dyn Agent> + Send>;
 
-struct Going {
+struct PendingRun {
     call: Call,
     since: Duration,
     next: Duration,
@@ -17,19 +17,19 @@ struct Going {
 /// The native agents of one node: made on first use, one per resource.
 #[derive(Default)]
 pub struct Registry {
-    makers: BTreeMap<AgentName, Maker>,
+    factories: BTreeMap<AgentName, Factory>,
     /// By resource and agent: a resource can be redefined with another agent.
     agents: BTreeMap<(String, AgentName), Box<dyn Agent>>,
-    going: BTreeMap<RunId, Going>,
+    pending: BTreeMap<RunId, PendingRun>,
     done: VecDeque<(RunId, Exit)>,
 }
 
 impl fmt::Debug for Registry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Registry")
-            .field("agents", &self.makers.keys().collect::<Vec<_>>())
+            .field("agents", &self.factories.keys().collect::<Vec<_>>())
             .field("resources", &self.agents.keys().map(|(resource, _)| resource).collect::<Vec<_>>())
-            .field("going", &self.going.keys().collect::<Vec<_>>())
+            .field("going", &self.pending.keys().collect::<Vec<_>>())
             .finish_non_exhaustive()
     }
 }
@@ -42,7 +42,7 @@ impl Registry {
         type_name: &str,
         make: impl FnMut(&str) -> Box<dyn Agent> + Send + 'static,
     ) {
-        self.makers.insert(AgentName::ocf(provider, type_name), Box::new(make));
+        self.factories.insert(AgentName::ocf(provider, type_name), Box::new(make));
     }
 
     /// Offers the fence agent `stonith:TYPE`; `make` gets the id of the device, or `TYPE` for a query of meta-data.
@@ -52,21 +52,21 @@ impl Registry {
         mut make: impl FnMut(&str) -> Box<dyn FenceAgent> + Send + 'static,
     ) {
         let name = AgentName::plain(Standard::Stonith, type_name);
-        self.makers.insert(name, Box::new(move |device| Box::new(fence::Adapter(make(device)))));
+        self.factories.insert(name, Box::new(move |device| Box::new(fence::Adapter(make(device)))));
     }
 
     /// Whether this agent is a native one.
     pub fn has(&self, agent: &AgentName) -> bool {
-        self.makers.contains_key(agent)
+        self.factories.contains_key(agent)
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &AgentName> {
-        self.makers.keys()
+        self.factories.keys()
     }
 
     /// Begins a run; `false` if its agent is not a native one. [`Self::poll`] returns its end.
     pub fn begin(&mut self, now: Duration, call: &Call) -> bool {
-        let Some(make) = self.makers.get_mut(&call.agent) else { return false };
+        let Some(make) = self.factories.get_mut(&call.agent) else { return false };
         let agent = self.agents.entry(key(call)).or_insert_with(|| make(&call.resource));
         let progress = perform(agent.as_mut(), &context(now, now, call));
         self.note(now, call.clone(), now, progress);
@@ -75,44 +75,44 @@ impl Registry {
 
     /// SIGKILL: the run ends now.
     pub fn kill(&mut self, now: Duration, run: RunId) {
-        let Some(going) = self.going.remove(&run) else { return };
-        if let Some(agent) = self.agents.get_mut(&key(&going.call)) {
-            agent.killed(&context(now, going.since, &going.call));
+        let Some(pending) = self.pending.remove(&run) else { return };
+        if let Some(agent) = self.agents.get_mut(&key(&pending.call)) {
+            agent.killed(&context(now, pending.since, &pending.call));
         }
         self.done.push_back((run, Exit::killed()));
     }
 
     /// Removes the agent of a resource, for simulations of a crash: its runs end, and the next run makes a new agent.
     pub fn lose(&mut self, resource: &str) -> Option<Box<dyn Agent>> {
-        let runs = self.going.iter().filter(|(_, going)| going.call.resource == resource);
+        let runs = self.pending.iter().filter(|(_, pending)| pending.call.resource == resource);
         self.done.extend(runs.map(|(run, _)| (*run, Exit::killed())));
-        self.going.retain(|_, going| going.call.resource != resource);
+        self.pending.retain(|_, pending| pending.call.resource != resource);
         let keys: Vec<_> = self.agents.keys().filter(|(id, _)| id == resource).cloned().collect();
         keys.iter().fold(None, |_, key| self.agents.remove(key))
     }
 
     /// Something has happened that unfinished runs of a resource may wait for: the next poll resumes them.
     pub fn wake(&mut self, now: Duration, resource: &str) {
-        for going in self.going.values_mut().filter(|going| going.call.resource == resource) {
-            going.next = going.next.min(now);
+        for pending in self.pending.values_mut().filter(|pending| pending.call.resource == resource) {
+            pending.next = pending.next.min(now);
         }
     }
 
     /// The next run that ended.
     pub fn poll(&mut self, now: Duration) -> Option<(RunId, Exit)> {
-        let due: Vec<RunId> = self.going.iter().filter(|(_, g)| g.next <= now).map(|(run, _)| *run).collect();
+        let due: Vec<RunId> = self.pending.iter().filter(|(_, g)| g.next <= now).map(|(run, _)| *run).collect();
         for run in due {
-            let Some(going) = self.going.remove(&run) else { continue };
-            let Some(agent) = self.agents.get_mut(&key(&going.call)) else { continue };
-            let progress = agent.resume(&context(now, going.since, &going.call));
-            self.note(now, going.call, going.since, progress);
+            let Some(pending) = self.pending.remove(&run) else { continue };
+            let Some(agent) = self.agents.get_mut(&key(&pending.call)) else { continue };
+            let progress = agent.resume(&context(now, pending.since, &pending.call));
+            self.note(now, pending.call, pending.since, progress);
         }
         self.done.pop_front()
     }
 
     /// When to poll at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        if self.done.is_empty() { self.going.values().map(|g| g.next).min() } else { Some(Duration::ZERO) }
+        if self.done.is_empty() { self.pending.values().map(|g| g.next).min() } else { Some(Duration::ZERO) }
     }
 
     fn note(&mut self, now: Duration, call: Call, since: Duration, progress: Progress) {
@@ -121,7 +121,7 @@ impl Registry {
             // Strictly later than now, or `poll` would loop forever.
             Progress::Later(next) => {
                 let next = next.max(now.saturating_add(Duration::from_millis(1)));
-                self.going.insert(call.run, Going { call, since, next });
+                self.pending.insert(call.run, PendingRun { call, since, next });
             }
         }
     }

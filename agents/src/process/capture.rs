@@ -7,7 +7,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 /// The output kept so far. It is shared, so that it can be taken while a leftover child still holds the pipe open.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Kept(Arc<Mutex<Buffers>>);
+pub(super) struct Capture(Arc<Mutex<Buffers>>);
 
 #[derive(Debug, Default)]
 struct Buffers {
@@ -17,7 +17,7 @@ struct Buffers {
     tail: Tail,
 }
 
-impl Kept {
+impl Capture {
     /// Reads to the end, and keeps what fits. The rest is read and thrown away, so that the agent does not block on a
     /// full pipe.
     pub(super) async fn fill(self, mut from: impl AsyncRead + Unpin) {
@@ -62,10 +62,10 @@ mod tests {
 
     #[tokio::test]
     async fn bounded_and_always_text() {
-        let kept = Kept::default();
+        let kept = Capture::default();
         kept.clone().fill(&[b'a', 0xff, b'b', 0, b'c'][..]).await;
         assert_eq!(kept.take_text(), "a\u{fffd}b");
-        let kept = Kept::default();
+        let kept = Capture::default();
         kept.clone().fill(&*vec![b'x'; OUTPUT_LIMIT + 5000]).await;
         assert_eq!(kept.take_text().len(), OUTPUT_LIMIT);
     }

@@ -2,7 +2,7 @@
 
 use super::observe::{Examiners, Observation};
 use super::redact::Redactor;
-use super::{Life, child};
+use super::{ProcessState, child};
 use crate::executor::KillScope;
 use crate::standard::Exit;
 use crate::transcript::{Level, Transcript};
@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::process::Command;
 
 /// How long to read each pipe after the end of the process. It is short, because a vote may wait for the result.
-const TRAIL: Duration = Duration::from_millis(10);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// Runs repeating checks, with the environment of this process.
 #[derive(Clone, Debug, Default)]
@@ -59,10 +59,10 @@ async fn execute(words: &[String], timeout: Duration, seen: &Observation) -> io:
     };
     // It has an id until it is reaped.
     if let Some(id) = process.id().and_then(|id| i32::try_from(id).ok()) {
-        Life::There(id).kill(KillScope::Group);
+        ProcessState::Running(id).kill(KillScope::Group);
         seen.note_kill();
         process.wait().await?;
     }
-    readers.finish(TRAIL).await;
+    readers.finish(DRAIN_TIMEOUT).await;
     Ok(status.map_or_else(Exit::killed, |status| child::exit_of(status, seen)))
 }

@@ -1,8 +1,8 @@
 //! One process from its start to its end [RA-2.2], [RA-2.5].
 
-use super::apart::apart;
+use super::blocking::run_in_thread;
 use super::observe::Observation;
-use super::{Life, Living, Places, born, descriptors, lock};
+use super::{ActiveRuns, Places, ProcessState, descriptors, lock, record_pid};
 use crate::executor::KillScope;
 use crate::standard::call::{OsError, OsErrorKind};
 use crate::standard::invocation::Invocation;
@@ -20,8 +20,8 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
 
-/// How long to read output after the end of its process: a leftover child may hold the pipes open for ever.
-const TRAIL: Duration = Duration::from_millis(200);
+/// How long to read output after the end of its process: a leftover child may hold the pipes open forever.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 /// The delay before retrying a start that failed for lack of system resources.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
 /// The longest string that Linux passes to a program: execve(2), "Limits on size of arguments and environment".
@@ -33,7 +33,7 @@ pub(super) async fn run(
     program: &Path,
     it: Invocation,
     places: &Arc<Places>,
-    living: &Living,
+    active: &ActiveRuns,
     processes: Option<&super::Processes>,
     seen: &Observation,
 ) -> Exit {
@@ -43,17 +43,17 @@ pub(super) async fn run(
             Err(exit) => break exit,
             Ok(Err(error)) => error,
             Ok(Ok(child)) => {
-                let exit = wait(child, call, program, &it, living, processes, seen).await;
+                let exit = wait(child, call, program, &it, active, processes, seen).await;
                 let Some(error) = descriptors::exec_error(program, &exit) else { break exit };
                 error
             }
         };
-        if !may_retry(&error, living, call.run) {
+        if !may_retry(&error, active, call.run) {
             break not_started(call, program, &it, &error);
         }
         tokio::time::sleep(PAUSE).await;
     };
-    lock(living).remove(&call.run);
+    lock(active).remove(&call.run);
     exit
 }
 
@@ -63,13 +63,13 @@ async fn wait(
     call: &Call,
     program: &Path,
     it: &Invocation,
-    living: &Living,
+    active: &ActiveRuns,
     processes: Option<&super::Processes>,
     seen: &Observation,
 ) -> Exit {
     // The process id is forgotten as soon as this task has reaped the process, so a kill hits this run's own group.
     if let Some(pid) = child.id().and_then(|pid| i32::try_from(pid).ok()) {
-        born(living, call.run, pid);
+        record_pid(active, call.run, pid);
         // An error means that the driver is gone.
         let _ = processes.map(|processes| processes.send((call.run, pid.unsigned_abs())));
     }
@@ -81,8 +81,8 @@ async fn wait(
     }
     let readers = Readers::start(&mut child, seen);
     let status = child.wait().await;
-    lock(living).insert(call.run, Life::Coming);
-    readers.finish(TRAIL).await;
+    lock(active).insert(call.run, ProcessState::Starting);
+    readers.finish(DRAIN_TIMEOUT).await;
     match status {
         Err(error) => not_started(call, program, &Invocation::default(), &error),
         Ok(status) => exit_of(status, seen),
@@ -133,10 +133,10 @@ async fn begin(
         if let Ok(Ok(child)) = begun
             && let Some(pid) = child.id().and_then(|pid| i32::try_from(pid).ok())
         {
-            Life::There(pid).kill(KillScope::Group);
+            ProcessState::Running(pid).kill(KillScope::Group);
         }
     };
-    apart(begin, stop).await.unwrap_or_else(|error| Ok(Err(error)))
+    run_in_thread(begin, stop).await.unwrap_or_else(|error| Ok(Err(error)))
 }
 
 /// The exit of a run whose agent could not be looked up for lack of system resources.
@@ -188,19 +188,19 @@ fn start(program: &Path, it: &Invocation, places: &Places, user: Option<&User>) 
 }
 
 /// A shortage will pass; the caller's timeout ends the wait.
-pub(super) fn may_retry(error: &io::Error, living: &Living, run: RunId) -> bool {
-    is_short_of_something(error) && is_awaited(living, run)
+pub(super) fn may_retry(error: &io::Error, active: &ActiveRuns, run: RunId) -> bool {
+    is_transient(error) && is_awaited(active, run)
 }
 
 /// Memory, processes or open files have run out for the moment, or the file is being written.
-fn is_short_of_something(error: &io::Error) -> bool {
+fn is_transient(error: &io::Error) -> bool {
     use Errno::{EAGAIN, EMFILE, ENFILE, ENOMEM, ETXTBSY};
     matches!(error.raw_os_error().map(Errno::from_raw), Some(EAGAIN | EMFILE | ENFILE | ENOMEM | ETXTBSY))
 }
 
 /// Whether a run that has no process yet has not been killed.
-fn is_awaited(living: &Living, run: RunId) -> bool {
-    !matches!(lock(living).get(&run), Some(Life::Doomed(_)))
+fn is_awaited(active: &ActiveRuns, run: RunId) -> bool {
+    !matches!(lock(active).get(&run), Some(ProcessState::KillPending(_)))
 }
 
 /// Names the value that is too long for the operating system to pass on.

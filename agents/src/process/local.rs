@@ -126,10 +126,10 @@ impl Local {
 
     fn submit(&self, operation: Operation) -> Watch {
         let (listener, reports) = broadcast::channel(if operation.interval_ms > 0 { KEPT } else { 1 });
-        let farewell = (operation.interval_ms > 0).then(|| Farewell(self.commands.clone()));
+        let cancel = (operation.interval_ms > 0).then(|| CancelOnDrop(self.commands.clone()));
         // If the thread is gone, so is the listener, which the watch notices.
         let _ = self.commands.send(Command::Run(operation, listener));
-        Watch { first: None, reports, _farewell: farewell }
+        Watch { first: None, reports, _cancel: cancel }
     }
 }
 
@@ -143,7 +143,7 @@ pub struct Watch {
     first: Option<Report>,
     reports: broadcast::Receiver<Delivery>,
     /// Dropped after `reports`, so that the thread finds the channel closed.
-    _farewell: Option<Farewell>,
+    _cancel: Option<CancelOnDrop>,
 }
 
 impl Watch {
@@ -174,9 +174,9 @@ impl Watch {
 }
 
 #[derive(Debug)]
-struct Farewell(UnboundedSender<Command>);
+struct CancelOnDrop(UnboundedSender<Command>);
 
-impl Drop for Farewell {
+impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         let _ = self.0.send(Command::CancelAbandoned);
     }

@@ -44,7 +44,7 @@ impl Places {
                     ..Invocation::default()
                 };
                 let (call, tool) = (self.call(agent, "meta-data"), self.fence_dir.join("stonith"));
-                let text = said(agent, run_program(&call, &tool, it, self, self.metadata_timeout).await)?;
+                let text = output_of(agent, run_program(&call, &tool, it, self, self.metadata_timeout).await)?;
                 Ok(templates::plugin_metadata(&agent.type_name, &document(agent, &text)?))
             }
             (Standard::Lsb | Standard::Service, Found::Program(path)) => {
@@ -59,7 +59,7 @@ impl Places {
     }
 
     async fn ask(&self, agent: &AgentName, action: &str) -> Result<String, MetadataError> {
-        said(agent, run_once(&self.call(agent, action), self, self.metadata_timeout).await)
+        output_of(agent, run_once(&self.call(agent, action), self, self.metadata_timeout).await)
     }
 
     fn call(&self, agent: &AgentName, action: &str) -> Call {
@@ -83,7 +83,7 @@ impl Places {
 }
 
 /// An agent's output, if it succeeded and printed something.
-fn said(agent: &AgentName, exit: Exit) -> Result<String, MetadataError> {
+fn output_of(agent: &AgentName, exit: Exit) -> Result<String, MetadataError> {
     match exit {
         Exit::Exited { code: 0, stdout, .. } if !stdout.trim().is_empty() => Ok(stdout),
         _ => Err(MetadataError::Failed(agent.clone())),

@@ -11,14 +11,14 @@
 //! # async fn example() {
 //! let (mut runner, mut ends) = Runner::new(Places::default());
 //! runner.start(&Call {
-//!     run: RunId(1), resource: "db".into(), agent: AgentName::ocf("pacemaker", "Dummy"), action: "monitor".into(), interval_ms: 0,
-//!     timeout_ms: 20_000, parameters: Default::default(),
+//!     run: RunId(1), resource: "db".into(), agent: AgentName::ocf("pacemaker", "Dummy"), action: "monitor".into(),
+//!     interval_ms: 0, timeout_ms: 20_000, parameters: Default::default(),
 //! });
 //! let (run, exit) = ends.recv().await.unwrap();
 //! # }
 //! ```
 
-mod apart;
+mod blocking;
 mod capture;
 mod check;
 mod child;
@@ -66,27 +66,27 @@ use transcriber::Transcriber;
 const TRANSCRIPTS: usize = 512;
 
 /// The runs that were started and have not ended.
-type Living = Arc<Mutex<BTreeMap<RunId, Life>>>;
+type ActiveRuns = Arc<Mutex<BTreeMap<RunId, ProcessState>>>;
 
 /// Takes the process id of each run.
 type Processes = UnboundedSender<(RunId, u32)>;
 
 /// The state of a run's process.
 #[derive(Debug, Clone, Copy)]
-enum Life {
+enum ProcessState {
     /// Its process has not been started yet (or it has none).
-    Coming,
+    Starting,
     /// A kill arrived before the process started, and is applied as soon as it does.
-    Doomed(KillScope),
+    KillPending(KillScope),
     /// Its process, which leads a group of its own and is not yet reaped.
-    There(i32),
+    Running(i32),
 }
 
 /// Runs agents as processes and, where built in, units.
 #[derive(Debug)]
 pub struct Runner {
     places: Arc<Places>,
-    living: Living,
+    active: ActiveRuns,
     ends: UnboundedSender<(RunId, Exit)>,
     processes: Option<Processes>,
     transcriber: Option<Arc<Transcriber>>,
@@ -103,7 +103,7 @@ impl Runner {
         let units = Arc::new(systemd::Units::new(places.bus.clone(), places.override_dir.clone()));
         let runner = Self {
             places: Arc::new(places),
-            living: Living::default(),
+            active: ActiveRuns::default(),
             ends,
             processes: None,
             transcriber: None,
@@ -132,8 +132,8 @@ impl Runner {
     /// Starts a run. Its end comes from the channel, even if it cannot be started.
     pub fn start(&mut self, call: &Call) {
         let (call, places) = (call.clone(), self.places.clone());
-        let (living, ends, processes) = (self.living.clone(), self.ends.clone(), self.processes.clone());
-        lock(&living).insert(call.run, Life::Coming);
+        let (active, ends, processes) = (self.active.clone(), self.ends.clone(), self.processes.clone());
+        lock(&active).insert(call.run, ProcessState::Starting);
         let (transcriber, observations) = (self.transcriber.clone(), self.observations.clone());
         let seen = Arc::new(Observation::new(call.timeout_ms));
         lock(&observations).insert(call.run, seen.clone());
@@ -141,9 +141,9 @@ impl Runner {
         let units = self.units.clone();
         tokio::spawn(async move {
             let run = call.run;
-            let exit = match prepare_apart(&call, &places, &living).await {
+            let exit = match prepare_in_thread(&call, &places, &active).await {
                 Prepared::Process(filled, program, it) => {
-                    let running = child::run(&filled, &program, it, &places, &living, processes.as_ref(), &seen);
+                    let running = child::run(&filled, &program, it, &places, &active, processes.as_ref(), &seen);
                     match transcriber {
                         Some(transcriber) => transcriber.follow(running, &filled, &call.parameters, &seen).await,
                         None => running.await,
@@ -163,7 +163,7 @@ impl Runner {
                 Prepared::Missing(file) => Exit::missing(file),
                 Prepared::Ended(exit) => exit,
             };
-            lock(&living).remove(&run);
+            lock(&active).remove(&run);
             lock(&observations).remove(&run);
             // An error means that the driver is gone.
             let _ = ends.send((run, exit));
@@ -172,9 +172,9 @@ impl Runner {
 
     /// SIGKILL to a run's process group, or to its process alone.
     pub fn kill(&mut self, run: RunId, scope: KillScope) {
-        let mut living = lock(&self.living);
-        if let Some(life) = living.get_mut(&run) {
-            life.kill(scope);
+        let mut active = lock(&self.active);
+        if let Some(state) = active.get_mut(&run) {
+            state.kill(scope);
         }
         if let Some(seen) = lock(&self.observations).get(&run) {
             seen.note_kill();
@@ -187,10 +187,10 @@ impl Runner {
     }
 }
 
-impl Life {
+impl ProcessState {
     fn kill(&mut self, scope: KillScope) {
-        let Self::There(pid) = *self else {
-            *self = Self::Doomed(scope);
+        let Self::Running(pid) = *self else {
+            *self = Self::KillPending(scope);
             return;
         };
         let Some(pid) = Pid::from_raw(pid) else { return };
@@ -203,11 +203,11 @@ impl Life {
 }
 
 /// Records a run's process ID, and applies a pending kill.
-fn born(living: &Living, run: RunId, pid: i32) {
-    let mut living = lock(living);
-    let mut life = Life::There(pid);
-    if let Some(Life::Doomed(scope)) = living.insert(run, life) {
-        life.kill(scope);
+fn record_pid(active: &ActiveRuns, run: RunId, pid: i32) {
+    let mut active = lock(active);
+    let mut state = ProcessState::Running(pid);
+    if let Some(ProcessState::KillPending(scope)) = active.insert(run, state) {
+        state.kill(scope);
     }
 }
 
@@ -226,12 +226,12 @@ enum Prepared {
 }
 
 /// Prepares a call in its own thread, retrying until one can be created.
-async fn prepare_apart(call: &Call, places: &Arc<Places>, living: &Living) -> Prepared {
+async fn prepare_in_thread(call: &Call, places: &Arc<Places>, active: &ActiveRuns) -> Prepared {
     loop {
         let (copy, places) = (call.clone(), places.clone());
-        match apart::apart(move || prepare(copy, &places), drop).await {
+        match blocking::run_in_thread(move || prepare(copy, &places), drop).await {
             Ok(prepared) => return prepared,
-            Err(error) if child::may_retry(&error, living, call.run) => tokio::time::sleep(child::PAUSE).await,
+            Err(error) if child::may_retry(&error, active, call.run) => tokio::time::sleep(child::PAUSE).await,
             Err(error) => return Prepared::Ended(child::refused(&error)),
         }
     }
@@ -267,18 +267,18 @@ pub async fn run_once(call: &Call, places: &Places, timeout: Duration) -> Exit {
 }
 
 async fn run_program(call: &Call, program: &Path, it: Invocation, places: &Places, timeout: Duration) -> Exit {
-    let living = Living::default();
-    lock(&living).insert(call.run, Life::Coming);
+    let active = ActiveRuns::default();
+    lock(&active).insert(call.run, ProcessState::Starting);
     let places = Arc::new(places.clone());
     let seen = Observation::new(call.timeout_ms);
-    let running = child::run(call, program, it, &places, &living, None, &seen);
+    let running = child::run(call, program, it, &places, &active, None, &seen);
     tokio::pin!(running);
     tokio::select! {
         exit = &mut running => return exit,
         () = tokio::time::sleep(timeout) => {}
     }
-    if let Some(life) = lock(&living).get_mut(&call.run) {
-        life.kill(KillScope::Group);
+    if let Some(state) = lock(&active).get_mut(&call.run) {
+        state.kill(KillScope::Group);
     }
     running.await
 }

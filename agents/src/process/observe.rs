@@ -1,7 +1,7 @@
 //! Watches a process while it runs. One that is about to time out is examined in advance, so the kill never waits.
 
-use super::apart::apart;
-use super::capture::Kept;
+use super::blocking::run_in_thread;
+use super::capture::Capture;
 use super::diagnosis::{Diagnosis, examine};
 use super::lock;
 use super::redact::Redactor;
@@ -20,7 +20,7 @@ const LEAD: Duration = Duration::from_secs(2);
 /// How long a transcript waits for a killed process. One in uninterruptible sleep may never end.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// Limits the threads that examine processes, since each may block for ever.
+/// Limits the threads that examine processes, since each may block forever.
 #[derive(Clone, Debug)]
 pub(super) struct Examiners(Arc<Semaphore>);
 
@@ -33,8 +33,8 @@ impl Default for Examiners {
 /// What is known of one run.
 #[derive(Debug)]
 pub(super) struct Observation {
-    pub(super) stdout: Kept,
-    pub(super) stderr: Kept,
+    pub(super) stdout: Capture,
+    pub(super) stderr: Capture,
     began: Instant,
     /// 0 = none.
     timeout_ms: u64,
@@ -97,7 +97,7 @@ impl Observation {
             examine(process, report);
             drop(permit);
         };
-        apart(work, drop).await.ok()
+        run_in_thread(work, drop).await.ok()
     }
 
     /// Adds output and end to a transcript that has the level for its exit status.

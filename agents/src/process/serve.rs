@@ -26,7 +26,9 @@ pub(super) async fn serve(host: Host, places: Places, mut commands: mpsc::Unboun
         let wait = server.host.poll_timeout().map(|at| at.saturating_sub(server.now()));
         tokio::select! {
             Some((run, exit)) = ends.recv() => server.host.handle_exit(server.now(), run, exit),
-            () = tokio::time::sleep(wait.unwrap_or_default()), if wait.is_some() => server.host.handle_timeout(server.now()),
+            () = tokio::time::sleep(wait.unwrap_or_default()), if wait.is_some() => {
+                server.host.handle_timeout(server.now());
+            }
             command = commands.recv(), if open => match command {
                 Some(Command::Run(operation, listener)) => server.request(operation, listener),
                 Some(Command::Wake(resource)) => server.host.wake(server.now(), &resource),

@@ -37,7 +37,8 @@ pub fn readable_interval(ms: u64) -> String {
 ///
 /// ```
 /// use agents::standard::parse_interval_ms;
-/// assert_eq!(["20", "20s", "5m", "500ms"].map(parse_interval_ms), [Some(20_000), Some(20_000), Some(300_000), Some(500)]);
+/// let parsed = ["20", "20s", "5m", "500ms"].map(parse_interval_ms);
+/// assert_eq!(parsed, [Some(20_000), Some(20_000), Some(300_000), Some(500)]);
 /// ```
 pub fn parse_interval_ms(text: &str) -> Option<u64> {
     let text = text.trim();

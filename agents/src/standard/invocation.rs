@@ -19,8 +19,9 @@ pub struct Invocation {
 /// ```
 /// use agents::standard::{AgentName, Call, RunId, invocation::invocation};
 /// let call = Call {
-///     run: RunId(1), resource: "t1".into(), agent: AgentName::ocf("P", "A"), action: "start".into(), interval_ms: 0, timeout_ms: 5000,
-///     parameters: [("mode".to_owned(), "x".to_owned())].into_iter().collect::<std::collections::BTreeMap<_, _>>().into(),
+///     run: RunId(1), resource: "t1".into(), agent: AgentName::ocf("P", "A"), action: "start".into(),
+///     interval_ms: 0, timeout_ms: 5000,
+///     parameters: std::collections::BTreeMap::from([("mode".to_owned(), "x".to_owned())]).into(),
 /// };
 /// let it = invocation(&call, "/usr/lib/ocf");
 /// assert_eq!(it.arguments, ["start"]);

@@ -227,12 +227,15 @@ mod tests {
     const AGENT: &str = r#"noise before
 <resource-agent name="Thing" version="2"><version>1.1</version>
 <parameters>
- <parameter name="a" required="1" unique-group="g"><content type="select" default="x"><option value="x"/><option value="y"/></content></parameter>
- <parameter name="b" reloadable="yes"><deprecated><replaced-with name="a"/></deprecated><content type="string" default=""/></parameter>
+ <parameter name="a" required="1" unique-group="g">
+  <content type="select" default="x"><option value="x"/><option value="y"/></content></parameter>
+ <parameter name="b" reloadable="yes"><deprecated><replaced-with name="a"/></deprecated>
+  <content type="string" default=""/></parameter>
  <parameter><content type="string"/></parameter>
  <parameter name="passwd"><content type="string"/></parameter>
 </parameters>
-<actions><action name="start" timeout="20"/><action name="reload-agent" timeout="500ms"/><action name="on" automatic="1" on_target="0"/></actions>
+<actions><action name="start" timeout="20"/><action name="reload-agent" timeout="500ms"/>
+ <action name="on" automatic="1" on_target="0"/></actions>
 </resource-agent>"#;
 
     #[test]

@@ -175,10 +175,10 @@ pub fn fence_metadata(mut document: Element) -> Element {
 
 /// The meta-data of a legacy fencing plugin: the descriptions and parameters that `stonith` has `reported`, and the
 /// actions common to all plugins.
-pub fn plugin_metadata(name: &str, said: &Element) -> String {
-    let text = |name: &str| escape(said.child(name).map(Element::text).unwrap_or_default().trim(), false);
+pub fn plugin_metadata(name: &str, reported: &Element) -> String {
+    let text = |name: &str| escape(reported.child(name).map(Element::text).unwrap_or_default().trim(), false);
     let (long, short) = (text("longdesc"), text("shortdesc"));
-    let parameters = said.child("parameters").map_or_else(|| "<!-- no value -->\n".to_owned(), Element::print);
+    let parameters = reported.child("parameters").map_or_else(|| "<!-- no value -->\n".to_owned(), Element::print);
     let name = escape(name, true);
     format!(
         r#"<?xml version="1.0"?>

@@ -31,8 +31,10 @@ fn facts(metadata: &Metadata) -> Value {
         .iter()
         .map(|p| {
             json!({
-                "name": p.name, "type": p.content_type, "default": p.default, "required": p.required, "unique": p.unique,
-                "deprecated": p.deprecated, "obsoletes": p.obsoletes, "reloadable": p.reloadable, "unique_group": p.unique_group,
+                "name": p.name, "type": p.content_type, "default": p.default, "required": p.required,
+                "unique": p.unique,
+                "deprecated": p.deprecated, "obsoletes": p.obsoletes, "reloadable": p.reloadable,
+                "unique_group": p.unique_group,
             })
         })
         .collect();
@@ -42,14 +44,16 @@ fn facts(metadata: &Metadata) -> Value {
         .map(|a| {
             json!({
                 "name": a.name, "timeout": a.attribute("timeout"), "timeout_ms": a.milliseconds("timeout"),
-                "interval": a.attribute("interval"), "interval_ms": a.milliseconds("interval"), "depth": a.attribute("depth"),
+                "interval": a.attribute("interval"), "interval_ms": a.milliseconds("interval"),
+                "depth": a.attribute("depth"),
                 "role": a.attribute("role"), "automatic": a.attribute("automatic").map(is_true),
                 "on_target": a.attribute("on_target").map(is_true),
             })
         })
         .collect();
     json!({
-        "api_version": metadata.api_version, "promotable": metadata.is_promotable(), "migratable": metadata.is_migratable(),
+        "api_version": metadata.api_version, "promotable": metadata.is_promotable(),
+        "migratable": metadata.is_migratable(),
         "parameters": parameters, "actions": actions,
     })
 }
@@ -62,7 +66,8 @@ fn expected(table: &Value) -> Value {
         .iter()
         .map(|p| {
             json!({
-                "name": p["name"], "type": p["type"], "default": p["default"], "required": flag(p, "required"), "unique": flag(p, "unique"),
+                "name": p["name"], "type": p["type"], "default": p["default"], "required": flag(p, "required"),
+                "unique": flag(p, "unique"),
                 "deprecated": flag(p, "deprecated"), "obsoletes": p["obsoletes"], "reloadable": flag(p, "reloadable"),
                 "unique_group": p["unique_group"],
             })
@@ -79,7 +84,8 @@ fn expected(table: &Value) -> Value {
         })
         .collect();
     json!({
-        "api_version": table["api_version"], "promotable": flag(table, "promotable"), "migratable": flag(table, "migratable"),
+        "api_version": table["api_version"], "promotable": flag(table, "promotable"),
+        "migratable": flag(table, "migratable"),
         "parameters": parameters, "actions": actions,
     })
 }

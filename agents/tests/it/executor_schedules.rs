@@ -52,7 +52,8 @@ fn step() -> impl Strategy<Value = Step> {
     );
     prop_oneof![
         8 => request,
-        2 => (0..4_usize, 0..5_usize, 0..3_u64).prop_map(|(resource, action, i)| Step::Cancel { resource, action, interval: i * 500 }),
+        2 => (0..4_usize, 0..5_usize, 0..3_u64)
+            .prop_map(|(resource, action, i)| Step::Cancel { resource, action, interval: i * 500 }),
         1 => (0..4_usize).prop_map(Step::CancelRecurring),
         1 => (0..4_usize).prop_map(Step::Unregister),
         8 => (any::<usize>(), any::<u8>()).prop_map(|(n, how)| Step::End(n, how)),

@@ -125,7 +125,7 @@ async fn parameters_that_no_process_can_have() {
 }
 
 #[tokio::test]
-async fn meta_data_that_is_none() {
+async fn invalid_meta_data() {
     let dir = TempDir::new().unwrap();
     let agent = own_agent(&dir, "cat \"$0.out\"; exit $(cat \"$0.rc\")");
     let places = own_places(&dir);

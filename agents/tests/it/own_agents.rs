@@ -246,7 +246,7 @@ async fn alerts_run_with_their_environment() {
         assert!(local.executor.alert(local.origin.elapsed(), &target, &event, moment));
     }
     while local.executor.alerts_running() > 0 {
-        local.turn().await;
+        local.run_once().await;
     }
     let lines: Vec<String> =
         local.alerts.iter().map(|a| if a.is_ok() { "ok".to_owned() } else { a.to_string() }).collect();
@@ -306,7 +306,7 @@ async fn an_alert_needs_its_user_and_its_file() {
         let moment = Moment { epoch_s: 0, micros: 0, utc_offset_s: 0 };
         local.executor.alert(Duration::ZERO, &AlertTarget::new("a", &path), &event, moment);
         while local.alerts.is_empty() {
-            local.turn().await;
+            local.run_once().await;
         }
         assert!(local.alerts[0].to_string().contains(expected), "{path}: {}", local.alerts[0]);
     }

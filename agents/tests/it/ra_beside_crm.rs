@@ -51,7 +51,7 @@ fn comparable(text: &str, name: &str) -> String {
 }
 
 #[tokio::test]
-async fn the_same_is_told_of_every_agent() {
+async fn every_agent_is_described_as_by_crmsh() {
     let Some(classes) = crm(&["ra", "classes"]) else {
         println!("skipped: no crm here");
         return;

@@ -123,7 +123,7 @@ async fn fence(places: &Places, agent: &str, action: &str, given: &[(&str, &str)
 }
 
 #[tokio::test]
-async fn the_released_fence_dummy() {
+async fn pacemaker_fence_dummy() {
     if !installed(&AgentName::plain(Standard::Stonith, "fence_dummy")) {
         return;
     }

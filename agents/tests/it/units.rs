@@ -74,7 +74,7 @@ struct Script {
     /// Units with a condition that does not hold: their jobs are done, and start nothing.
     conditions: Vec<&'static str>,
     /// How many jobs of other units end while one is being started.
-    crowd: u32,
+    other_jobs: u32,
 }
 
 impl Script {
@@ -164,7 +164,7 @@ impl Manager {
             "StartUnit" | "StopUnit" | "RestartUnit" => {
                 *jobs += 1;
                 let job = |n: u32| ObjectPath::try_from(format!("{MANAGER_PATH}/job/{n}")).expect("a path");
-                for number in 0..self.with(|script| script.crowd) {
+                for number in 0..self.with(|script| script.other_jobs) {
                     let body = (number, job(10_000 + number), "other.service", "done");
                     on.emit_signal(None::<&str>, MANAGER_PATH, MANAGER, "JobRemoved", &body).await?;
                 }
@@ -224,7 +224,7 @@ fn unit_of(path: &str) -> String {
 }
 
 /// A bus, a service manager on it, and an executor that uses both.
-struct Stage {
+struct Fixture {
     dir: TempDir,
     daemon: Daemon,
     manager: Manager,
@@ -234,7 +234,7 @@ struct Stage {
     places: Places,
 }
 
-impl Stage {
+impl Fixture {
     async fn new() -> Option<Self> {
         let dir = TempDir::new().unwrap();
         let daemon = Daemon::start(dir.path())?;
@@ -274,8 +274,8 @@ fn ended(report: &Report) -> (u8, ExecutionStatus, Option<&str>) {
 
 #[tokio::test]
 async fn starting_and_stopping_wait_for_their_jobs() {
-    let Some(mut stage) = Stage::new().await else { return };
-    let report = stage.run("httpd", "start").await;
+    let Some(mut fixture) = Fixture::new().await else { return };
+    let report = fixture.run("httpd", "start").await;
     assert_eq!(ended(&report), (0, ExecutionStatus::Done, None));
     let calls = [
         "Subscribe()",
@@ -285,113 +285,117 @@ async fn starting_and_stopping_wait_for_their_jobs() {
         "StartUnit(httpd.service, replace)",
         "ActiveState(httpd.service)",
     ];
-    assert_eq!(stage.manager.calls(), calls);
-    let text = fs::read_to_string(stage.override_file("httpd.service")).expect("written before the start");
+    assert_eq!(fixture.manager.calls(), calls);
+    let text = fs::read_to_string(fixture.override_file("httpd.service")).expect("written before the start");
     assert!(text.contains("Before=metronome.service pacemaker.service") && text.ends_with("[Service]\nRestart=no\n"));
-    let report = stage.run("httpd", "stop").await;
+    let report = fixture.run("httpd", "stop").await;
     assert_eq!(ended(&report), (0, ExecutionStatus::Done, None));
     let calls =
         ["LoadUnit(httpd.service)", "Reload()", "StopUnit(httpd.service, replace)", "ActiveState(httpd.service)"];
-    assert_eq!(stage.manager.calls(), calls);
-    assert!(!stage.override_file("httpd.service").exists());
+    assert_eq!(fixture.manager.calls(), calls);
+    assert!(!fixture.override_file("httpd.service").exists());
     // There is no override to remove, so no reload.
-    stage.run("httpd", "stop").await;
-    assert_eq!(stage.manager.calls()[..2], ["LoadUnit(httpd.service)", "StopUnit(httpd.service, replace)"]);
+    fixture.run("httpd", "stop").await;
+    assert_eq!(fixture.manager.calls()[..2], ["LoadUnit(httpd.service)", "StopUnit(httpd.service, replace)"]);
     for (result, status, reason) in [
         ("failed", ExecutionStatus::Error, "systemd start job for httpd.service failed with result 'failed'"),
         ("dependency", ExecutionStatus::Error, "systemd start job for httpd.service failed with result 'dependency'"),
         ("timeout", ExecutionStatus::Timeout, "systemd start job for httpd.service timed out"),
     ] {
-        stage.manager.with(|script| script.jobs.insert("httpd.service".into(), result));
-        let report = stage.run("httpd", "start").await;
+        fixture.manager.with(|script| script.jobs.insert("httpd.service".into(), result));
+        let report = fixture.run("httpd", "start").await;
         assert_eq!(ended(&report), (1, status, Some(reason)));
     }
-    stage.manager.with(|script| script.jobs.insert("httpd.service".into(), "never"));
-    assert_eq!(ended(&stage.run("httpd", "restart").await), (0, ExecutionStatus::Done, None), "nobody waits for that");
-    assert_eq!(stage.manager.calls().last().map(String::as_str), Some("RestartUnit(httpd.service, replace)"));
-    let report = stage.run("httpd", "frob").await;
+    fixture.manager.with(|script| script.jobs.insert("httpd.service".into(), "never"));
+    assert_eq!(
+        ended(&fixture.run("httpd", "restart").await),
+        (0, ExecutionStatus::Done, None),
+        "nobody waits for that"
+    );
+    assert_eq!(fixture.manager.calls().last().map(String::as_str), Some("RestartUnit(httpd.service, replace)"));
+    let report = fixture.run("httpd", "frob").await;
     let reason = "Action frob not implemented for systemd resources";
     assert_eq!(ended(&report), (3, ExecutionStatus::Error, Some(reason)));
 }
 
 #[tokio::test]
-async fn a_unit_that_did_not_start_is_told() {
-    let Some(mut stage) = Stage::new().await else { return };
-    stage.manager.with(|script| script.conditions = vec!["web.service"]);
-    let report = stage.run("web", "start").await;
+async fn a_failed_start_is_reported() {
+    let Some(mut fixture) = Fixture::new().await else { return };
+    fixture.manager.with(|script| script.conditions = vec!["web.service"]);
+    let report = fixture.run("web", "start").await;
     let reason =
         "systemd did not start web.service: a condition in its file does not hold (systemctl status web.service)";
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some(reason)));
     // One that fails right after its start.
-    stage.states("db.service", &["activating", "activating", "failed"]);
-    let report = stage.run("db", "start").await;
+    fixture.states("db.service", &["activating", "activating", "failed"]);
+    let report = fixture.run("db", "start").await;
     let reason = "systemd started db.service, but it is failed (systemctl status db.service)";
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some(reason)));
     // One that takes a moment both ways.
-    stage.states("slow.service", &["activating", "refreshing", "refreshing"]);
-    assert_eq!(ended(&stage.run("slow", "start").await), (0, ExecutionStatus::Done, None));
-    stage.states("slow.service", &["active", "deactivating", "inactive", "inactive"]);
-    assert_eq!(ended(&stage.run("slow", "stop").await), (0, ExecutionStatus::Done, None));
+    fixture.states("slow.service", &["activating", "refreshing", "refreshing"]);
+    assert_eq!(ended(&fixture.run("slow", "start").await), (0, ExecutionStatus::Done, None));
+    fixture.states("slow.service", &["active", "deactivating", "inactive", "inactive"]);
+    assert_eq!(ended(&fixture.run("slow", "stop").await), (0, ExecutionStatus::Done, None));
 }
 
 #[tokio::test]
-async fn a_crowd_of_other_jobs_delays_no_start() {
-    let Some(mut stage) = Stage::new().await else { return };
-    stage.manager.with(|script| script.crowd = 500);
-    assert_eq!(ended(&stage.run("web", "start").await), (0, ExecutionStatus::Done, None));
+async fn many_other_jobs_delay_no_start() {
+    let Some(mut fixture) = Fixture::new().await else { return };
+    fixture.manager.with(|script| script.other_jobs = 500);
+    assert_eq!(ended(&fixture.run("web", "start").await), (0, ExecutionStatus::Done, None));
 }
 
 #[tokio::test]
 async fn a_job_is_known_by_its_path_even_if_the_unit_has_another_name() {
-    let Some(mut stage) = Stage::new().await else { return };
-    stage.manager.with(|script| script.jobs.insert("mysql.service".into(), "dependency"));
+    let Some(mut fixture) = Fixture::new().await else { return };
+    fixture.manager.with(|script| script.jobs.insert("mysql.service".into(), "dependency"));
     let reason = "systemd start job for mysql.service failed with result 'dependency'";
-    assert_eq!(ended(&stage.run("mysql", "start").await), (1, ExecutionStatus::Error, Some(reason)));
+    assert_eq!(ended(&fixture.run("mysql", "start").await), (1, ExecutionStatus::Error, Some(reason)));
 }
 
 #[tokio::test]
 async fn a_manager_that_executes_itself_anew_fails_no_job() {
-    let Some(mut stage) = Stage::new().await else { return };
-    stage.manager.with(|script| script.jobs.insert("db.service".into(), "lost"));
-    stage.fails("StartUnit", "db.service", "DBus.Error.ServiceUnknown", "");
-    let manager = stage.manager.clone();
+    let Some(mut fixture) = Fixture::new().await else { return };
+    fixture.manager.with(|script| script.jobs.insert("db.service".into(), "lost"));
+    fixture.fails("StartUnit", "db.service", "DBus.Error.ServiceUnknown", "");
+    let manager = fixture.manager.clone();
     tokio::spawn(async move {
         while !manager.calls().iter().any(|call| call.starts_with("StartUnit")) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         manager.with(|script| script.errors.clear());
     });
-    assert_eq!(ended(&stage.run("db", "start").await), (0, ExecutionStatus::Done, None));
+    assert_eq!(ended(&fixture.run("db", "start").await), (0, ExecutionStatus::Done, None));
 }
 
 #[tokio::test]
 async fn a_unit_with_a_queued_job_or_an_unknown_state_is_not_stopped() {
-    let Some(mut stage) = Stage::new().await else { return };
-    stage.manager.with(|script| script.jobs.insert("db.service".into(), "never"));
-    assert_eq!(stage.local.run(operation("db", "monitor").timeout_ms(1000)).await.rc.0, 1);
-    stage.fails("Get", "web.service", "DBus.Error.NoReply", "Remote peer disconnected");
-    assert_eq!(stage.local.run(operation("web", "stop").timeout_ms(500)).await.rc.0, 1);
+    let Some(mut fixture) = Fixture::new().await else { return };
+    fixture.manager.with(|script| script.jobs.insert("db.service".into(), "never"));
+    assert_eq!(fixture.local.run(operation("db", "monitor").timeout_ms(1000)).await.rc.0, 1);
+    fixture.fails("Get", "web.service", "DBus.Error.NoReply", "Remote peer disconnected");
+    assert_eq!(fixture.local.run(operation("web", "stop").timeout_ms(500)).await.rc.0, 1);
 }
 
 #[tokio::test]
 async fn a_job_that_never_ends_is_given_up() {
-    let Some(mut stage) = Stage::new().await else { return };
-    stage.manager.with(|script| script.jobs.insert("slow.service".into(), "never"));
-    let report = stage.local.run(operation("slow", "start").timeout_ms(1500)).await;
+    let Some(mut fixture) = Fixture::new().await else { return };
+    fixture.manager.with(|script| script.jobs.insert("slow.service".into(), "never"));
+    let report = fixture.local.run(operation("slow", "start").timeout_ms(1500)).await;
     let reason = "start action for systemd unit slow did not complete in time";
     assert_eq!(ended(&report), (1, ExecutionStatus::Timeout, Some(reason)));
     // A manager that does not answer at all.
-    stage.manager.with(|script| script.silent = vec!["StopUnit"]);
-    let report = stage.local.run(operation("slow", "stop").timeout_ms(1500)).await;
+    fixture.manager.with(|script| script.silent = vec!["StopUnit"]);
+    let report = fixture.local.run(operation("slow", "stop").timeout_ms(1500)).await;
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some("Unable to invoke systemd DBus method")));
-    stage.manager.with(|script| script.silent = vec!["LoadUnit"]);
-    let report = stage.local.run(operation("slow", "monitor").timeout_ms(300)).await;
+    fixture.manager.with(|script| script.silent = vec!["LoadUnit"]);
+    let report = fixture.local.run(operation("slow", "monitor").timeout_ms(300)).await;
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some("No DBus object found for systemd unit slow")));
 }
 
 #[tokio::test]
 async fn monitors_by_state() {
-    let Some(mut stage) = Stage::new().await else { return };
+    let Some(mut fixture) = Fixture::new().await else { return };
     for (state, expected) in [
         ("active", (0, ExecutionStatus::Done, None)),
         ("reloading", (0, ExecutionStatus::Done, None)),
@@ -401,98 +405,98 @@ async fn monitors_by_state() {
         ("maintenance", (7, ExecutionStatus::Done, Some("maintenance"))),
         ("", (1, ExecutionStatus::Error, Some("Could not get state for unit db from DBus"))),
     ] {
-        stage.states("db.service", &[state]);
-        let report = stage.run("db", "monitor").await;
+        fixture.states("db.service", &[state]);
+        let report = fixture.run("db", "monitor").await;
         assert_eq!(ended(&report), expected, "{state:?}");
     }
-    assert_eq!(stage.manager.calls()[1..4], ["LoadUnit(db.service)", "Job(db.service)", "ActiveState(db.service)"]);
-    // Between two states a probe looks again, and reports once.
-    stage.states("db.service", &["activating", "activating", "active"]);
-    let report = stage.run("db", "monitor").await;
+    assert_eq!(fixture.manager.calls()[1..4], ["LoadUnit(db.service)", "Job(db.service)", "ActiveState(db.service)"]);
+    // In a transitional state a probe polls again, and reports once.
+    fixture.states("db.service", &["activating", "activating", "active"]);
+    let report = fixture.run("db", "monitor").await;
     assert_eq!(ended(&report), (0, ExecutionStatus::Done, None));
-    assert_eq!(stage.manager.calls().iter().filter(|call| *call == "ActiveState(db.service)").count(), 3);
-    stage.states("db.service", &["deactivating"]);
-    let report = stage.local.run(operation("db", "monitor").timeout_ms(2000)).await;
+    assert_eq!(fixture.manager.calls().iter().filter(|call| *call == "ActiveState(db.service)").count(), 3);
+    fixture.states("db.service", &["deactivating"]);
+    let report = fixture.local.run(operation("db", "monitor").timeout_ms(2000)).await;
     let reason = "Investigate reason for timeout, and adjust configured operation timeout if necessary";
     assert_eq!(ended(&report), (1, ExecutionStatus::Timeout, Some(reason)));
     // A recurring one tells what it sees.
-    let report = stage.local.run(operation("db", "monitor").interval_ms(60_000)).await;
+    let report = fixture.local.run(operation("db", "monitor").interval_ms(60_000)).await;
     assert_eq!(ended(&report), (193, ExecutionStatus::Pending, None));
 }
 
 #[tokio::test]
 async fn names_and_errors() {
-    let Some(mut stage) = Stage::new().await else { return };
+    let Some(mut fixture) = Fixture::new().await else { return };
     let unknown = "systemd1.NoSuchUnit";
-    stage.fails("StartUnit", "x.service", unknown, "");
-    stage.fails("StopUnit", "x.service", unknown, "");
-    let report = stage.run("x", "start").await;
+    fixture.fails("StartUnit", "x.service", unknown, "");
+    fixture.fails("StopUnit", "x.service", unknown, "");
+    let report = fixture.run("x", "start").await;
     assert_eq!(ended(&report), (5, ExecutionStatus::NotInstalled, Some("systemd unit x not found")));
-    assert_eq!(ended(&stage.run("x", "stop").await), (0, ExecutionStatus::Done, None));
-    stage.fails("StartUnit", "y.timer", "DBus.Error.AccessDenied", "no");
-    let report = stage.run("y.timer", "start").await;
+    assert_eq!(ended(&fixture.run("x", "stop").await), (0, ExecutionStatus::Done, None));
+    fixture.fails("StartUnit", "y.timer", "DBus.Error.AccessDenied", "no");
+    let report = fixture.run("y.timer", "start").await;
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some("Unable to invoke systemd DBus method")));
-    let text = fs::read_to_string(stage.override_file("y.timer")).unwrap();
+    let text = fs::read_to_string(fixture.override_file("y.timer")).unwrap();
     assert!(!text.contains("[Service]"), "only services restart");
     // A unit that cannot even be loaded; a manager that executes itself anew.
-    stage.fails("LoadUnit", "bad.service", "systemd1.LoadFailed", "");
-    let report = stage.run("bad", "stop").await;
+    fixture.fails("LoadUnit", "bad.service", "systemd1.LoadFailed", "");
+    let report = fixture.run("bad", "stop").await;
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some("No DBus object found for systemd unit bad")));
-    stage.fails("LoadUnit", "again.service", "DBus.Error.NoReply", "Remote peer disconnected");
+    fixture.fails("LoadUnit", "again.service", "DBus.Error.NoReply", "Remote peer disconnected");
     let recurring = operation("again", "monitor").interval_ms(60_000);
-    assert_eq!(stage.local.run(recurring).await.status, ExecutionStatus::Pending);
+    assert_eq!(fixture.local.run(recurring).await.status, ExecutionStatus::Pending);
     // Templates.
-    stage.manager.calls();
-    stage.run("name@", "monitor").await;
-    stage.run("name@.socket", "monitor").await;
-    let loads: Vec<String> = stage.manager.calls().into_iter().filter(|call| call.starts_with("Load")).collect();
+    fixture.manager.calls();
+    fixture.run("name@", "monitor").await;
+    fixture.run("name@.socket", "monitor").await;
+    let loads: Vec<String> = fixture.manager.calls().into_iter().filter(|call| call.starts_with("Load")).collect();
     assert_eq!(loads, ["LoadUnit(name@.service)", "LoadUnit(name@pacemaker.socket)"]);
     // An override that cannot be written.
-    fs::write(stage.dir.path().join("units/stuck.service.d"), "").unwrap();
-    let report = stage.run("stuck", "start").await;
+    fs::write(fixture.dir.path().join("units/stuck.service.d"), "").unwrap();
+    let report = fixture.run("stuck", "start").await;
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some("Failed to create systemd override file for stuck")));
 }
 
 #[tokio::test]
 async fn services_are_scripts_or_units() {
-    let Some(mut stage) = Stage::new().await else { return };
-    script(&stage.dir.path().join("init.d/both"), "#!/bin/sh\nexit 3\n");
-    stage.states("both.service", &["active"]);
-    stage.states("masked.service", &["active"]);
-    stage.states("nope.service", &["active"]);
+    let Some(mut fixture) = Fixture::new().await else { return };
+    script(&fixture.dir.path().join("init.d/both"), "#!/bin/sh\nexit 3\n");
+    fixture.states("both.service", &["active"]);
+    fixture.states("masked.service", &["active"]);
+    fixture.states("nope.service", &["active"]);
     let service =
         |name: &str| Operation::new(name, AgentName::plain(Standard::Service, name), "monitor").timeout_ms(5000);
-    assert_eq!(stage.local.run(service("both")).await.rc.0, 7, "the script comes first");
-    assert_eq!(stage.local.run(service("masked")).await.rc.0, 0, "masked units exist");
-    let report = stage.local.run(service("nope")).await;
+    assert_eq!(fixture.local.run(service("both")).await.rc.0, 7, "the script comes first");
+    assert_eq!(fixture.local.run(service("masked")).await.rc.0, 0, "masked units exist");
+    let report = fixture.local.run(service("nope")).await;
     assert_eq!(report.status, ExecutionStatus::NotInstalled);
-    let file = stage.dir.path().join("init.d/nope");
+    let file = fixture.dir.path().join("init.d/nope");
     assert_eq!(report.reason, Some(format!("{}: No such file or directory", file.display())));
-    let units = Units::new(stage.places.bus.clone(), stage.places.override_dir.clone());
+    let units = Units::new(fixture.places.bus.clone(), fixture.places.override_dir.clone());
     assert_eq!(units.list().await, ["alpha.timer", "b@", "Zeta"]);
     assert!(units.exists("both").await && !units.exists("nope").await);
 }
 
 #[tokio::test]
 async fn without_a_bus_it_says_so_and_with_one_again_it_works() {
-    let Some(mut stage) = Stage::new().await else { return };
-    stage.states("db.service", &["active"]);
-    assert_eq!(stage.run("db", "monitor").await.rc.0, 0);
-    let dir = stage.dir.path().to_owned();
-    stage.daemon.child.kill().unwrap();
-    stage.daemon.child.wait().unwrap();
+    let Some(mut fixture) = Fixture::new().await else { return };
+    fixture.states("db.service", &["active"]);
+    assert_eq!(fixture.run("db", "monitor").await.rc.0, 0);
+    let dir = fixture.dir.path().to_owned();
+    fixture.daemon.child.kill().unwrap();
+    fixture.daemon.child.wait().unwrap();
     let _ = fs::remove_file(dir.join("bus"));
     // The connection that there was may take a moment to notice.
-    let mut report = stage.run("db", "monitor").await;
+    let mut report = fixture.run("db", "monitor").await;
     if report.reason.as_deref() != Some("No DBus connection") {
         assert_eq!(report.rc.0, 1);
         tokio::time::sleep(Duration::from_millis(300)).await;
-        report = stage.run("db", "monitor").await;
+        report = fixture.run("db", "monitor").await;
     }
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some("No DBus connection")));
-    let units = Units::new(stage.places.bus.clone(), stage.places.override_dir.clone());
+    let units = Units::new(fixture.places.bus.clone(), fixture.places.override_dir.clone());
     assert!(units.list().await.is_empty() && !units.exists("db").await);
-    stage.daemon = Daemon::start(&dir).expect("it was there before");
-    stage.served = stage.manager.clone().serve(stage.daemon.address.clone()).await;
-    assert_eq!(stage.run("db", "monitor").await.rc.0, 0, "the same executor, another connection");
+    fixture.daemon = Daemon::start(&dir).expect("it was there before");
+    fixture.served = fixture.manager.clone().serve(fixture.daemon.address.clone()).await;
+    assert_eq!(fixture.run("db", "monitor").await.rc.0, 0, "the same executor, another connection");
 }

@@ -53,7 +53,7 @@ struct Member {
 }
 
 impl Member {
-    #[allow(deprecated, reason = "tests the released queue")]
+    #[allow(deprecated, reason = "tests the deprecated queue")]
     async fn answer(&mut self, line: &str) -> Result<String, Box<dyn Error>> {
         let (map, queue) = (self.fleet.map("map"), self.fleet.queue("queue"));
         let mut found: Vec<Bytes> = Vec::new();

@@ -84,7 +84,7 @@ impl Fleet {
 fn restore(config: &Config, path: PathBuf) -> Result<Position, BackupError> {
     let directory = config.state_dir.as_ref().ok_or(BackupError::NoStateDir)?;
     let backup = std::fs::read(&path).map_err(StoreError::at(&path))?;
-    let restored = Restored::new(&backup.into(), &services_config(config), |key| !Roster::knows(key));
+    let restored = Restored::new(&backup.into(), &services_config(config), |key| !Roster::is_member_key(key));
     let restored = restored.map_err(|error| BackupError::Invalid { path, error })?;
     let (mut store, found) = Store::open(directory, &config.cluster)?;
     if !found.state.is_empty() {

@@ -23,13 +23,13 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::time::timeout;
 use totem_core::link::Siv;
 
-const MARK: &[u8; 4] = b"mfd\x01";
+const MAGIC: &[u8; 4] = b"mfd\x01";
 /// Size limit of the first frame, before the peer is authenticated.
-const FIRST: usize = 1024;
+const MAX_FIRST_FRAME: usize = 1024;
 /// Size limit of later frames: enough for a chunk that contains the largest request.
-const LARGEST: usize = 32 << 20;
+const MAX_FRAME: usize = 32 << 20;
 /// Timeout for connecting and for the handshake.
-pub(super) const GREETING: Duration = Duration::from_secs(2);
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A message on the connection.
 #[derive(Debug, PartialEq, Eq)]
@@ -39,11 +39,11 @@ pub(super) enum Frame {
     /// The watcher has the state up to this bookmark, and requests the rest.
     From(Bytes),
     /// A chunk of the state, and whether the watcher has caught up with it.
-    Portion(Bytes, bool),
+    Chunk(Bytes, bool),
     /// A read barrier: requested by the watcher, confirmed by the member.
     Current,
     /// The member refuses to serve the watcher, for this reason.
-    Sorry(String),
+    Refused(String),
 }
 
 impl Frame {
@@ -51,9 +51,9 @@ impl Frame {
         let (kind, content): (u8, &[u8]) = match self {
             Frame::Name(name) => (0, name.as_bytes()),
             Frame::From(bookmark) => (1, bookmark),
-            Frame::Portion(records, complete) => (2 + u8::from(*complete), records),
+            Frame::Chunk(records, complete) => (2 + u8::from(*complete), records),
             Frame::Current => (4, &[]),
-            Frame::Sorry(why) => (5, why.as_bytes()),
+            Frame::Refused(why) => (5, why.as_bytes()),
         };
         [&[kind], content].concat()
     }
@@ -63,15 +63,15 @@ impl Frame {
         Some(match kind {
             0 => Frame::Name(String::from_utf8(content.into()).ok()?),
             1 => Frame::From(content),
-            2 | 3 => Frame::Portion(content, kind == 3),
+            2 | 3 => Frame::Chunk(content, kind == 3),
             4 => Frame::Current,
-            5 => Frame::Sorry(String::from_utf8(content.into()).ok()?),
+            5 => Frame::Refused(String::from_utf8(content.into()).ok()?),
             _ => return None,
         })
     }
 }
 
-pub(super) fn foreign() -> io::Error {
+pub(super) fn protocol_error() -> io::Error {
     io::Error::other("what answers there is no member of a fleet, or one of a later release")
 }
 
@@ -106,14 +106,14 @@ impl Reader {
     /// Reads the next frame. Not cancel safe: cancellation leaves the connection unusable.
     pub(super) async fn read(&mut self) -> io::Result<Frame> {
         let length = self.stream.read_u32().await? as usize;
-        if length > if self.frames == 0 { FIRST } else { LARGEST } {
-            return Err(foreign());
+        if length > if self.frames == 0 { MAX_FIRST_FRAME } else { MAX_FRAME } {
+            return Err(protocol_error());
         }
         let (mut sealed, nonce) = (vec![0; length], self.next_nonce());
         self.stream.read_exact(&mut sealed).await?;
         let clear = self.cipher.open(nonce, &[], &sealed);
         Frame::decode(clear.ok_or_else(|| io::Error::other("it has another secret, or another cluster name"))?.into())
-            .ok_or_else(foreign)
+            .ok_or_else(protocol_error)
     }
 }
 
@@ -127,27 +127,27 @@ impl Writer {
 }
 
 /// Performs the handshake on a new connection.
-pub(super) async fn greet(mut stream: TcpStream, config: &Config) -> io::Result<(Reader, Writer)> {
+pub(super) async fn handshake(mut stream: TcpStream, config: &Config) -> io::Result<(Reader, Writer)> {
     stream.set_nodelay(true)?;
-    let (own, mut other) = ([&MARK[..], &random()?].concat(), [0; 36]);
+    let (own, mut other) = ([&MAGIC[..], &random()?].concat(), [0; 36]);
     stream.write_all(&own).await?;
     stream.read_exact(&mut other).await?;
     // A reflected handshake would give both directions the same key.
-    if !other.starts_with(MARK) || own == other {
-        return Err(foreign());
+    if !other.starts_with(MAGIC) || own == other {
+        return Err(protocol_error());
     }
     let (reader, writer) = stream.into_split();
     Ok((Half::new(reader, config, &other, &own), Half::new(writer, config, &own, &other)))
 }
 
 /// Connects to a member and returns its name.
-pub(super) async fn call(at: SocketAddr, config: &Config) -> io::Result<(String, Reader, Writer)> {
-    let call = async {
-        let (mut reader, writer) = greet(TcpStream::connect(at).await?, config).await?;
-        let Frame::Name(name) = reader.read().await? else { return Err(foreign()) };
+pub(super) async fn connect(at: SocketAddr, config: &Config) -> io::Result<(String, Reader, Writer)> {
+    let connect = async {
+        let (mut reader, writer) = handshake(TcpStream::connect(at).await?, config).await?;
+        let Frame::Name(name) = reader.read().await? else { return Err(protocol_error()) };
         Ok((name, reader, writer))
     };
-    timeout(GREETING, call).await?
+    timeout(HANDSHAKE_TIMEOUT, connect).await?
 }
 
 #[cfg(test)]
@@ -156,14 +156,14 @@ mod tests {
 
     #[test]
     fn frames_are_read_as_they_were_written() {
-        let portion = |complete| Frame::Portion("abc".into(), complete);
+        let chunk = |complete| Frame::Chunk("abc".into(), complete);
         for frame in [
             Frame::Name("ü".into()),
             Frame::From("x".into()),
-            portion(true),
-            portion(false),
+            chunk(true),
+            chunk(false),
             Frame::Current,
-            Frame::Sorry(String::new()),
+            Frame::Refused(String::new()),
         ] {
             assert_eq!(Frame::decode(frame.encode().into()), Some(frame));
         }

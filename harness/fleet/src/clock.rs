@@ -27,18 +27,18 @@ pub(super) fn now() -> Duration {
 #[derive(Clone, Debug)]
 pub(super) enum Clock {
     /// [`now`].
-    Machine,
+    System,
     /// Virtual time in nanoseconds, set by the simulator.
     #[cfg(feature = "sim")]
-    Set(Arc<AtomicU64>),
+    Virtual(Arc<AtomicU64>),
 }
 
 impl Clock {
     pub(super) fn now(&self) -> Duration {
         match self {
-            Clock::Machine => now(),
+            Clock::System => now(),
             #[cfg(feature = "sim")]
-            Clock::Set(nanos) => Duration::from_nanos(nanos.load(Ordering::Acquire)),
+            Clock::Virtual(nanos) => Duration::from_nanos(nanos.load(Ordering::Acquire)),
         }
     }
 
@@ -67,9 +67,9 @@ mod tests {
 
     /// Otherwise work that is woken just as its lease expires would run one more step.
     #[tokio::test]
-    async fn a_time_has_come_before_the_runtime_knows_it() {
+    async fn sleep_ends_before_the_runtime_fires_its_timer() {
         let pause = Duration::from_millis(50);
-        let mut sleep = std::pin::pin!(Clock::Machine.sleep_until(now() + pause));
+        let mut sleep = std::pin::pin!(Clock::System.sleep_until(now() + pause));
         let mut context = Context::from_waker(Waker::noop());
         if sleep.as_mut().poll(&mut context).is_pending() {
             std::thread::sleep(pause);

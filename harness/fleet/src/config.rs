@@ -14,18 +14,18 @@ use totem_core::wire::NodeId;
 /// The default port of the first link. Each further link uses the next port.
 pub const PORT: u16 = 5505;
 /// Maximum number of links per member.
-const LINKS: usize = 8;
+const MAX_LINKS: usize = 8;
 /// With more members, a token rotation would take longer than the ring's timers allow.
-const MEMBERS: usize = 64;
+const MAX_MEMBERS: usize = 64;
 /// Minimum length of a secret, in bytes.
-const SECRET: usize = 16;
+const MIN_SECRET_LEN: usize = 16;
 /// Limits of [`Config::suspect_after`].
-const SILENCE: std::ops::RangeInclusive<Duration> = Duration::from_millis(200)..=Duration::from_secs(60);
+const SUSPECT_AFTER: std::ops::RangeInclusive<Duration> = Duration::from_millis(200)..=Duration::from_secs(60);
 /// Limits of [`Config::clock_drift`].
 const DRIFT: std::ops::RangeInclusive<f64> = 0.0..=0.25;
 
 /// The watcher limit that [`Config::stateful_set`] and [`Config::members_at`] imply.
-const WATCHERS: u16 = 256;
+const DEFAULT_WATCHERS: u16 = 256;
 
 /// Resolves a host name.
 type Resolver = Arc<dyn Fn(&str) -> io::Result<Vec<IpAddr>> + Send + Sync>;
@@ -70,7 +70,7 @@ pub enum ConfigError {
     NoMembers,
     /// There are more members than a ring supports.
     #[error("{0} members are too many: {max} is the most. Let three or five decide, and make the others \
-        read_only", max = MEMBERS)]
+        read_only", max = MAX_MEMBERS)]
     TooManyMembers(usize),
     /// This process is not in the member list.
     #[error(
@@ -121,7 +121,7 @@ pub enum ConfigError {
     },
     /// The members have different numbers of links, or an unsupported number.
     #[error("{member} has {found} addresses and the others {expected}: every member needs one for each link, {max} at \
-        most", max = LINKS)]
+        most", max = MAX_LINKS)]
     Links {
         /// The member.
         member: String,
@@ -141,7 +141,7 @@ pub enum ConfigError {
     NoSecret,
     /// The secret is too short.
     #[error("a secret of {0} bytes can be guessed: {min} is the least; `openssl rand -hex 32` makes a good \
-        one", min = SECRET)]
+        one", min = MIN_SECRET_LEN)]
     Secret(usize),
     /// `Placement` requires a state directory.
     #[error(
@@ -150,10 +150,18 @@ pub enum ConfigError {
     )]
     NoStateDir,
     /// The failure detection timeout, [`Config::suspect_after`], is out of range.
-    #[error("suspect_after is {0:?}: between {min:?} and {max:?} is possible", min = SILENCE.start(), max = SILENCE.end())]
+    #[error(
+        "suspect_after is {0:?}: between {min:?} and {max:?} is possible",
+        min = SUSPECT_AFTER.start(),
+        max = SUSPECT_AFTER.end()
+    )]
     Silence(Duration),
     /// [`Config::clock_drift`] is out of range.
-    #[error("clock_drift is {0}: it is a part of the rate, between {min} and {max}; 0.001 is a thousandth", min = DRIFT.start(), max = DRIFT.end())]
+    #[error(
+        "clock_drift is {0}: it is a part of the rate, between {min} and {max}; 0.001 is a thousandth",
+        min = DRIFT.start(),
+        max = DRIFT.end()
+    )]
     Drift(f64),
     /// A host name that does not resolve.
     #[error("the address of {member}, '{host}', does not resolve: {reason}")]
@@ -198,13 +206,13 @@ pub struct Config {
     pub(super) secret: Option<Vec<u8>>,
     pub(super) state_dir: Option<PathBuf>,
     pub(super) port: u16,
-    pub(super) silence: Duration,
+    pub(super) suspect_after: Duration,
     pub(super) drift: f64,
     pub(super) log: Log,
-    pub(super) patience: Duration,
+    pub(super) request_timeout: Duration,
     pub(super) resolver: Resolver,
     /// All members share one host name.
-    pub(super) pooled: bool,
+    pub(super) shared_host: bool,
     pub(super) read_only: bool,
     /// `None`: no TCP port is opened.
     pub(super) watchers: Option<u16>,
@@ -221,9 +229,9 @@ impl std::fmt::Debug for Config {
             .field("secret", &self.secret.as_ref().map(|_| "..."))
             .field("state_dir", &self.state_dir)
             .field("port", &self.port)
-            .field("suspect_after", &self.silence)
+            .field("suspect_after", &self.suspect_after)
             .field("clock_drift", &self.drift)
-            .field("patience", &self.patience)
+            .field("patience", &self.request_timeout)
             .field("read_only", &self.read_only)
             .field("watchers", &self.watchers)
             .field("state_version", &self.state_version)
@@ -242,12 +250,12 @@ impl Config {
             secret: None,
             state_dir: None,
             port: PORT,
-            silence: Duration::from_millis(500),
+            suspect_after: Duration::from_millis(500),
             drift: 1.0 / 12.0,
             log: Arc::new(|_| {}),
-            patience: Duration::from_secs(30),
+            request_timeout: Duration::from_secs(30),
             resolver: Arc::new(|host| Ok((host, 0).to_socket_addrs()?.map(|address| address.ip()).collect())),
-            pooled: false,
+            shared_host: false,
             read_only: false,
             watchers: None,
             state_version: 0,
@@ -265,7 +273,7 @@ impl Config {
     #[must_use]
     pub fn members<N: Into<String>, A: Into<Addresses>>(mut self, members: impl IntoIterator<Item = (N, A)>) -> Self {
         self.members = members.into_iter().map(|(name, at)| (name.into(), at.into())).collect();
-        self.pooled = false;
+        self.shared_host = false;
         self
     }
 
@@ -283,7 +291,7 @@ impl Config {
             self.name.rsplit_once('-').and_then(|(set, number)| Some((set.to_owned(), number.parse::<u32>().ok()?)));
         let (set, number) = pod.unwrap_or_else(|| (self.name.clone(), 0));
         self.read_only = number >= voters.into();
-        self.watchers.get_or_insert(WATCHERS);
+        self.watchers.get_or_insert(DEFAULT_WATCHERS);
         self.members((0..voters).map(|n| (format!("{set}-{n}"), format!("{set}-{n}.{service}"))))
     }
 
@@ -294,8 +302,8 @@ impl Config {
     /// produce two majorities.
     #[must_use]
     pub fn members_at<N: Into<String>>(mut self, host: &str, names: impl IntoIterator<Item = N>) -> Self {
-        self.watchers.get_or_insert(WATCHERS);
-        Config { pooled: true, ..self.members(names.into_iter().map(|name| (name, host))) }
+        self.watchers.get_or_insert(DEFAULT_WATCHERS);
+        Config { shared_host: true, ..self.members(names.into_iter().map(|name| (name, host))) }
     }
 
     /// Replaces the system resolver, for example with a service registry. The function may block.
@@ -334,8 +342,8 @@ impl Config {
     /// It limits how long a write waits for its outcome, and how long a [lock](super::Fleet::lock) waits for quorum.
     #[doc(alias("timeout", "request_timeout"))]
     #[must_use]
-    pub fn patience(mut self, patience: Duration) -> Self {
-        self.patience = patience;
+    pub fn patience(mut self, request_timeout: Duration) -> Self {
+        self.request_timeout = request_timeout;
         self
     }
 
@@ -401,8 +409,8 @@ impl Config {
     /// Failover takes a little more than twice this time. Raise it if machines are often overloaded or paused for
     /// longer: each false positive interrupts all members for that long.
     #[must_use]
-    pub fn suspect_after(mut self, silence: Duration) -> Self {
-        self.silence = silence;
+    pub fn suspect_after(mut self, suspect_after: Duration) -> Self {
+        self.suspect_after = suspect_after;
         self
     }
 
@@ -411,8 +419,8 @@ impl Config {
     /// The default is 1/12, chrony's maximum slew rate, which adds no delay with the other defaults. All members must
     /// use the same value.
     #[must_use]
-    pub fn clock_drift(mut self, part: f64) -> Self {
-        self.drift = part;
+    pub fn clock_drift(mut self, fraction: f64) -> Self {
+        self.drift = fraction;
         self
     }
 
@@ -449,7 +457,7 @@ impl Config {
     /// Parses and validates the addresses of all members.
     pub(super) fn endpoints(&self) -> Result<BTreeMap<String, Vec<Endpoint>>, ConfigError> {
         let Some((_, first)) = self.members.first() else { return Err(ConfigError::NoMembers) };
-        if self.members.len() > MEMBERS {
+        if self.members.len() > MAX_MEMBERS {
             return Err(ConfigError::TooManyMembers(self.members.len()));
         }
         let links = first.0.len();
@@ -464,14 +472,14 @@ impl Config {
             if let Some(other) = numbers.insert(Self::number(name), name) {
                 return Err(ConfigError::Collision(other.clone(), name.clone()));
             }
-            if addresses.0.len() != links || !(1..=LINKS).contains(&links) {
+            if addresses.0.len() != links || !(1..=MAX_LINKS).contains(&links) {
                 return Err(ConfigError::Links { member: name.clone(), found: addresses.0.len(), expected: links });
             }
             let mut own = Vec::new();
             for (link, text) in (0..).zip(&addresses.0) {
                 let wrong = || ConfigError::Address { member: name.clone(), text: text.clone() };
                 let endpoint = Endpoint::read(text, self.port.saturating_add(link)).ok_or_else(wrong)?;
-                let shared = self.pooled && endpoint.address().is_none();
+                let shared = self.shared_host && endpoint.address().is_none();
                 if let Some(first) = taken.insert(endpoint.clone(), name.clone()).filter(|_| !shared) {
                     let address = endpoint.to_string();
                     return Err(ConfigError::SameAddress { first, second: name.clone(), address });
@@ -496,12 +504,12 @@ impl Config {
             return Err(ConfigError::Name(self.cluster.clone()));
         }
         match &self.secret {
-            Some(secret) if secret.len() < SECRET => return Err(ConfigError::Secret(secret.len())),
+            Some(secret) if secret.len() < MIN_SECRET_LEN => return Err(ConfigError::Secret(secret.len())),
             None if all.values().flatten().any(|endpoint| !endpoint.is_local()) => return Err(ConfigError::NoSecret),
             _ => {}
         }
-        if !SILENCE.contains(&self.silence) {
-            return Err(ConfigError::Silence(self.silence));
+        if !SUSPECT_AFTER.contains(&self.suspect_after) {
+            return Err(ConfigError::Silence(self.suspect_after));
         }
         if !DRIFT.contains(&self.drift) {
             return Err(ConfigError::Drift(self.drift));
@@ -523,26 +531,26 @@ mod tests {
         Config::new("n1").members([("n1", "127.0.0.1:7001"), ("n2", "127.0.0.1:7002"), ("n3", "127.0.0.1:7003")])
     }
 
-    fn says(config: &Config, text: &str) {
+    fn assert_error(config: &Config, text: &str) {
         let error = config.check().expect_err(text).to_string();
         assert!(error.contains(text), "{error}");
     }
 
     #[test]
-    fn what_cannot_be_is_told_with_what_to_do() {
+    fn errors_suggest_a_fix() {
         three().check().expect("three processes on one machine");
-        says(&Config::new("n1"), ".members(");
-        says(&Config { name: "x".into(), ..three() }, "one of these names");
-        says(&three().members([("n1", "127.0.0.1"), ("n2", "127.0.0.1")]), "give each its own port");
-        says(&three().members([("n1", "10.0.0.1"), ("n2", "10.0.0.2")]), "openssl rand");
-        says(&three().members([("n1", "127.0.0.1:99999")]), "like 10.0.0.1");
-        says(&three().members([("n1", "127.0.0.1:1"), ("n1", "127.0.0.1:2")]), "its own name");
-        says(&three().members([("n 1", "127.0.0.1")]), "letters");
-        says(&three().secret("guess me"), "16 is the least");
-        says(&three().suspect_after(Duration::from_millis(1)), "200ms");
-        says(&three().clock_drift(f64::NAN), "thousandth");
+        assert_error(&Config::new("n1"), ".members(");
+        assert_error(&Config { name: "x".into(), ..three() }, "one of these names");
+        assert_error(&three().members([("n1", "127.0.0.1"), ("n2", "127.0.0.1")]), "give each its own port");
+        assert_error(&three().members([("n1", "10.0.0.1"), ("n2", "10.0.0.2")]), "openssl rand");
+        assert_error(&three().members([("n1", "127.0.0.1:99999")]), "like 10.0.0.1");
+        assert_error(&three().members([("n1", "127.0.0.1:1"), ("n1", "127.0.0.1:2")]), "its own name");
+        assert_error(&three().members([("n 1", "127.0.0.1")]), "letters");
+        assert_error(&three().secret("guess me"), "16 is the least");
+        assert_error(&three().suspect_after(Duration::from_millis(1)), "200ms");
+        assert_error(&three().clock_drift(f64::NAN), "thousandth");
         let uneven = [("n1", vec!["10.0.0.1", "10.1.0.1"]), ("n2", vec!["10.0.0.2"])];
-        says(&three().secret([7; 32]).members(uneven), "n2 has 1 addresses and the others 2");
+        assert_error(&three().secret([7; 32]).members(uneven), "n2 has 1 addresses and the others 2");
     }
 
     #[test]
@@ -559,7 +567,7 @@ mod tests {
 
     /// Members of different releases must compute the same IDs.
     #[test]
-    fn a_name_stands_for_one_number_for_ever() {
+    fn node_ids_are_stable() {
         let numbers = ["n1", "n2", "n3"].map(|name| Config::number(name).0);
         assert_eq!(numbers, [55349, 59276, 55571]);
     }

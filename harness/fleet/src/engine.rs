@@ -1,17 +1,16 @@
 //! A member's services, and the requests that handles make to them. The [event loop](super::event_loop) drives them.
 
 use super::clock::Clock;
-use super::guest::Guest;
-use super::lane::Work;
+use super::monitor::Monitor;
 use super::reads::Reads;
-use super::review::Review;
-use super::ring::{Bell, Order};
-use super::roster::{Changing, Roster};
+use super::ring::{RingCommand, Waker};
+use super::roster::{Reconfiguration, Roster};
+use super::state_task::Work;
 use super::store::Job;
-use super::tell::Level;
-use super::view::Seen;
-use super::watcher::Asker;
-use super::{Change, Config, Refusal, Trouble, feed, store};
+use super::telemetry::Level;
+use super::view::ViewDetails;
+use super::vm::VmClock;
+use super::{Change, Config, Refusal, StoreError, Trouble, feed, store};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
@@ -23,12 +22,12 @@ use totem_core::services::{Event, Outcome, Output, Position, Primary, Request, R
 use totem_core::services::{Standing, Taken, Token, View};
 
 /// How long a leaving member waits for its releases to be committed.
-const FAREWELL: Duration = Duration::from_secs(2);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long dropping the last handle blocks. Leaving usually takes milliseconds; without the wait, a program that exits
 /// immediately would not notify the other members.
-const LAST_WORDS: Duration = Duration::from_millis(500);
+const DROP_TIMEOUT: Duration = Duration::from_millis(500);
 /// How often to check whether the hypervisor has paused this machine.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const VM_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The state of a lock request, ignoring lease expiry.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,19 +40,19 @@ pub(super) enum Claim {
 
 /// Startup progress. It never decreases.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Begun {
-    Not,
+pub(super) enum Startup {
+    Forming,
     /// Locks and events are available.
-    Acting,
+    Quorate,
     /// Writes are available too.
-    Keeping,
+    Writable,
 }
 
 /// State that handles read without going through the event loop.
 pub(super) struct Shared {
     pub(super) clock: Clock,
     /// Detects VM pauses, during which the clock stops.
-    pub(super) guest: Guest,
+    pub(super) vm_clock: VmClock,
     /// End of this member's lease in nanoseconds of the clock; 0 if it has none.
     lease: AtomicU64,
     /// The latest time after which all other members are known to have seen this one, in the same unit.
@@ -63,24 +62,24 @@ pub(super) struct Shared {
     /// Notified when the end of the lease moves to an earlier time.
     pub(super) shortened: Notify,
     /// Notified when `proven` changes.
-    pub(super) met: Notify,
+    pub(super) confirmed: Notify,
     pub(super) view: watch::Receiver<Option<View>>,
     /// Configuration mismatches between members.
     pub(super) differences: watch::Receiver<Vec<Difference>>,
     pub(super) troubles: watch::Receiver<Vec<Trouble>>,
-    seen: Mutex<Seen>,
+    seen: Mutex<ViewDetails>,
     /// The position of the last applied change. Only updated if this member serves watchers.
     pub(super) position: watch::Receiver<Position>,
-    pub(super) begun: watch::Receiver<Begun>,
+    pub(super) startup: watch::Receiver<Startup>,
     /// Whether startup is complete: a lock-free copy, because every request checks it.
-    pub(super) keeping: AtomicBool,
+    pub(super) writable: AtomicBool,
     /// When the first request began to wait for startup.
-    pub(super) first_asked: OnceLock<Duration>,
+    pub(super) first_request: OnceLock<Duration>,
     pub(super) roster: watch::Receiver<Arc<Roster>>,
 }
 
 impl Shared {
-    pub(super) fn seen(&self) -> MutexGuard<'_, Seen> {
+    pub(super) fn seen(&self) -> MutexGuard<'_, ViewDetails> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -88,7 +87,7 @@ impl Shared {
     pub(super) fn lease(&self) -> Duration {
         // After a VM pause the clock is behind, so the stored expiry may have passed for the other members. Checked
         // here because the caller may run before the event loop has noticed the pause.
-        if self.guest.is_disturbed() {
+        if self.vm_clock.is_disrupted() {
             return Duration::ZERO;
         }
         Duration::from_nanos(self.lease.load(Ordering::Acquire))
@@ -100,12 +99,12 @@ impl Shared {
     }
 
     /// When to recheck a lease that expires at `until`.
-    pub(super) fn look_again(&self, until: Duration) -> Duration {
-        if self.guest.is_told() { until.min(self.clock.now() + LOOK_AGAIN) } else { until }
+    pub(super) fn next_check(&self, until: Duration) -> Duration {
+        if self.vm_clock.is_available() { until.min(self.clock.now() + VM_POLL_INTERVAL) } else { until }
     }
 
     /// Publishes the current lease to the handles.
-    pub(super) fn tell_lease(&self, services: &Services) {
+    pub(super) fn publish_lease(&self, services: &Services) {
         let nanos = |time: Option<Duration>| u64::try_from(time.unwrap_or_default().as_nanos()).unwrap_or(u64::MAX);
         let (nanos, proven) = (nanos(services.lease()), nanos(services.proven()));
         // Store before notifying, so that a woken handle reads the new expiry.
@@ -114,7 +113,7 @@ impl Shared {
             self.shortened.notify_waiters();
         }
         if self.proven.swap(proven, Ordering::AcqRel) != proven {
-            self.met.notify_waiters();
+            self.confirmed.notify_waiters();
         }
         if before != nanos && Duration::from_nanos(before) <= self.clock.now() {
             self.renewed.notify_waiters();
@@ -122,55 +121,58 @@ impl Shared {
     }
 }
 
+/// The reply channel of a request.
+pub(super) type Caller = oneshot::Sender<Outcome>;
+
 /// A closure that a handle runs on the event loop.
-pub(super) type Wish = Box<dyn FnOnce(&mut Core) + Send>;
+pub(super) type Command = Box<dyn FnOnce(&mut Core) + Send>;
 
 /// An input to the event loop.
 pub(super) enum Input {
-    Wish(Wish),
+    Command(Command),
     /// The most frequent command, unboxed.
-    Request(Request, Asker),
+    Request(Request, Caller),
     /// The result of a disk write: the ticket of a state write, or `None` for a ring sequence number.
-    Stored(Result<Option<u64>, String>),
+    Stored(Result<Option<u64>, StoreError>),
     /// The last handle was dropped.
-    Alone,
+    HandlesDropped,
 }
 
 /// Sends inputs to the event loop. Unlike a [`Handle`], it does not keep the member alive.
 #[derive(Clone)]
-pub(super) struct Post {
+pub(super) struct Mailbox {
     inputs: mpsc::Sender<Input>,
     /// Set if the loop blocks on sockets instead of the channel.
-    pub(super) bell: Option<Bell>,
+    pub(super) waker: Option<Waker>,
     pub(super) shared: Arc<Shared>,
 }
 
-impl Post {
-    pub(super) fn new(inputs: mpsc::Sender<Input>, shared: Arc<Shared>) -> Post {
-        Post { inputs, bell: None, shared }
+impl Mailbox {
+    pub(super) fn new(inputs: mpsc::Sender<Input>, shared: Arc<Shared>) -> Mailbox {
+        Mailbox { inputs, waker: None, shared }
     }
 
-    pub(super) fn tell(&self, input: Input) -> bool {
+    pub(super) fn send(&self, input: Input) -> bool {
         let sent = self.inputs.send(input).is_ok();
-        self.bell.iter().for_each(Bell::wake);
+        self.waker.iter().for_each(Waker::wake);
         sent
     }
 
     /// Runs a closure on the loop. Returns `false` if the loop has ended.
-    pub(super) fn order(&self, wish: impl FnOnce(&mut Core) + Send + 'static) -> bool {
-        self.tell(Input::Wish(Box::new(wish)))
+    pub(super) fn submit(&self, command: impl FnOnce(&mut Core) + Send + 'static) -> bool {
+        self.send(Input::Command(Box::new(command)))
     }
 
     /// Submits a request. Returns `false` if the loop has ended.
-    pub(super) fn request(&self, request: Request, asker: Asker) -> bool {
-        self.tell(Input::Request(request, asker))
+    pub(super) fn request(&self, request: Request, caller: Caller) -> bool {
+        self.send(Input::Request(request, caller))
     }
 
     /// Runs a closure on the loop and returns its result.
-    pub(super) async fn ask<T: Send + 'static>(&self, ask: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
-        let (tell, answer) = oneshot::channel();
+    pub(super) async fn call<T: Send + 'static>(&self, f: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
+        let (sender, answer) = oneshot::channel();
         // The caller may have been cancelled.
-        self.order(move |core| _ = tell.send(ask(core)));
+        self.submit(move |core| _ = sender.send(f(core)));
         answer.await.ok()
     }
 
@@ -180,46 +182,46 @@ impl Post {
 }
 
 /// Keeps the member alive. When it is dropped, the member releases its locks and leaves.
-pub(super) struct Line {
-    post: Post,
+pub(super) struct Handle {
+    mailbox: Mailbox,
     /// Disconnected when the loop has ended.
     ended: Mutex<mpsc::Receiver<()>>,
     thread: ThreadId,
 }
 
-impl Line {
-    pub(super) fn new(post: Post, ended: mpsc::Receiver<()>, thread: ThreadId) -> Line {
-        Line { post, ended: Mutex::new(ended), thread }
+impl Handle {
+    pub(super) fn new(mailbox: Mailbox, ended: mpsc::Receiver<()>, thread: ThreadId) -> Handle {
+        Handle { mailbox, ended: Mutex::new(ended), thread }
     }
 }
 
-impl std::ops::Deref for Line {
-    type Target = Post;
+impl std::ops::Deref for Handle {
+    type Target = Mailbox;
 
-    fn deref(&self) -> &Post {
-        &self.post
+    fn deref(&self) -> &Mailbox {
+        &self.mailbox
     }
 }
 
-impl Drop for Line {
+impl Drop for Handle {
     fn drop(&mut self) {
-        let sent = self.tell(Input::Alone);
+        let sent = self.send(Input::HandlesDropped);
         // An unread reply may own the last handle and be dropped on the loop, which must not wait for itself.
         if sent
             && thread::current().id() != self.thread
             && let Ok(ended) = self.ended.get_mut()
         {
-            let _ = ended.recv_timeout(LAST_WORDS);
+            let _ = ended.recv_timeout(DROP_TIMEOUT);
         }
     }
 }
 
 /// A request that awaits its outcome.
-pub(super) struct Asked {
-    asker: Asker,
+pub(super) struct Pending {
+    caller: Caller,
     since: Duration,
     /// The state whose task produces the reply.
-    lane: Option<String>,
+    task: Option<String>,
 }
 
 /// The services state machine, and the callers that wait on it.
@@ -229,32 +231,32 @@ pub(super) struct Core {
     /// The configuration at startup.
     pub(super) config: Config,
     pub(super) shared: Arc<Shared>,
-    pub(super) review: Review,
+    pub(super) monitor: Monitor,
     pub(super) started: Duration,
     pub(super) reads: Reads,
-    pub(super) lanes: BTreeMap<String, to_runtime::UnboundedSender<Work>>,
+    pub(super) state_tasks: BTreeMap<String, to_runtime::UnboundedSender<Work>>,
     /// Where a read-only member sends its read barriers.
-    pub(super) upstream: Option<to_runtime::UnboundedSender<Asker>>,
+    pub(super) upstream: Option<to_runtime::UnboundedSender<Caller>>,
     pub(super) troubles: watch::Sender<Vec<Trouble>>,
     position: watch::Sender<Position>,
     /// Sorted by ID, which is nearly the order of completion.
-    pub(super) answers: VecDeque<(RequestId, Asked)>,
+    pub(super) answers: VecDeque<(RequestId, Pending)>,
     claims: BTreeMap<RequestId, watch::Sender<Claim>>,
-    takers: BTreeMap<RequestId, oneshot::Sender<Taken>>,
+    receivers: BTreeMap<RequestId, oneshot::Sender<Taken>>,
     /// By job queue. Dropping the sender wakes the workers.
     pub(super) idle_workers: BTreeMap<String, watch::Sender<()>>,
     watches: Vec<(bytes::Bytes, feed::Sender<feed::Changes>)>,
     subscriptions: Vec<(String, feed::Sender<feed::Events>)>,
     view: watch::Sender<Option<View>>,
     pub(super) differences: watch::Sender<Vec<Difference>>,
-    begun: watch::Sender<Begun>,
+    startup: watch::Sender<Startup>,
     pub(super) roster: watch::Sender<Arc<Roster>>,
-    pub(super) changing: Changing,
+    pub(super) reconfiguration: Reconfiguration,
     /// The member lists that the members were started with.
     pub(super) lists: Lists,
-    pub(super) orders: Vec<Order>,
+    pub(super) ring_commands: Vec<RingCommand>,
     /// The deadline for leaving, set once the member begins to leave.
-    pub(super) leaves: Option<Duration>,
+    pub(super) leave_deadline: Option<Duration>,
     left: Vec<oneshot::Sender<()>>,
     /// Logs warnings.
     pub(super) log: Log,
@@ -264,26 +266,26 @@ impl Core {
     pub(super) fn new(services: Services, roster: Roster, clock: Clock) -> (Core, Arc<Shared>) {
         let (view, seen) = watch::channel(None);
         let (differences, differ) = watch::channel(Vec::new());
-        let (begin, begun) = watch::channel(Begun::Not);
+        let (startup_sender, startup) = watch::channel(Startup::Forming);
         let (troubles, position) = (watch::Sender::default(), watch::Sender::default());
         let config = roster.config.clone();
         let (roster, members) = watch::channel(Arc::new(roster));
         let shared = Arc::new(Shared {
-            guest: if matches!(clock, Clock::Machine) { Guest::here() } else { Guest::default() },
+            vm_clock: if matches!(clock, Clock::System) { VmClock::open() } else { VmClock::default() },
             clock: clock.clone(),
             lease: AtomicU64::new(0),
             proven: AtomicU64::new(0),
             renewed: Notify::new(),
             shortened: Notify::new(),
-            met: Notify::new(),
+            confirmed: Notify::new(),
             view: seen,
             differences: differ,
-            begun,
-            keeping: AtomicBool::new(false),
-            first_asked: OnceLock::new(),
+            startup,
+            writable: AtomicBool::new(false),
+            first_request: OnceLock::new(),
             troubles: troubles.subscribe(),
             position: position.subscribe(),
-            seen: Mutex::new(Seen { voters: services.voters(), ..Seen::default() }),
+            seen: Mutex::new(ViewDetails { voters: services.voters(), ..ViewDetails::default() }),
             roster: members,
         });
         let core = Core {
@@ -293,24 +295,24 @@ impl Core {
             reads: Reads::default(),
             answers: VecDeque::new(),
             claims: BTreeMap::new(),
-            takers: BTreeMap::new(),
+            receivers: BTreeMap::new(),
             idle_workers: BTreeMap::new(),
             watches: Vec::new(),
             subscriptions: Vec::new(),
             view,
             differences,
-            begun: begin,
+            startup: startup_sender,
             roster,
-            changing: Changing::default(),
+            reconfiguration: Reconfiguration::default(),
             lists: Lists::default(),
-            orders: Vec::new(),
-            leaves: None,
+            ring_commands: Vec::new(),
+            leave_deadline: None,
             left: Vec::new(),
             log: config.warnings(),
             config,
             shared: shared.clone(),
-            review: Review::default(),
-            lanes: BTreeMap::new(),
+            monitor: Monitor::default(),
+            state_tasks: BTreeMap::new(),
             upstream: None,
             troubles,
             position,
@@ -318,139 +320,137 @@ impl Core {
         (core, shared)
     }
 
-    pub(super) fn services(&self) -> &Services {
-        &self.services
-    }
-
-    pub(super) fn with_services<T>(&mut self, ask: impl FnOnce(&mut Services) -> T) -> T {
-        ask(&mut self.services)
-    }
-
     /// Submits a request, and later sends its outcome to `caller`.
-    pub(super) fn request(&mut self, request: Request, asker: Asker) {
-        self.request_at(self.clock.now(), request, asker);
+    pub(super) fn request(&mut self, request: Request, caller: Caller) {
+        self.request_at(self.clock.now(), request, caller);
     }
 
-    pub(super) fn request_at(&mut self, now: Duration, request: Request, asker: Asker) {
+    pub(super) fn request_at(&mut self, now: Duration, request: Request, caller: Caller) {
         if let Some(upstream) = &self.upstream
             && request == Request::current()
         {
-            return drop(upstream.send(asker));
+            return drop(upstream.send(caller));
         }
-        let lane = request.state_name().and_then(|name| self.lanes.get_key_value(name));
-        if let Some((name, _)) = lane.filter(|(_, lane)| lane.is_closed()) {
+        let task = request.state_name().and_then(|name| self.state_tasks.get_key_value(name));
+        if let Some((name, _)) = task.filter(|(_, task)| task.is_closed()) {
             let what =
                 format!("state {name:?} at this member: it has panicked, refused a snapshot or lost its runtime");
-            return drop(asker.send(Outcome::Refused(Refusal::Missing { what })));
+            return drop(caller.send(Outcome::Refused(Refusal::Missing { what })));
         }
-        let asked = Asked { asker, since: now, lane: lane.map(|(name, _)| name.clone()) };
-        self.answers.push_back((self.services.request(now, request), asked));
+        let pending = Pending { caller, since: now, task: task.map(|(name, _)| name.clone()) };
+        self.answers.push_back((self.services.request(now, request), pending));
     }
 
     /// Requests a lock, and reports its progress to `status`. Returns `None` if the member is leaving.
-    pub(super) fn claim(&mut self, request: Request, turn: bool, stands: watch::Sender<Claim>) -> Option<RequestId> {
-        if self.leaves.is_some() {
+    pub(super) fn claim(
+        &mut self,
+        request: Request,
+        is_election: bool,
+        status: watch::Sender<Claim>,
+    ) -> Option<RequestId> {
+        if self.leave_deadline.is_some() {
             return None;
         }
         let names = request.lock_names().to_vec();
         let id = self.services.request(self.clock.now(), request);
-        self.claims.insert(id, stands);
-        self.note_claim(id, names, turn);
+        self.claims.insert(id, status);
+        self.note_claim(id, names, is_election);
         Some(id)
     }
 
     /// Releases a lock, or cancels the wait for a lock or a message.
     pub(super) fn release(&mut self, claim: RequestId, answer: oneshot::Sender<Outcome>) {
-        if let Some(stands) = self.claims.remove(&claim) {
-            stands.send_replace(Claim::Lost);
+        if let Some(status) = self.claims.remove(&claim) {
+            status.send_replace(Claim::Lost);
         }
         self.note_end(claim, Level::Info, "hands over");
-        self.takers.remove(&claim);
+        self.receivers.remove(&claim);
         // Last: local handles must see the loss before another member can be granted the lock.
         self.request(Request::release(claim), answer);
     }
 
     /// Requests the next message of a queue.
-    pub(super) fn take(&mut self, queue: String, taker: oneshot::Sender<Taken>) {
+    pub(super) fn take(&mut self, queue: String, receiver: oneshot::Sender<Taken>) {
         let id = self.services.request(self.clock.now(), Request::receive(queue));
-        self.takers.insert(id, taker);
+        self.receivers.insert(id, receiver);
     }
 
     /// Cancels receive requests whose callers are gone.
-    pub(super) fn release_takers(&mut self) {
-        let gone: Vec<_> = self.takers.iter().filter(|(_, taker)| taker.is_closed()).map(|(id, _)| *id).collect();
+    pub(super) fn release_receivers(&mut self) {
+        let gone: Vec<_> =
+            self.receivers.iter().filter(|(_, receiver)| receiver.is_closed()).map(|(id, _)| *id).collect();
         gone.into_iter().for_each(|id| self.release(id, oneshot::channel().0));
     }
 
     /// Sends the existing entries under `prefix`, then every change to them.
     pub(super) fn watch(&mut self, prefix: bytes::Bytes, changes: feed::Sender<feed::Changes>) {
-        self.forget_gone();
-        for (key, entry) in self.services().entries(&prefix) {
+        self.remove_closed_readers();
+        for (key, entry) in self.services.entries(&prefix) {
             changes.send(Change { key: key.clone(), entry: Some(entry.clone()), at: entry.version, lagged: false });
         }
         self.watches.push((prefix.clone(), changes));
-        self.with_services(|services| services.watch(prefix, None));
+        self.services.watch(prefix, None);
     }
 
     /// Sends the events whose topic starts with `topic`.
-    pub(super) fn subscribe(&mut self, topic: String, heard: feed::Sender<feed::Events>) {
-        self.forget_gone();
-        self.subscriptions.push((topic.clone(), heard));
-        self.with_services(|services| services.subscribe(topic));
+    pub(super) fn subscribe(&mut self, topic: String, events: feed::Sender<feed::Events>) {
+        self.remove_closed_readers();
+        self.subscriptions.push((topic.clone(), events));
+        self.services.subscribe(topic);
     }
 
     /// Releases all locks and starts to leave the fleet.
     pub(super) fn leave(&mut self, left: Option<oneshot::Sender<()>>) {
         self.left.extend(left);
-        if self.leaves.is_some() {
+        if self.leave_deadline.is_some() {
             return;
         }
         // Without a majority no member can take over, so there is nothing to wait for.
-        let heard = self
+        let quorate = self
             .view
             .borrow()
             .as_ref()
             .is_some_and(|view| matches!(view.standing, Primary::Yes | Primary::Transferring));
-        self.leaves = Some(self.clock.now() + if heard { FAREWELL } else { Duration::ZERO });
+        self.leave_deadline = Some(self.clock.now() + if quorate { LEAVE_TIMEOUT } else { Duration::ZERO });
         // Revoke locally first: once the request below commits, the others need not wait for the lease.
-        for (claim, stands) in std::mem::take(&mut self.claims) {
+        for (claim, status) in std::mem::take(&mut self.claims) {
             self.note_end(claim, Level::Info, "hands over");
-            stands.send_replace(Claim::Lost);
+            status.send_replace(Claim::Lost);
         }
-        self.takers.clear();
+        self.receivers.clear();
         // This is ordered after all earlier requests, so it completes last.
         let (answer, _) = oneshot::channel();
         self.request(Request::leave(), answer);
     }
 
     /// Whether leaving has completed or timed out.
-    pub(super) fn is_gone(&self) -> bool {
-        self.leaves.is_some_and(|until| self.answers.is_empty() || self.clock.now() >= until)
+    pub(super) fn has_left(&self) -> bool {
+        self.leave_deadline.is_some_and(|until| self.answers.is_empty() || self.clock.now() >= until)
     }
 
     /// Notifies the callers of `leave`.
     pub(super) fn end(mut self) {
-        self.config.tell(Level::Info, &format!("{} has left the fleet", self.config.name));
-        self.config.measure("fleet_can_act", None, super::tell::Reading::Gauge(0));
+        self.config.emit(Level::Info, &format!("{} has left the fleet", self.config.name));
+        self.config.measure("fleet_can_act", None, super::telemetry::Sample::Gauge(0));
         self.left.drain(..).for_each(|left| _ = left.send(()));
     }
 
     /// Updates handles, state tasks and watchers after the outputs are drained. Returns whether a read or a state task
     /// can make progress.
     pub(super) fn publish(&mut self, now: Duration) -> bool {
-        self.shared.tell_lease(&self.services);
+        self.shared.publish_lease(&self.services);
         if self.config.watchers.is_some() {
             let at = self.services.position();
             self.position.send_if_modified(|before| std::mem::replace(before, at) != at);
         }
-        if now >= self.review.due {
-            self.review(now);
+        if now >= self.monitor.due {
+            self.monitor(now);
         }
-        self.serve_reads(now) | (!self.lanes.is_empty() && self.fill_lanes())
+        self.serve_reads(now) | (!self.state_tasks.is_empty() && self.feed_state_tasks())
     }
 
     /// Handles the result of a disk write.
-    pub(super) fn stored(&mut self, done: Result<Option<u64>, String>) {
+    pub(super) fn stored(&mut self, done: Result<Option<u64>, impl ToString>) {
         match done {
             Ok(Some(ticket)) => self.services.handle_stored(self.clock.now(), ticket),
             // Keep a disk error: the ring sequence number may fit on a disk that is too full for the state.
@@ -458,9 +458,9 @@ impl Core {
             Ok(None) => {}
             Err(_) => self.services.handle_store_failed(self.clock.now()),
         }
-        self.set_troubles(
+        self.set_issues(
             |trouble| matches!(trouble, Trouble::Disk { .. }),
-            done.err().map(|reason| Trouble::Disk { reason }),
+            done.err().map(|error| Trouble::Disk { reason: error.to_string() }),
         );
     }
 
@@ -475,97 +475,97 @@ impl Core {
                 ));
                 return Some(Job::Discard);
             }
-            Output::Answer { request, outcome } => self.answered(request, outcome),
-            Output::Event(event) => self.happened(event),
+            Output::Answer { request, outcome } => self.handle_outcome(request, outcome),
+            Output::Event(event) => self.handle_event(event),
             _ => {}
         }
         None
     }
 
-    fn answered(&mut self, request: RequestId, outcome: Outcome) {
-        if self.voted(request, &outcome) {
+    fn handle_outcome(&mut self, request: RequestId, outcome: Outcome) {
+        if self.handle_voter_outcome(request, &outcome) {
             return;
         }
-        let place = match self.answers.front() {
+        let index = match self.answers.front() {
             Some((first, _)) if *first == request => Some(0),
             _ => self.answers.binary_search_by_key(&request, |(id, _)| *id).ok(),
         };
-        if let Some((_, Asked { asker, since, lane })) = place.and_then(|place| self.answers.remove(place)) {
+        if let Some((_, Pending { caller, since, task })) = index.and_then(|index| self.answers.remove(index)) {
             self.note_outcome(&outcome, since);
-            match (outcome, lane) {
-                (Outcome::Done { at, .. }, Some(lane)) => self.in_lane(&lane, Work::Answer(at, asker)),
+            match (outcome, task) {
+                (Outcome::Done { at, .. }, Some(task)) => self.send_to_task(&task, Work::Answer(at, caller)),
                 // The caller may have been cancelled.
-                (outcome, _) => _ = asker.send(outcome),
+                (outcome, _) => _ = caller.send(outcome),
             }
         } else if let Outcome::Refused(refusal) = outcome {
             self.note_refusal(&refusal);
             self.note_end(request, Level::Warn, "is refused");
-            self.takers.remove(&request);
-            if let Some(stands) = self.claims.remove(&request) {
-                stands.send_replace(Claim::Refused(refusal));
+            self.receivers.remove(&request);
+            if let Some(status) = self.claims.remove(&request) {
+                status.send_replace(Claim::Refused(refusal));
             }
         } else if outcome == Outcome::Unknown {
             // A non-blocking lock request was abandoned.
-            self.look_again(request);
+            self.update_claim(request);
         }
     }
 
-    fn happened(&mut self, event: Event) {
+    fn handle_event(&mut self, event: Event) {
         match event {
             Event::View(view) => {
-                let begun = match view.standing {
-                    Primary::Yes if view.awaited.is_empty() => Begun::Keeping,
-                    Primary::Yes => Begun::Acting,
-                    _ => Begun::Not,
+                let startup = match view.standing {
+                    Primary::Yes if view.awaited.is_empty() => Startup::Writable,
+                    Primary::Yes => Startup::Quorate,
+                    _ => Startup::Forming,
                 };
-                self.vote();
+                self.update_voters();
                 self.shared.seen().voters = self.services.voters();
                 self.shared.seen().waits.clear();
                 self.view.send_replace(Some(view));
-                self.begun.send_modify(|before| *before = begun.max(*before));
-                self.shared.keeping.fetch_or(begun == Begun::Keeping, Ordering::Release);
-                self.review(self.clock.now());
+                self.startup.send_modify(|before| *before = startup.max(*before));
+                self.shared.writable.fetch_or(startup == Startup::Writable, Ordering::Release);
+                self.monitor(self.clock.now());
             }
-            Event::Malformed { from, error } => self.complain("malformed", |core| {
+            Event::Malformed { from, error } => self.warn_rate_limited("malformed", |core| {
                 format!("what {} sends cannot be used: {error}", core.roster.borrow().name(from))
             }),
             Event::Standing(request) => {
-                self.takers.remove(&request);
-                self.look_again(request);
+                self.receivers.remove(&request);
+                self.update_claim(request);
             }
             // A new member now has the state, and can ask to become a voter.
-            Event::Replaced { .. } => self.vote(),
+            Event::Replaced { .. } => self.update_voters(),
             Event::JobDue { queue, .. } => drop(self.idle_workers.remove(&queue)),
             Event::Taken(taken) => {
                 let message = (taken.queue.clone(), taken.message);
-                let unheard = match self.takers.remove(&taken.request) {
-                    Some(taker) => taker.send(taken).is_err(),
+                let undelivered = match self.receivers.remove(&taken.request) {
+                    Some(receiver) => receiver.send(taken).is_err(),
                     None => true,
                 };
-                if unheard {
+                if undelivered {
                     // The receiver was cancelled, so this does not count as a delivery attempt.
                     self.services.give_back_unseen(&message.0, message.1);
                 }
             }
-            Event::Changed { key, entry, .. } if Roster::knows(&key) => {
+            Event::Changed { key, entry, .. } if Roster::is_member_key(&key) => {
                 self.member_changed(&key, entry.as_ref().map_or(&[], |entry| &entry.value));
             }
             Event::Changed { key, entry, at } => {
-                self.forget_gone();
+                self.remove_closed_readers();
                 for (_, changes) in self.watches.iter().filter(|(prefix, _)| key.starts_with(prefix)) {
                     changes.send(Change { key: key.clone(), entry: entry.clone(), at, lagged: false });
                 }
             }
             Event::Published { topic, payload, from, at } => {
-                self.forget_gone();
-                for (_, heard) in self.subscriptions.iter().filter(|(prefix, _)| topic.starts_with(prefix.as_str())) {
+                self.remove_closed_readers();
+                for (_, events) in self.subscriptions.iter().filter(|(prefix, _)| topic.starts_with(prefix.as_str())) {
                     let from = self.roster.borrow().name(from.node);
-                    heard.send(super::News::Event { topic: topic.clone(), payload: payload.clone(), from, at });
+                    events.send(super::News::Event { topic: topic.clone(), payload: payload.clone(), from, at });
                 }
             }
             Event::Gap { from, to } => {
-                for (_, heard) in &self.subscriptions {
-                    heard.send(super::News::Gap { from, to });
+                for (_, events) in &self.subscriptions {
+                    events.send(super::News::Gap { from, to });
                 }
             }
             _ => {}
@@ -573,30 +573,30 @@ impl Core {
     }
 
     /// Ends watches and subscriptions whose handles were dropped.
-    fn forget_gone(&mut self) {
+    fn remove_closed_readers(&mut self) {
         for (prefix, _) in self.watches.extract_if(.., |(_, changes)| changes.is_closed()) {
             self.services.unwatch(&prefix);
         }
-        for (topic, _) in self.subscriptions.extract_if(.., |(_, heard)| heard.is_closed()) {
+        for (topic, _) in self.subscriptions.extract_if(.., |(_, events)| events.is_closed()) {
             self.services.unsubscribe(&topic);
         }
     }
 
-    fn look_again(&mut self, request: RequestId) {
-        let standing = self.services().standing(self.clock.now(), request);
-        let Some(stands) = self.claims.get(&request) else { return };
+    fn update_claim(&mut self, request: RequestId) {
+        let standing = self.services.standing(self.clock.now(), request);
+        let Some(status) = self.claims.get(&request) else { return };
         match standing {
             Standing::Waiting => {}
             Standing::Held { token, poisoned, .. } => {
-                stands.send_replace(Claim::Granted { token, poisoned });
+                status.send_replace(Claim::Granted { token, poisoned });
                 self.note_grant(request, token);
             }
             Standing::Doubtful { token } => {
-                stands.send_replace(Claim::Granted { token, poisoned: None });
+                status.send_replace(Claim::Granted { token, poisoned: None });
                 self.note_grant(request, token);
             }
             _ => {
-                stands.send_replace(Claim::Lost);
+                status.send_replace(Claim::Lost);
                 self.claims.remove(&request);
                 self.note_end(request, Level::Warn, "has lost");
             }

@@ -1,12 +1,12 @@
 //! The event loop thread of the services. It also drives [the ring](super::ring) between their steps.
 
-use super::engine::{Core, Input, Line, Post, Shared};
-use super::errands::{Errand, Errands};
-use super::guest::Calendar;
+use super::background::{BackgroundTasks, Task};
+use super::engine::{Core, Handle, Input, Mailbox, Shared};
 use super::inbox::Inbox;
-use super::ring::{News, Parts, Ring};
+use super::ring::{Parts, Ring, RingEvent};
 use super::store::{Stored, Writer};
-use super::{door, names};
+use super::vm::WallClock;
+use super::{ChangeError, discovery, listener};
 use harness_drive::{queues, threads};
 use std::collections::VecDeque;
 use std::io;
@@ -16,15 +16,15 @@ use std::time::Duration;
 use totem_core::link::Lapse;
 
 /// The time spent on ring events per iteration.
-const HEARING: Duration = Duration::from_millis(20);
+const EVENT_BUDGET: Duration = Duration::from_millis(20);
 /// The number of inputs handled before their outputs are processed.
-const AT_ONCE: usize = 1024;
+const INPUT_BATCH: usize = 1024;
 
 /// An event loop that has not started yet.
 pub(super) struct Engine {
     pub(super) core: Core,
     pub(super) ring: Parts,
-    pub(super) door: Option<TcpListener>,
+    pub(super) listener: Option<TcpListener>,
 }
 
 struct Loop {
@@ -33,10 +33,10 @@ struct Loop {
     ring: Ring,
     shared: Arc<Shared>,
     disk: Option<Writer>,
-    calendar: Calendar,
-    errands: Errands,
+    wall_clock: WallClock,
+    tasks: BackgroundTasks,
     /// Ring events that the services have not handled yet, with their arrival times.
-    news: VecDeque<(Duration, News)>,
+    events: VecDeque<(Duration, RingEvent)>,
 }
 
 impl Engine {
@@ -44,14 +44,14 @@ impl Engine {
     pub(super) fn start(
         self,
         disk: impl FnOnce(Box<dyn Fn(Stored) + Send>) -> io::Result<Option<Writer>>,
-    ) -> io::Result<Line> {
-        let (tell, inputs) = mpsc::channel();
+    ) -> io::Result<Handle> {
+        let (sender, inputs) = mpsc::channel();
         let (shared, core) = (self.core.shared.clone(), self.core);
-        let ((bell, rung), rings) = (queues::orders()?, queues::orders()?);
-        let inbox = Inbox::new(inputs, bell.clone());
-        let mut post = Post::new(tell, shared.clone());
-        post.bell = Some(bell);
-        let (from_disk, ring_stored) = (post.clone(), rings.0.clone());
+        let ((waker, wakeups), rings) = (queues::orders()?, queues::orders()?);
+        let inbox = Inbox::new(inputs, waker.clone());
+        let mut mailbox = Mailbox::new(sender, shared.clone());
+        mailbox.waker = Some(waker);
+        let (from_disk, ring_stored) = (mailbox.clone(), rings.0.clone());
         let disk = disk(Box::new(move |stored| {
             let done = match stored {
                 Stored::Ring(number) => {
@@ -62,55 +62,55 @@ impl Engine {
                 Stored::Failed(reason) => Err(reason),
             };
             // The result is not needed if the loop has ended.
-            from_disk.tell(Input::Stored(done));
+            from_disk.send(Input::Stored(done));
         }))?;
-        let mut errands: Vec<Errand> = vec![Box::pin(names::follow(post.clone()))];
-        if let Some((door, watchers)) = self.door.zip(core.config.watchers) {
-            errands.push(Box::pin(door::serve(door, watchers.into(), post.clone())));
+        let mut tasks: Vec<Task> = vec![Box::pin(discovery::follow(mailbox.clone()))];
+        if let Some((listener, watchers)) = self.listener.zip(core.config.watchers) {
+            tasks.push(Box::pin(listener::serve(listener, watchers.into(), mailbox.clone())));
         }
-        let errands = Errands::start(errands)?;
-        let connection = core.services().connection();
-        let ring = Ring::start(self.ring, connection, rung, disk.as_ref().and_then(Writer::jobs), rings)?;
+        let tasks = BackgroundTasks::start(tasks)?;
+        let connection = core.services.connection();
+        let ring = Ring::start(self.ring, connection, wakeups, disk.as_ref().and_then(Writer::jobs), rings)?;
         let (end, ended) = mpsc::channel();
         let serve =
-            Loop { core, inbox, ring, shared, disk, errands, calendar: Calendar::read(), news: VecDeque::new() };
+            Loop { core, inbox, ring, shared, disk, tasks, wall_clock: WallClock::read(), events: VecDeque::new() };
         let thread = threads::spawn("fleet", move || serve.run(end))?;
-        Ok(Line::new(post, ended, thread.thread().id()))
+        Ok(Handle::new(mailbox, ended, thread.thread().id()))
     }
 }
 
 impl Loop {
     fn run(mut self, end: mpsc::Sender<()>) {
-        while self.turn().is_some() {}
+        while self.run_once().is_some() {}
         self.end();
         drop(end);
     }
 
     /// Runs one iteration. Returns `None` when the member has left.
-    fn turn(&mut self) -> Option<()> {
+    fn run_once(&mut self) -> Option<()> {
         let asked = self.core.answers.len();
-        self.carry_out();
-        if asked == 1 && self.core.answers.is_empty() && self.inbox.linger() {
+        self.drain_outputs();
+        if asked == 1 && self.core.answers.is_empty() && self.inbox.spin() {
             self.timed(Self::take_inputs);
-            self.carry_out();
+            self.drain_outputs();
         }
         let core = &mut self.core;
-        let gone = core.is_gone();
-        let due = [core.services.poll_timeout(), core.leaves, core.changing.again];
-        let due = due.into_iter().flatten().fold(core.review.due, Duration::min);
-        let due = || if !gone && self.news.is_empty() && self.inbox.may_wait() { due } else { Duration::ZERO };
-        let woken = self.ring.wait(&mut core.services, &mut core.orders, due).filter(|_| !gone)?;
+        let gone = core.has_left();
+        let due = [core.services.poll_timeout(), core.leave_deadline, core.reconfiguration.retry_at];
+        let due = due.into_iter().flatten().fold(core.monitor.due, Duration::min);
+        let due = || if !gone && self.events.is_empty() && self.inbox.may_wait() { due } else { Duration::ZERO };
+        let woken = self.ring.wait(&mut core.services, &mut core.ring_commands, due).filter(|_| !gone)?;
         self.inbox.woken();
         // Requests first, so that they share datagrams with the replies to other members.
         self.timed(Self::take_inputs);
-        let news = self.ring.serve(&mut self.core.services, woken)?;
-        let now = self.timed(|this, now| this.hear_some(now, news));
+        let events = self.ring.serve(&mut self.core.services, woken)?;
+        let now = self.timed(|this, now| this.handle_events(now, events));
         if self.core.services.poll_timeout().is_some_and(|at| at <= now) {
             self.ring.busy(Some(now));
             self.core.services.handle_timeout(now);
         }
-        if self.core.changing.again.is_some_and(|at| at <= now) {
-            self.core.follow();
+        if self.core.reconfiguration.retry_at.is_some_and(|at| at <= now) {
+            self.core.run_deferred();
         }
         Some(())
     }
@@ -118,90 +118,92 @@ impl Loop {
     /// Runs `work`, which may call user code, after checking for a VM pause. Passes it the start time, and returns the
     /// end time.
     fn timed(&mut self, work: impl FnOnce(&mut Self, Duration)) -> Duration {
-        let begun = self.core.clock.now();
-        self.look_at_machine(begun);
-        work(self, begun);
+        let started = self.core.clock.now();
+        self.check_vm_pause(started);
+        work(self, started);
         let now = self.core.clock.now();
-        self.core.note_busy(now.saturating_sub(begun));
+        self.core.note_busy(now.saturating_sub(started));
         now
     }
 
     fn end(self) {
-        let Loop { core, ring, disk, errands, .. } = self;
+        let Loop { core, ring, disk, tasks, .. } = self;
         // Free the address and the directory before `leave` returns, so that its caller can rejoin immediately.
-        drop((ring, disk, errands));
+        drop((ring, disk, tasks));
         core.end();
     }
 
     /// Handles a batch of inputs.
     fn take_inputs(&mut self, mut now: Duration) {
-        for _ in 0..AT_ONCE {
+        for _ in 0..INPUT_BATCH {
             let Some(input) = self.inbox.take() else { return };
             self.ring.busy(Some(now));
-            if matches!(input, Input::Stored(_) | Input::Alone) {
-                self.look_at_machine(now);
+            if matches!(input, Input::Stored(_) | Input::HandlesDropped) {
+                self.check_vm_pause(now);
             }
             match input {
-                Input::Request(request, asker) => {
+                Input::Request(request, caller) => {
                     // Fast enough to skip reading the clock again.
-                    self.core.request_at(now, request, asker);
+                    self.core.request_at(now, request, caller);
                     continue;
                 }
-                Input::Wish(wish) => wish(&mut self.core),
+                Input::Command(command) => command(&mut self.core),
                 Input::Stored(done) => self.core.stored(done),
-                Input::Alone => self.core.leave(None),
+                Input::HandlesDropped => self.core.leave(None),
             }
             now = self.core.clock.now();
         }
     }
 
     /// Ends the lease if the clock has stopped, and asks the other members if it may have.
-    fn look_at_machine(&mut self, now: Duration) {
-        let Loop { core, shared, calendar, .. } = self;
-        shared.guest.settle(|start| {
+    fn check_vm_pause(&mut self, now: Duration) {
+        let Loop { core, shared, wall_clock, .. } = self;
+        shared.vm_clock.settle(|start| {
             match start {
                 Some(start) => core.services.handle_lapse(now, Lapse::SetBack(start)),
                 None => core.services.handle_suspended(now),
             }
-            shared.tell_lease(&core.services);
+            shared.publish_lease(&core.services);
         });
         // An administrator may have set the clock, so a jump alone does not end the lease.
-        if calendar.jumps_to(Calendar::read()) {
+        if wall_clock.jumps_to(WallClock::read()) {
             core.services.handle_doubt(now);
         }
     }
 
     /// Handles ring events within a time budget: a lagging member must still report its lag and answer its handles.
-    fn hear_some(&mut self, begun: Duration, news: Vec<News>) {
-        self.news.extend(news.into_iter().map(|news| (begun, news)));
-        while let Some((_, news)) = self.news.pop_front() {
+    fn handle_events(&mut self, started: Duration, events: Vec<RingEvent>) {
+        self.events.extend(events.into_iter().map(|event| (started, event)));
+        while let Some((_, event)) = self.events.pop_front() {
             let now = self.core.clock.now();
-            self.hear(now, news);
-            if now > begun + HEARING {
+            self.handle_event(now, event);
+            if now > started + EVENT_BUDGET {
                 break;
             }
         }
-        self.ring.behind(self.news.front().map(|(since, _)| *since));
+        self.ring.behind(self.events.front().map(|(since, _)| *since));
     }
 
-    fn hear(&mut self, now: Duration, news: News) {
+    fn handle_event(&mut self, now: Duration, event: RingEvent) {
         self.ring.busy(Some(now));
-        match news {
-            News::Heard(output) => {
+        match event {
+            RingEvent::Output(output) => {
                 self.core.services.handle_output(now, &output);
-                self.ring.took(&output);
+                self.ring.handled(&output);
             }
-            News::Visit(visit) => {
+            RingEvent::Visit(visit) => {
                 self.core.note_visit(visit);
                 self.core.services.handle_visit(now, visit);
             }
-            News::Lapse(lapse) => self.core.services.handle_lapse(now, lapse),
-            News::Lists(lists) => self.core.compare(*lists),
-            News::Secret(changed) => self.core.secret_changed(changed),
+            RingEvent::VmPause(lapse) => self.core.services.handle_lapse(now, lapse),
+            RingEvent::Lists(lists) => self.core.reconcile_lists(*lists),
+            RingEvent::Secret(changed) => {
+                self.core.secret_changed(changed.map_err(|error| ChangeError::Secret(error.to_string())))
+            }
         }
     }
 
-    fn carry_out(&mut self) {
+    fn drain_outputs(&mut self) {
         while let Some(output) = self.core.services.poll_output() {
             if let Some(job) = self.core.take_output(output)
                 && let Some(disk) = &self.disk

@@ -34,7 +34,7 @@ pub enum News {
 /// A stream of events, from [`Fleet::subscribe`].
 #[derive(Debug)]
 pub struct Subscription {
-    heard: feed::Receiver<feed::Events>,
+    events: feed::Receiver<feed::Events>,
     /// Keeps the member in the fleet.
     _fleet: Fleet,
 }
@@ -42,7 +42,7 @@ pub struct Subscription {
 impl Subscription {
     /// Returns the next event, or `None` once this member has left. All members see the same order.
     pub async fn next(&mut self) -> Option<News> {
-        self.heard.next().await
+        self.events.next().await
     }
 }
 
@@ -53,11 +53,11 @@ impl Fleet {
     }
 
     /// Subscribes to future events whose topic starts with `prefix`.
-    pub async fn subscribe(&self, beginning: impl Into<String>) -> Subscription {
-        let (tell, heard) = feed::channel();
-        let topic = beginning.into();
+    pub async fn subscribe(&self, prefix: impl Into<String>) -> Subscription {
+        let (sender, events) = feed::channel();
+        let topic = prefix.into();
         // If the member has left, the subscription ends immediately.
-        let _ = self.ask(move |core| core.subscribe(topic, tell)).await;
-        Subscription { heard, _fleet: self.clone() }
+        let _ = self.call(move |core| core.subscribe(topic, sender)).await;
+        Subscription { events, _fleet: self.clone() }
     }
 }

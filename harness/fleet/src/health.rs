@@ -7,9 +7,9 @@ use std::time::Duration;
 use totem_core::services::Defect;
 
 /// How long the event loop has to respond.
-const ANSWER: Duration = Duration::from_secs(2);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A write that takes longer is reported as hung.
-const HUNG: Duration = Duration::from_secs(5);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The liveness and readiness of a member. Its `Display` output is suitable as the body of a probe response.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,8 +40,8 @@ impl fmt::Display for Health {
 impl Fleet {
     /// Checks liveness and readiness. The check is local, and takes at most two seconds.
     pub async fn health(&self) -> Health {
-        let ready = self.ask(|core| core.review_health(core.clock.now()));
-        let ready = tokio::time::timeout(ANSWER, ready).await.ok().flatten();
+        let ready = self.call(|core| core.check_health(core.clock.now()));
+        let ready = tokio::time::timeout(PROBE_TIMEOUT, ready).await.ok().flatten();
         let view = self.view();
         let needs_restart = |trouble: &Trouble| match trouble {
             Trouble::Moved { .. } => !view.can_act,
@@ -58,12 +58,12 @@ fn is_of_services(trouble: &Trouble) -> bool {
 
 impl Core {
     /// Copies the health of the services into the view. Returns whether the member is ready.
-    pub(super) fn review_health(&mut self, now: Duration) -> bool {
+    pub(super) fn check_health(&mut self, now: Duration) -> bool {
         let (health, roster) = (self.services.health(), self.roster.borrow().clone());
-        let hangs = health.writing_since.is_some_and(|since| now > since + HUNG);
-        let keeps = self.shared.can_act() && self.shared.view.borrow().iter().all(|view| view.awaited.is_empty());
+        let hangs = health.writing_since.is_some_and(|since| now > since + WRITE_TIMEOUT);
+        let writable = self.shared.can_act() && self.shared.view.borrow().iter().all(|view| view.awaited.is_empty());
         let has_state = if self.upstream.is_some() { self.services.has_state() } else { health.caught_up };
-        let ready = keeps && has_state && self.leaves.is_none() && !hangs && health.stopped.is_empty();
+        let ready = writable && has_state && self.leave_deadline.is_none() && !hangs && health.stopped.is_empty();
 
         let mut troubles =
             Vec::from_iter(hangs.then(|| Trouble::DiskHangs { file: self.config.state_file(store::STATE) }));
@@ -75,14 +75,14 @@ impl Core {
             troubles.push(Trouble::Foreign { member: roster.name(node), theirs, ours: health.cluster });
         }
         for (state, fault) in health.stopped {
-            self.lanes.remove(&state);
+            self.state_tasks.remove(&state);
             troubles.push(Trouble::Stopped { state, fault });
         }
         for (state, nodes) in health.differing {
             troubles
                 .push(Trouble::Differs { state, members: nodes.into_iter().map(|node| roster.name(node)).collect() });
         }
-        self.set_troubles(is_of_services, troubles);
+        self.set_issues(is_of_services, troubles);
         ready
     }
 }

@@ -1,8 +1,8 @@
 //! Typed job queues with retry delay, a limit of attempts and dead letters.
 
 use super::codec::{decode, encode, result};
-use super::engine::Begun;
-use super::lock::AGAIN;
+use super::engine::Startup;
+use super::lock::RETRY_INTERVAL;
 use super::{CodecError, Fleet, Outcome, Position, Refusal, RequestError, Retry};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -40,7 +40,7 @@ struct Claimed {
 impl Drop for Claimed {
     fn drop(&mut self) {
         let (claim, end) = (self.claim.clone(), self.end.take());
-        self.fleet.line.order(move |core| core.services.release_job(&claim, end.as_ref()));
+        self.fleet.handle.submit(move |core| core.services.release_job(&claim, end.as_ref()));
     }
 }
 
@@ -157,8 +157,8 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     async fn add(&self, key: Option<Vec<u8>>, job: &T) -> Result<(), RequestError> {
         let (name, payload) = (self.name.clone(), encode(job)?);
         // Wait for startup, because the job's order in the queue is derived from this member's position.
-        self.fleet.begin(Begun::Keeping).await;
-        let request = self.fleet.ask(move |core| core.services.new_job(&name, key.as_deref(), payload)).await;
+        self.fleet.await_startup(Startup::Writable).await;
+        let request = self.fleet.call(move |core| core.services.new_job(&name, key.as_deref(), payload)).await;
         result(self.fleet.request(request.ok_or(Refusal::Withdrawn)??).await).map(drop)
     }
 
@@ -179,7 +179,7 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
                 Outcome::Refused(Refusal::Changed { .. }) => claimed.end = None,
                 Outcome::Refused(_) => {
                     claimed.end = None;
-                    tokio::time::sleep(AGAIN).await;
+                    tokio::time::sleep(RETRY_INTERVAL).await;
                 }
                 _ => {}
             }
@@ -189,8 +189,8 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     async fn due(&self) -> Option<Claimed> {
         loop {
             let JobQueue { fleet, name, retry, .. } = self.clone();
-            let polled = self.fleet.ask(move |core| {
-                core.leaves.is_none().then(|| match core.services.poll_job(&name, retry) {
+            let polled = self.fleet.call(move |core| {
+                core.leave_deadline.is_none().then(|| match core.services.poll_job(&name, retry) {
                     Some(claim) => ControlFlow::Break(Claimed { fleet, claim, end: None }),
                     None => ControlFlow::Continue(core.idle_workers.entry(name).or_default().subscribe()),
                 })

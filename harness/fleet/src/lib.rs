@@ -133,49 +133,48 @@
 //! | `fleet_queue_messages`, `fleet_queue_bytes` | gauges | the same for queues |
 //! | `fleet_state_bytes{state}` | gauge | [`State::size_hint`], or the last snapshot size of a slow or async state |
 
-
 #[cfg(all(doc, not(doctest)))]
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
+mod background;
 mod backup;
 mod channel;
 mod clock;
 mod codec;
 mod config;
-mod door;
+mod discovery;
 mod engine;
-mod errands;
 mod event_loop;
 mod events;
 mod feed;
-mod guest;
 mod health;
 mod inbox;
 mod jobs;
-mod lane;
 mod limits;
+mod listener;
 mod lock;
 mod map;
-mod names;
+mod monitor;
 #[cfg(feature = "placement")]
 mod placement;
 mod plan;
 mod queue;
 mod reads;
 mod replicated;
-mod review;
 mod ring;
 mod roster;
 mod shards;
+mod state_task;
 #[cfg(feature = "sim")]
 mod stepped;
 mod store;
-mod tell;
+mod telemetry;
 mod trouble;
 mod typed_map;
 mod typed_state;
 mod view;
+mod vm;
 mod watcher;
 mod why;
 
@@ -186,7 +185,6 @@ pub use config::{Addresses, Config, ConfigError, PORT};
 pub use events::{News, Subscription};
 pub use health::Health;
 pub use jobs::{Attempt, DeadLetter, JobQueue};
-pub use lane::AsyncState;
 pub use lock::{ExactlyOne, Lock, Turn, UntilLost};
 pub use map::{Change, Map, Watch};
 #[cfg(feature = "placement")]
@@ -195,6 +193,7 @@ pub use queue::{Job, Queue};
 pub use replicated::Replicated;
 pub use roster::ChangeError;
 pub use shards::{Shard, Shards};
+pub use state_task::AsyncState;
 #[cfg(feature = "sim")]
 #[doc(hidden)]
 pub use stepped::{Effect, Start, Stepped};
@@ -210,13 +209,13 @@ pub use typed_state::{StateMachine, TypedState};
 pub use view::{View, Views};
 pub use why::Why;
 
-use engine::{Begun, Core, Line};
+use discovery::InitialAddresses;
+use engine::{Core, Handle, Startup};
 use event_loop::Engine;
 #[cfg(feature = "placement")]
 use harness_drive::node::StartError;
 use harness_drive::ring::RingError;
 use harness_drive::transport::Transport;
-use names::Home;
 use plan::Plan;
 use roster::Roster;
 use std::fmt;
@@ -227,7 +226,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use store::{Found, Store};
-use tell::spanned;
+use telemetry::spanned;
 use thiserror::Error;
 use tokio::sync::oneshot;
 use totem_core::link::{Knet, Settings};
@@ -236,13 +235,13 @@ use totem_core::services::{self, Recovery, Timing};
 use totem_core::wire::NodeId;
 
 /// How long the first requests wait for the fleet to form.
-const BEGINNING: Duration = Duration::from_secs(10);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How soon after a command the members compare their states.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The usual MTU.
-const ETHERNET: u32 = 1500;
+const ETHERNET_MTU: u32 = 1500;
 
 /// An error from joining a fleet or registering a state.
 #[derive(Error)]
@@ -288,7 +287,7 @@ debug_as_sentence!(JoinError, ConfigError, ChangeError, StoreError, BackupError,
 /// derived from them are dropped. Use [`leave`](Fleet::leave) to wait for that.
 #[derive(Clone)]
 pub struct Fleet {
-    line: Arc<Line>,
+    handle: Arc<Handle>,
     name: Arc<str>,
 }
 
@@ -308,12 +307,12 @@ impl Fleet {
     /// The configuration is invalid, or the address or state directory cannot be used.
     pub async fn join(config: Config) -> Result<Fleet, JoinError> {
         config.check()?;
-        let home = if config.read_only { None } else { Some(Home::find(&config).await?) };
+        let home = if config.read_only { None } else { Some(InitialAddresses::find(&config).await?) };
         let name = Arc::from(config.name.as_str());
         // Reading files and opening sockets may block.
         let start = move || home.map_or_else(|| watcher::open(&config), |home| open(&config, home));
-        let line = harness_drive::threads::blocking("fleet-start", start).await??;
-        Ok(Fleet { line: Arc::new(line), name })
+        let handle = harness_drive::threads::blocking("fleet-start", start).await??;
+        Ok(Fleet { handle: Arc::new(handle), name })
     }
 
     /// This member's name.
@@ -326,12 +325,13 @@ impl Fleet {
     /// At startup it waits for the fleet to form, for up to ten seconds after the first request. After that, a member
     /// without quorum refuses immediately.
     pub async fn request(&self, request: Request) -> Outcome {
-        if !self.line.shared.keeping.load(Ordering::Acquire) {
+        if !self.handle.shared.writable.load(Ordering::Acquire) {
             // Boxed, because its timer would enlarge the future of every request.
-            Box::pin(self.begin(if request.needs_memory() { Begun::Keeping } else { Begun::Acting })).await;
+            Box::pin(self.await_startup(if request.needs_memory() { Startup::Writable } else { Startup::Quorate }))
+                .await;
         }
         let (answer, answered) = oneshot::channel();
-        if !self.line.request(request, answer) {
+        if !self.handle.request(request, answer) {
             return Outcome::Refused(Refusal::Withdrawn);
         }
         // If the loop ends now, the request may already have been sent.
@@ -339,36 +339,36 @@ impl Fleet {
     }
 
     /// Waits until startup has reached the `needed` phase.
-    async fn begin(&self, needed: Begun) {
-        let shared = &self.line.shared;
-        if *shared.begun.borrow() < needed {
+    async fn await_startup(&self, needed: Startup) {
+        let shared = &self.handle.shared;
+        if *shared.startup.borrow() < needed {
             let now = shared.clock.now();
-            let left = (*shared.first_asked.get_or_init(|| now) + BEGINNING)
+            let left = (*shared.first_request.get_or_init(|| now) + STARTUP_TIMEOUT)
                 .saturating_sub(now)
-                .min(self.line.roster().config.patience);
+                .min(self.handle.roster().config.request_timeout);
             // After a timeout, the services refuse the request with the reason.
-            let _ = tokio::time::timeout(left, shared.begun.clone().wait_for(|begun| *begun >= needed)).await;
+            let _ = tokio::time::timeout(left, shared.startup.clone().wait_for(|phase| *phase >= needed)).await;
         }
     }
 
     /// Calls a closure with the underlying [`Services`]. It must not block. Returns `None` if the member has left.
     pub async fn look<T: Send + 'static>(&self, look: impl FnOnce(&Services) -> T + Send + 'static) -> Option<T> {
-        self.ask(move |core| look(core.services())).await
+        self.call(move |core| look(&core.services)).await
     }
 
-    async fn ask<T: Send + 'static>(&self, ask: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
-        self.line.ask(ask).await
+    async fn call<T: Send + 'static>(&self, f: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
+        self.handle.call(f).await
     }
 
     /// Releases all locks, notifies the other members and leaves. Stop all work under those locks first. [SV-12.14]
     pub async fn leave(self) {
         let (left, gone) = oneshot::channel();
-        self.line.order(move |core| core.leave(Some(left)));
+        self.handle.submit(move |core| core.leave(Some(left)));
         let _ = gone.await;
     }
 }
 
-fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
+fn open(config: &Config, home: InitialAddresses) -> Result<Handle, JoinError> {
     let mut plan = Plan::at(config, home.addresses)?;
     let node = NodeId(plan.engine.local_node().id);
     let start = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -389,23 +389,23 @@ fn open(config: &Config, home: Home) -> Result<Line, JoinError> {
     let now = clock::now();
     let mut identity = services::Identity::new(node, run).with_stored(found.state.into()).with_commit(found.commit);
     identity.nonce = RandomState::new().hash_one(run);
-    let (mut services, roster) = remember(config, &mut plan, identity, store.is_some(), now)?;
+    let (mut services, roster) = recover(config, &mut plan, identity, store.is_some(), now)?;
 
-    let (transport, links, door) = listen(config, &plan, roster.own(), home.door)?;
+    let (transport, links, listener) = listen(config, &plan, roster.own(), home.listener)?;
     let identity = member::Identity {
         ring_sequence: found.ring,
         process_id: std::process::id(),
         ..member::Identity::new(node, run)
     };
-    let mut member = enter(plan, links, transport.receive_room(), identity, &mut services, now)?;
+    let mut member = create_member(plan, links, transport.receive_room(), identity, &mut services, now)?;
     // Without a state directory there is nothing to persist, so all sequence numbers count as reserved.
     member.keep_stock(found.ring, if store.is_some() { found.ring + STOCK } else { u64::MAX });
-    let (core, shared) = Core::new(services, roster, clock::Clock::Machine);
+    let (core, shared) = Core::new(services, roster, clock::Clock::System);
     let log = move |line: &str| {
         let roster = shared.roster.borrow().clone();
-        roster.tell_of_ring(line);
+        roster.log_ring_line(line);
     };
-    let engine = Engine { core, ring: ring::Parts { member, transport, log: Arc::new(log) }, door };
+    let engine = Engine { core, ring: ring::Parts { member, transport, log: Arc::new(log) }, listener };
     Ok(engine.start(|done| store.map(|store| store.serve(done)).transpose())?)
 }
 
@@ -414,7 +414,7 @@ fn listen(
     config: &Config,
     plan: &Plan,
     own: &[SocketAddr],
-    door: Option<TcpListener>,
+    listener: Option<TcpListener>,
 ) -> Result<(Transport, Option<Settings>, Option<TcpListener>), RingError> {
     let unusable = |error: io::Error| {
         let at: Vec<_> = own.iter().map(ToString::to_string).collect();
@@ -429,37 +429,41 @@ fn listen(
         // Path MTU discovery probes up to 64 KiB on loopback. Unoptimised ciphers take so long for such packets that
         // leases expire.
         for link in &plan.engine.links {
-            links.interface_mtu.entry(link.number).and_modify(|mtu| *mtu = ETHERNET.min(*mtu)).or_insert(ETHERNET);
+            links
+                .interface_mtu
+                .entry(link.number)
+                .and_modify(|mtu| *mtu = ETHERNET_MTU.min(*mtu))
+                .or_insert(ETHERNET_MTU);
         }
     }
-    let door =
-        config.watchers.map(|_| door.map_or_else(|| TcpListener::bind(own), Ok)).transpose().map_err(unusable)?;
-    Ok((transport, links, door))
+    let listener =
+        config.watchers.map(|_| listener.map_or_else(|| TcpListener::bind(own), Ok)).transpose().map_err(unusable)?;
+    Ok((transport, links, listener))
 }
 
 fn services_config(config: &Config) -> services::Config {
-    let mut wants = services::Config::new(config.voters());
-    wants.timing = Timing::new(config.silence);
+    let mut settings = services::Config::new(config.voters());
+    settings.timing = Timing::new(config.suspect_after);
     // Validated to be at most 0.25. Round up, because underestimating drift could let leases overlap.
-    wants.timing.drift_ppm = (config.drift * 1e6).ceil() as u32;
-    (wants.patience, wants.check_interval) = (config.patience, Some(CHECK_INTERVAL));
-    (wants.state_version, wants.existing) = (config.state_version, config.existing);
-    wants
+    settings.timing.drift_ppm = (config.drift * 1e6).ceil() as u32;
+    (settings.patience, settings.check_interval) = (config.request_timeout, Some(CHECK_INTERVAL));
+    (settings.state_version, settings.existing) = (config.state_version, config.existing);
+    settings
 }
 
 /// Recovers the services and the member list from stored state, and updates `plan` with the stored members.
-fn remember(
+fn recover(
     config: &Config,
     plan: &mut Plan,
     identity: services::Identity,
     durable: bool,
     now: Duration,
 ) -> Result<(Services, Roster), JoinError> {
-    let mut wants = services_config(config);
-    wants.timing.length = Timing::brief(&member::Config::of(&plan.engine, None).ring.timers).length;
-    (wants.durable, wants.short_way) = (durable, true);
-    wants.recovery = if durable { Recovery::Remember } else { Recovery::Present };
-    let mut services = Services::new(wants, identity, now).map_err(|error| {
+    let mut settings = services_config(config);
+    settings.timing.length = Timing::brief(&member::Config::of(&plan.engine, None).ring.timers).length;
+    (settings.durable, settings.short_way) = (durable, true);
+    settings.recovery = if durable { Recovery::Remember } else { Recovery::Present };
+    let mut services = Services::new(settings, identity, now).map_err(|error| {
         let file = config.state_file(store::STATE);
         JoinError::State(format!("{}: {error}. Use the release that wrote it, or an empty directory", file.display()))
     })?;
@@ -472,10 +476,10 @@ fn remember(
 }
 
 /// Creates the ring member, for sockets with a receive buffer of `buffer_size` bytes.
-fn enter(
+fn create_member(
     plan: Plan,
     links: Option<Settings>,
-    room: usize,
+    buffer_size: usize,
     identity: member::Identity,
     services: &mut Services,
     now: Duration,
@@ -483,13 +487,13 @@ fn enter(
     let wrong = |error: &dyn fmt::Display| ConfigError::Engine(error.to_string());
     let list = NodeList::of(&plan.engine, &plan.ports);
     let mut ring = member::Config::of(&plan.engine, None);
-    ring.ring = ring.ring.within_room(room);
+    ring.ring = ring.ring.within_room(buffer_size);
     let member = match links {
         None => Member::new(ring, identity, now),
         Some(links) => Member::over_links(ring, identity, Knet::with_ports(links, plan.ports, now), now),
     };
     let mut member = member.map_err(|error| wrong(&error))?;
-    member.set_receive_room(room);
+    member.set_receive_room(buffer_size);
     member.introduce(list);
     member.with_links(now, Knet::follow_ports);
     member.with_links(now, Knet::detect_black_holes);

@@ -1,7 +1,7 @@
 //! Leader election and locks, with leases and fencing tokens.
 
-use super::engine::{Claim, Line};
-use super::tell::spanned;
+use super::engine::{Claim, Handle};
+use super::telemetry::spanned;
 use super::{Fleet, Primary, Refusal, Request, Token, Why};
 use std::future::Future;
 use std::pin::Pin;
@@ -13,21 +13,21 @@ use tokio::sync::{oneshot, watch};
 use totem_core::services::{RequestId, View};
 
 /// The delay before a refused lock request is retried.
-pub(super) const AGAIN: Duration = Duration::from_millis(200);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Tracks a lock request, and releases it when dropped.
-struct Hold {
-    line: Arc<Line>,
+struct Guard {
+    handle: Arc<Handle>,
     request: RequestId,
     /// The name in tracing spans.
     #[cfg_attr(not(feature = "tracing"), expect(dead_code))]
     name: String,
-    stands: watch::Receiver<Claim>,
+    status: watch::Receiver<Claim>,
     released: AtomicBool,
 }
 
 /// The result of waiting for a lock.
-enum End {
+enum WaitResult {
     Held(Token, Option<Token>),
     Lost,
     Refused(Refusal),
@@ -35,64 +35,66 @@ enum End {
     Left,
 }
 
-impl Hold {
-    async fn ask(fleet: &Fleet, request: Request, turn: bool) -> Option<Hold> {
+impl Guard {
+    async fn request(fleet: &Fleet, request: Request, is_election: bool) -> Option<Guard> {
         let name = request.lock_names().join(", ");
-        let (tell, stands) = watch::channel(Claim::Waiting);
-        let (line, released) = (fleet.line.clone(), AtomicBool::new(false));
+        let (sender, status) = watch::channel(Claim::Waiting);
+        let (handle, released) = (fleet.handle.clone(), AtomicBool::new(false));
         // Built on the loop: if the caller is cancelled, the unread guard is dropped and releases the lock.
         fleet
-            .ask(move |core| Some(Hold { line, request: core.claim(request, turn, tell)?, name, stands, released }))
+            .call(move |core| {
+                Some(Guard { handle, request: core.claim(request, is_election, sender)?, name, status, released })
+            })
             .await?
     }
 
     /// Waits until the lock is held with a valid lease, or the request has ended.
-    async fn held(&mut self) -> End {
-        let shared = self.line.shared.clone();
+    async fn held(&mut self) -> WaitResult {
+        let shared = self.handle.shared.clone();
         loop {
             // Register before reading the lease, or a renewal in between would be missed.
             let renewed = shared.renewed.notified();
             tokio::pin!(renewed);
             renewed.as_mut().enable();
             if self.is_released() {
-                return End::Lost;
+                return WaitResult::Lost;
             }
-            match self.stands.borrow_and_update().clone() {
-                Claim::Lost => return End::Lost,
-                Claim::Refused(refusal) => return End::Refused(refusal),
+            match self.status.borrow_and_update().clone() {
+                Claim::Lost => return WaitResult::Lost,
+                Claim::Refused(refusal) => return WaitResult::Refused(refusal),
                 // A grant alone is not enough: a partitioned member does not learn that it was revoked.
                 Claim::Granted { token, poisoned } if shared.clock.now() < shared.lease() => {
-                    return End::Held(token, poisoned);
+                    return WaitResult::Held(token, poisoned);
                 }
                 Claim::Granted { .. } | Claim::Waiting => {}
             }
             tokio::select! {
                 () = renewed => {}
-                changed = self.stands.changed() => if changed.is_err() {
-                    return End::Left;
+                changed = self.status.changed() => if changed.is_err() {
+                    return WaitResult::Left;
                 }
             }
         }
     }
 
     fn remaining(&self) -> Duration {
-        if self.is_released() || !matches!(*self.stands.borrow(), Claim::Granted { .. }) {
+        if self.is_released() || !matches!(*self.status.borrow(), Claim::Granted { .. }) {
             return Duration::ZERO;
         }
-        let shared = &self.line.shared;
+        let shared = &self.handle.shared;
         // Read the clock last, so that a stall between the two reads can only shorten the result.
         shared.lease().saturating_sub(shared.clock.now())
     }
 
     fn until_lost(&self) -> UntilLost {
-        let (shared, mut stands) = (self.line.shared.clone(), self.stands.clone());
+        let (shared, mut status) = (self.handle.shared.clone(), self.status.clone());
         UntilLost(Box::pin(async move {
             loop {
                 // Register before reading the lease, or this could sleep until an expiry that no longer holds.
                 let shortened = shared.shortened.notified();
                 tokio::pin!(shortened);
                 shortened.as_mut().enable();
-                if !matches!(*stands.borrow_and_update(), Claim::Granted { .. }) {
+                if !matches!(*status.borrow_and_update(), Claim::Granted { .. }) {
                     return;
                 }
                 let until = shared.lease();
@@ -101,9 +103,9 @@ impl Hold {
                 }
                 tokio::select! {
                     biased;
-                    () = shared.clock.sleep_until(shared.look_again(until)) => {}
+                    () = shared.clock.sleep_until(shared.next_check(until)) => {}
                     () = shortened => {}
-                    changed = stands.changed() => if changed.is_err() {
+                    changed = status.changed() => if changed.is_err() {
                         return;
                     }
                 }
@@ -122,13 +124,13 @@ impl Hold {
         let request = self.request;
         // Set the flag first: `remaining` must be zero before the lock can go to another member.
         if !self.released.swap(true, Ordering::AcqRel) {
-            self.line.order(move |core| core.release(request, answer));
+            self.handle.submit(move |core| core.release(request, answer));
         }
         answered
     }
 }
 
-impl Drop for Hold {
+impl Drop for Guard {
     fn drop(&mut self) {
         drop(self.release());
     }
@@ -150,27 +152,27 @@ impl Future for UntilLost {
 /// Work done under it must take effect before [`remaining`](Turn::remaining) reaches zero.
 #[doc(alias("lease", "term", "leadership"))]
 pub struct Turn<'a> {
-    hold: Held<'a>,
+    guard: GuardRef<'a>,
     token: Token,
     poisoned: Option<Token>,
 }
 
-enum Held<'a> {
-    Own(Hold),
-    Lent(&'a Hold),
+enum GuardRef<'a> {
+    Owned(Guard),
+    Borrowed(&'a Guard),
 }
 
 impl Turn<'_> {
-    fn hold(&self) -> &Hold {
-        match &self.hold {
-            Held::Own(hold) => hold,
-            Held::Lent(hold) => hold,
+    fn guard(&self) -> &Guard {
+        match &self.guard {
+            GuardRef::Owned(guard) => guard,
+            GuardRef::Borrowed(guard) => guard,
         }
     }
 
     /// Whether the lock is permanently lost. An expired lease can still be renewed.
     pub(super) fn is_lost(&self) -> bool {
-        !matches!(*self.hold().stands.borrow(), Claim::Granted { .. })
+        !matches!(*self.guard().status.borrow(), Claim::Granted { .. })
     }
 
     /// The fencing token, which is greater than that of every earlier holder.
@@ -185,7 +187,7 @@ impl Turn<'_> {
     ///
     /// The lease is renewed several times a second while the other members are reachable.
     pub fn remaining(&self) -> Duration {
-        self.hold().remaining()
+        self.guard().remaining()
     }
 
     /// Whether the lease is valid right now.
@@ -197,7 +199,7 @@ impl Turn<'_> {
 
     /// Returns a future that resolves when this member must stop working.
     pub fn until_lost(&self) -> UntilLost {
-        self.hold().until_lost()
+        self.guard().until_lost()
     }
 
     /// Confirms with the other members that this one still holds the lease. On `false`, it must stop working.
@@ -228,34 +230,41 @@ impl Turn<'_> {
     /// When the wall clock jumps forward, as it does when NTP corrects for a pause, the member checks with the others.
     /// Setting the clock manually does not end a lease.
     pub async fn confirm(&self) -> bool {
-        let line = &self.hold().line;
-        let asked = line.shared.clock.now();
-        line.order(|core| {
+        let handle = &self.guard().handle;
+        let asked = handle.shared.clock.now();
+        handle.submit(|core| {
             let now = core.clock.now();
-            core.with_services(|services| services.call_token(now));
+            core.services.call_token(now);
         });
         let mut lost = self.until_lost();
         loop {
-            let met = line.shared.met.notified();
-            tokio::pin!(met);
-            met.as_mut().enable();
+            let confirmed = handle.shared.confirmed.notified();
+            tokio::pin!(confirmed);
+            confirmed.as_mut().enable();
             if !self.is_mine() {
                 return false;
             }
             // Strictly later: evidence from before the call may also be from before a VM pause.
-            if line.shared.proven() > asked {
+            if handle.shared.proven() > asked {
                 return true;
             }
             tokio::select! {
                 () = &mut lost => return false,
-                () = met => {}
+                () = confirmed => {}
             }
         }
     }
 
     /// Runs `work` while the lease is valid. If the lease ends first, cancels the work and returns `None`.
     pub async fn run<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let work = spanned!(work, INFO, "turn", member = self.hold().line.roster().config.name, turn = self.hold().name, token = %self.token);
+        let work = spanned!(
+            work,
+            INFO,
+            "turn",
+            member = self.guard().handle.roster().config.name,
+            turn = self.guard().name,
+            token = %self.token
+        );
         tokio::select! {
             biased;
             // Polled first, so that the work never gets another step after the lease has ended.
@@ -270,7 +279,7 @@ impl Turn<'_> {
     #[doc(alias("release", "unlock"))]
     pub async fn hand_over(self) {
         // A member that has left holds nothing.
-        let _ = self.hold().release().await;
+        let _ = self.guard().release().await;
     }
 
     /// The token of the previous holder, if it failed without releasing the lock. Its work may be incomplete.
@@ -285,7 +294,7 @@ impl Turn<'_> {
 pub struct ExactlyOne {
     fleet: Fleet,
     name: String,
-    hold: Option<Hold>,
+    guard: Option<Guard>,
 }
 
 impl ExactlyOne {
@@ -295,21 +304,21 @@ impl ExactlyOne {
     #[doc(alias("lease", "campaign"))]
     pub async fn turn(&mut self) -> Option<Turn<'_>> {
         let (token, poisoned) = loop {
-            if self.hold.is_none() {
-                self.hold = Some(Hold::ask(&self.fleet, Request::lock(self.name.clone()), true).await?);
+            if self.guard.is_none() {
+                self.guard = Some(Guard::request(&self.fleet, Request::lock(self.name.clone()), true).await?);
             }
-            match self.hold.as_mut()?.held().await {
-                End::Held(token, poisoned) => break (token, poisoned),
-                End::Lost => self.hold = None,
-                End::Refused(_) => {
-                    self.hold = None;
-                    tokio::time::sleep(AGAIN).await;
+            match self.guard.as_mut()?.held().await {
+                WaitResult::Held(token, poisoned) => break (token, poisoned),
+                WaitResult::Lost => self.guard = None,
+                WaitResult::Refused(_) => {
+                    self.guard = None;
+                    tokio::time::sleep(RETRY_INTERVAL).await;
                 }
-                End::Left => return None,
+                WaitResult::Left => return None,
             }
         };
-        let hold = self.hold.as_ref()?;
-        Some(Turn { hold: Held::Lent(hold), token, poisoned })
+        let guard = self.guard.as_ref()?;
+        Some(Turn { guard: GuardRef::Borrowed(guard), token, poisoned })
     }
 
     /// Explains why this member is not the leader. See [`Fleet::why`].
@@ -321,8 +330,8 @@ impl ExactlyOne {
     ///
     /// The next call to [`turn`](ExactlyOne::turn) makes this member a candidate again.
     pub async fn resign(&mut self) {
-        if let Some(hold) = self.hold.take() {
-            let known = hold.release();
+        if let Some(guard) = self.guard.take() {
+            let known = guard.release();
             let _ = known.await;
         }
     }
@@ -338,7 +347,7 @@ impl Fleet {
     /// lease, so many cost no more than one.
     #[doc(alias("election", "leader"))]
     pub fn exactly_one(&self, name: impl Into<String>) -> ExactlyOne {
-        ExactlyOne { fleet: self.clone(), name: name.into(), hold: None }
+        ExactlyOne { fleet: self.clone(), name: name.into(), guard: None }
     }
 
     /// Acquires a lock. It is released when the [`Turn`] is dropped, and lost if this member is partitioned.
@@ -375,13 +384,13 @@ impl Fleet {
     /// # Errors
     /// As [`lock`](Fleet::lock) and [`try_lock`](Fleet::try_lock).
     pub async fn claim(&self, request: Request) -> Result<Lock, Refusal> {
-        let patience = self.line.roster().config.patience;
-        self.claim_until(request, self.helpless_for(patience), patience).await
+        let request_timeout = self.handle.roster().config.request_timeout;
+        self.claim_until(request, self.no_quorum_for(request_timeout), request_timeout).await
     }
 
     /// Resolves when the fleet has been without quorum for `time`.
-    async fn helpless_for(&self, time: Duration) {
-        let mut view = self.line.shared.view.clone();
+    async fn no_quorum_for(&self, time: Duration) {
+        let mut view = self.handle.shared.view.clone();
         let acts = |view: &Option<View>| view.as_ref().is_some_and(|view| view.standing == Primary::Yes);
         // Outside a tokio runtime there is no timer, so there is no timeout.
         while view.wait_for(|view| !acts(view)).await.is_ok() && tokio::runtime::Handle::try_current().is_ok() {
@@ -400,19 +409,21 @@ impl Fleet {
     ) -> Result<Lock, Refusal> {
         tokio::pin!(deadline);
         loop {
-            let mut hold = Hold::ask(self, request.clone(), false).await.ok_or(Refusal::Withdrawn)?;
+            let mut guard = Guard::request(self, request.clone(), false).await.ok_or(Refusal::Withdrawn)?;
             let end = tokio::select! {
                 biased;
-                end = hold.held() => end,
+                end = guard.held() => end,
                 () = &mut deadline => {
-                    End::Refused(Refusal::overdue(time, self.why_not(request.lock_names().to_vec()).await))
+                    WaitResult::Refused(Refusal::overdue(time, self.why_not(request.lock_names().to_vec()).await))
                 }
             };
             match end {
-                End::Held(token, poisoned) => return Ok(Turn { hold: Held::Own(hold), token, poisoned }),
-                End::Lost => {}
-                End::Refused(refusal) => return Err(refusal),
-                End::Left => return Err(Refusal::Withdrawn),
+                WaitResult::Held(token, poisoned) => {
+                    return Ok(Turn { guard: GuardRef::Owned(guard), token, poisoned });
+                }
+                WaitResult::Lost => {}
+                WaitResult::Refused(refusal) => return Err(refusal),
+                WaitResult::Left => return Err(Refusal::Withdrawn),
             }
         }
     }

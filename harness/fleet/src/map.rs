@@ -102,8 +102,8 @@ impl Map {
     }
 
     /// Returns the entries of the local replica whose keys start with `prefix`, sorted by key.
-    pub async fn entries(&self, beginning: impl AsRef<[u8]>) -> Vec<(Bytes, Entry)> {
-        let (from, cut) = (self.key(beginning), self.prefix.len());
+    pub async fn entries(&self, prefix: impl AsRef<[u8]>) -> Vec<(Bytes, Entry)> {
+        let (from, cut) = (self.key(prefix), self.prefix.len());
         let entries = self.fleet.read(move |core| {
             core.services.entries(&from).map(|(key, entry)| (key.slice(cut..), entry.clone())).collect()
         });
@@ -120,11 +120,11 @@ impl Map {
 
     /// Watches the keys that start with `prefix`: first the existing entries, then each change. An empty prefix matches
     /// all keys.
-    pub async fn watch(&self, beginning: impl AsRef<[u8]>) -> Watch {
-        let (tell, changes) = feed::channel();
-        let prefix = self.key(beginning);
+    pub async fn watch(&self, prefix: impl AsRef<[u8]>) -> Watch {
+        let (sender, changes) = feed::channel();
+        let prefix = self.key(prefix);
         // If the member has left, the watch ends immediately.
-        let _ = self.fleet.ask(move |core| core.when_state_is_here(Box::new(|core| core.watch(prefix, tell)))).await;
+        let _ = self.fleet.call(move |core| core.when_state_ready(Box::new(|core| core.watch(prefix, sender)))).await;
         Watch { changes, prefix: self.prefix.len(), _fleet: self.fleet.clone() }
     }
 }

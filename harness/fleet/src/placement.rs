@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 /// The OCF provider name of the program's services.
 const PROVIDER: &str = "fleet";
 /// How often to retry applying the configuration.
-const AGAIN: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs services with ordering, colocation and location constraints, and restarts them when they fail.
 ///
@@ -118,7 +118,7 @@ async fn configure(node: NodeHandle, text: String) {
             ready && services.request_by(now, Asker::default(), Request::Configure(text)).is_ok()
         });
         match done.await {
-            Some(false) => tokio::time::sleep(AGAIN).await,
+            Some(false) => tokio::time::sleep(RETRY_INTERVAL).await,
             Some(true) | None => return,
         }
     }

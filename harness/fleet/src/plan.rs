@@ -10,7 +10,20 @@ use totem_core::config::{self as engine, Host, Mode};
 use totem_core::wire::NodeId;
 
 /// How long to retry a host name: when members start together, their names appear one by one.
-const NAMES: Duration = Duration::from_secs(30);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Why a host name has no usable address.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ResolveError {
+    #[error(transparent)]
+    Resolver(#[from] std::io::Error),
+    #[error("it has no address")]
+    NoAddress,
+    #[error("it has no {family} address but that of this member")]
+    OnlyLocal { family: &'static str },
+    #[error("{member} answers at none of its addresses{}", failures.concat())]
+    NoAnswer { member: String, failures: Vec<String> },
+}
 
 /// A configured address, before name resolution.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,18 +78,16 @@ impl Endpoint {
     }
 
     /// Resolves to at least one address. IPv4 comes first, because all members most likely support it.
-    pub(super) async fn look_up(&self, config: &Config) -> Result<Vec<SocketAddr>, String> {
+    pub(super) async fn look_up(&self, config: &Config) -> Result<Vec<SocketAddr>, ResolveError> {
         if let Some(address) = self.address() {
             return Ok(vec![address]);
         }
         let (resolver, host) = (config.resolver.clone(), self.host.clone());
-        let found = harness_drive::threads::blocking("name look-up", move || resolver(&host)).await;
-        let found = found.map_err(|error| error.to_string())?;
-        let mut found = found.map_err(|error| error.to_string())?;
+        let mut found = harness_drive::threads::blocking("name look-up", move || resolver(&host)).await??;
         found.sort();
         found.dedup();
         if found.is_empty() {
-            return Err("it has no address".to_owned());
+            return Err(ResolveError::NoAddress);
         }
         Ok(found.into_iter().map(|ip| SocketAddr::new(ip, self.port)).collect())
     }
@@ -90,7 +101,7 @@ impl Endpoint {
         loop {
             let reason = match self.look_up(config).await {
                 Ok(found) => return Ok(found[0]),
-                Err(reason) => reason,
+                Err(error) => error.to_string(),
             };
             if tokio::time::Instant::now() >= until {
                 return Err(ConfigError::Resolve { member: member.to_owned(), host: self.host.clone(), reason });
@@ -113,12 +124,12 @@ pub(super) struct Plan {
 impl Plan {
     /// Validates the configuration and resolves its host names.
     pub(super) async fn of(config: &Config) -> Result<Plan, ConfigError> {
-        if config.pooled || config.read_only {
+        if config.shared_host || config.read_only {
             return Err(ConfigError::Engine(
                 "this needs an address for each member, and a process that is not read_only".to_owned(),
             ));
         }
-        let until = tokio::time::Instant::now() + NAMES;
+        let until = tokio::time::Instant::now() + RESOLVE_TIMEOUT;
         let mut addresses = BTreeMap::new();
         for (name, endpoints) in config.endpoints()? {
             let mut found = Vec::new();
@@ -158,13 +169,13 @@ impl Plan {
         let protection = config
             .secret
             .as_ref()
-            .map_or_else(String::new, |secret| format!(" crypto_model: metronome\n key: {}\n", stretched(secret)));
+            .map_or_else(String::new, |secret| format!(" crypto_model: metronome\n key: {}\n", expand_secret(secret)));
         let text = format!(
             "totem {{\n version: 2\n transport: knet\n cluster_name: {}\n token: {}\n token_coefficient: 0\n\
              {protection}{interfaces}}}\nquorum {{\n provider: corosync_votequorum\n\
              }}\nnodelist {{\n{nodes}}}\n",
             config.cluster,
-            config.silence.as_millis(),
+            config.suspect_after.as_millis(),
         );
         // The local node is found by name first, so no local address is needed. Legacy mode, because Corosync does not
         // know `crypto_model: metronome`.
@@ -175,7 +186,7 @@ impl Plan {
 }
 
 /// Expands a secret to the 128 bytes that the link layer requires.
-fn stretched(secret: &[u8]) -> String {
+fn expand_secret(secret: &[u8]) -> String {
     Sha512::digest(secret).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

@@ -51,28 +51,28 @@ impl Drop for Job {
         if !self.settled {
             let request = Request::give_back(self.taken.queue.clone(), self.taken.message);
             let (answer, _) = oneshot::channel();
-            self.fleet.line.order(move |core| core.request(request, answer));
+            self.fleet.handle.submit(move |core| core.request(request, answer));
         }
     }
 }
 
 /// A pending receive request, which is cancelled on drop.
-struct Waits<'a> {
+struct PendingReceive<'a> {
     fleet: &'a Fleet,
     taken: oneshot::Receiver<Taken>,
     answered: bool,
 }
 
-impl Drop for Waits<'_> {
+impl Drop for PendingReceive<'_> {
     fn drop(&mut self) {
         if !self.answered {
             // Close first: a message is then either in the channel, or returned to the queue by the loop.
             self.taken.close();
             match self.taken.try_recv() {
                 Ok(taken) => {
-                    self.fleet.line.order(move |core| core.services.give_back_unseen(&taken.queue, taken.message))
+                    self.fleet.handle.submit(move |core| core.services.give_back_unseen(&taken.queue, taken.message))
                 }
-                Err(_) => self.fleet.line.order(Core::release_takers),
+                Err(_) => self.fleet.handle.submit(Core::release_receivers),
             };
         }
     }
@@ -89,11 +89,11 @@ impl Queue {
     /// Cancel safe: no message is lost and no attempt is counted.
     pub async fn next(&self) -> Option<Job> {
         loop {
-            let ((taker, taken), name) = (oneshot::channel(), self.name.clone());
-            let mut waits = Waits { fleet: &self.fleet, taken, answered: false };
-            self.fleet.line.order(move |core| core.take(name, taker)).then_some(())?;
-            let taken = (&mut waits.taken).await;
-            waits.answered = true;
+            let ((receiver, taken), name) = (oneshot::channel(), self.name.clone());
+            let mut pending = PendingReceive { fleet: &self.fleet, taken, answered: false };
+            self.fleet.handle.submit(move |core| core.take(name, receiver)).then_some(())?;
+            let taken = (&mut pending.taken).await;
+            pending.answered = true;
             match taken {
                 Ok(taken) => return Some(Job { fleet: self.fleet.clone(), taken, settled: false }),
                 // Too many receivers, or the member has left: the next iteration finds out which.

@@ -1,13 +1,13 @@
 //! Reads wait until the member has the state: before that, they would see initial values.
 
-use super::engine::{Core, Wish};
-use super::{BEGINNING, Fleet, Primary};
+use super::engine::{Command, Core};
+use super::{Fleet, Primary, STARTUP_TIMEOUT};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// A read, and a channel that closes if its caller is cancelled. Watches have none, and wait indefinitely.
-type Read = (Wish, Option<oneshot::Sender<()>>);
+type Read = (Command, Option<oneshot::Sender<()>>);
 
 /// The reads that wait. The mutex is never locked: it keeps a `Simulation`, which owns members, `Sync`.
 #[derive(Default)]
@@ -20,8 +20,8 @@ impl Reads {
 }
 
 impl Core {
-    pub(super) fn when_state_is_here(&mut self, wish: Wish) {
-        if self.services.has_state() { wish(self) } else { self.reads.waiting().push((wish, None)) }
+    pub(super) fn when_state_ready(&mut self, command: Command) {
+        if self.services.has_state() { command(self) } else { self.reads.waiting().push((command, None)) }
     }
 
     /// Runs the pending reads, or drops them if no state transfer is expected.
@@ -36,7 +36,7 @@ impl Core {
         let standing = self.shared.view.borrow().as_ref().map(|view| view.standing);
         let is_coming = match standing {
             Some(Primary::Yes | Primary::Transferring) => true,
-            _ => now < self.started + BEGINNING.min(self.config.patience),
+            _ => now < self.started + STARTUP_TIMEOUT.min(self.config.request_timeout),
         };
         let before = self.reads.waiting().len();
         self.reads
@@ -52,9 +52,9 @@ impl Fleet {
         &self,
         read: impl FnOnce(&mut Core) -> T + Send + 'static,
     ) -> Option<T> {
-        let ((tell, answer), (caller, _waiting)) = (oneshot::channel(), oneshot::channel());
-        let read = move |core: &mut Core| _ = tell.send(read(core));
-        self.line.order(move |core| match core.services.has_state() {
+        let ((sender, answer), (caller, _waiting)) = (oneshot::channel(), oneshot::channel());
+        let read = move |core: &mut Core| _ = sender.send(read(core));
+        self.handle.submit(move |core| match core.services.has_state() {
             true => read(core),
             false => core.reads.waiting().push((Box::new(read), Some(caller))),
         });

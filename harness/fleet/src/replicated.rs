@@ -1,9 +1,9 @@
 //! User-defined replicated state machines on raw bytes.
 
+use super::background::Task;
 use super::clock::Clock;
-use super::engine::{Core, Post};
-use super::errands::Errand;
-use super::lane::{Blocking, Lane, LaneState, Work};
+use super::engine::{Core, Mailbox};
+use super::state_task::{Blocking, StateTask, TaskState, Work};
 use super::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State};
 use bytes::Bytes;
 use harness_drive::threads;
@@ -19,38 +19,38 @@ use tokio::sync::{mpsc, oneshot};
 /// A handle to a replicated state machine. All members apply its commands in the same order; reads use the local
 /// replica.
 pub struct Replicated<S> {
-    of: Arc<Named>,
+    inner: Arc<Inner>,
     state: PhantomData<fn() -> S>,
 }
 
 /// Shared to make cloning cheap: tasks often clone the handle for each command.
-struct Named {
+struct Inner {
     fleet: Fleet,
     name: String,
 }
 
 impl<S> Replicated<S> {
     fn new(fleet: &Fleet, name: String) -> Self {
-        Replicated { of: Arc::new(Named { fleet: fleet.clone(), name }), state: PhantomData }
+        Replicated { inner: Arc::new(Inner { fleet: fleet.clone(), name }), state: PhantomData }
     }
 }
 
 impl<S> Clone for Replicated<S> {
     fn clone(&self) -> Self {
-        Replicated { of: self.of.clone(), state: PhantomData }
+        Replicated { inner: self.inner.clone(), state: PhantomData }
     }
 }
 
 impl<S> fmt::Debug for Replicated<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Replicated").field("name", &self.of.name).finish_non_exhaustive()
+        f.debug_struct("Replicated").field("name", &self.inner.name).finish_non_exhaustive()
     }
 }
 
 impl<S: Any> Replicated<S> {
     /// Applies a command on all members. [`Outcome::Done`] contains the reply and the command's position.
     pub async fn command(&self, command: impl Into<Bytes>) -> Outcome {
-        self.of.fleet.request(Request::command(self.of.name.clone(), command)).await
+        self.inner.fleet.request(Request::command(self.inner.name.clone(), command)).await
     }
 
     /// Applies a command that requires at least this [`Config::state_version`].
@@ -58,7 +58,7 @@ impl<S: Any> Replicated<S> {
     /// It is refused with [`Refusal::Version`] until all members are present with that version. After the first such
     /// command, the state stops in older programs, so the deploy can no longer be rolled back.
     pub async fn command_since(&self, version: u32, command: impl Into<Bytes>) -> Outcome {
-        self.of.fleet.request(Request::command(self.of.name.clone(), command).since_version(version)).await
+        self.inner.fleet.request(Request::command(self.inner.name.clone(), command).since_version(version)).await
     }
 
     /// Reads the local replica, which may be stale by one message delay, or by the duration of a partition. The closure
@@ -67,8 +67,8 @@ impl<S: Any> Replicated<S> {
     /// A member without the state waits during a state transfer, and during its first ten seconds. Returns `None` if
     /// the state does not arrive or has [stopped](super::Trouble::Stopped), or if the member has left.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
-        let name = self.of.name.clone();
-        self.of.fleet.read(move |core| look(core, &name, read)).await?.await.ok().flatten()
+        let name = self.inner.name.clone();
+        self.inner.fleet.read(move |core| look(core, &name, read)).await?.await.ok().flatten()
     }
 
     /// A linearizable read: it sees every change committed before the call.
@@ -79,7 +79,7 @@ impl<S: Any> Replicated<S> {
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, Refusal> {
-        self.of.fleet.current().await?;
+        self.inner.fleet.current().await?;
         match self.read(read).await {
             Some(value) => Ok(value),
             None => Err(self.stopped().await.unwrap_or(Refusal::Withdrawn)),
@@ -87,8 +87,8 @@ impl<S: Any> Replicated<S> {
     }
 
     async fn stopped(&self) -> Option<Refusal> {
-        let name = self.of.name.clone();
-        self.of.fleet.look(move |services| services.ensure_running(&name).err()).await?
+        let name = self.inner.name.clone();
+        self.inner.fleet.look(move |services| services.ensure_running(&name).err()).await?
     }
 }
 
@@ -98,14 +98,14 @@ fn look<S: Any, T: Send + 'static>(
     name: &str,
     read: impl FnOnce(&S) -> T + Send + 'static,
 ) -> oneshot::Receiver<Option<T>> {
-    let (tell, answer) = oneshot::channel();
-    let read = move |state: Option<&S>| _ = tell.send(state.map(read));
-    if core.lanes.contains_key(name) && core.services.ensure_running(name).is_ok() {
+    let (sender, answer) = oneshot::channel();
+    let read = move |state: Option<&S>| _ = sender.send(state.map(read));
+    if core.state_tasks.contains_key(name) && core.services.ensure_running(name).is_ok() {
         let read =
             |state: &dyn Any| read(state.downcast_ref().or_else(|| state.downcast_ref().map(|Blocking(state)| state)));
-        core.in_lane(name, Work::Read(Box::new(read)));
+        core.send_to_task(name, Work::Read(Box::new(read)));
     } else {
-        read(core.services().state(name));
+        read(core.services.state(name));
     }
     answer
 }
@@ -127,9 +127,9 @@ impl Fleet {
         let name = name.into();
         let registered = {
             let name = name.clone();
-            self.ask(move |core| {
-                core.lanes.remove(&name);
-                core.with_services(|services| services.register(&name, state))
+            self.call(move |core| {
+                core.state_tasks.remove(&name);
+                core.services.register(&name, state)
             })
             .await
         };
@@ -153,17 +153,17 @@ impl Fleet {
         name: impl Into<String>,
         state: S,
     ) -> Result<Replicated<S>, JoinError> {
-        self.in_blocking_lane(name.into(), Blocking(state)).await
+        self.register_blocking(name.into(), Blocking(state)).await
     }
 
-    pub(super) async fn in_blocking_lane<S: Any>(
+    pub(super) async fn register_blocking<S: Any>(
         &self,
         name: String,
-        state: impl LaneState,
+        state: impl TaskState,
     ) -> Result<Replicated<S>, JoinError> {
         // A simulation has no threads.
-        let start = if matches!(self.line.shared.clock, Clock::Machine) { in_thread } else { in_task };
-        self.in_lane(name, state, start).await
+        let start = if matches!(self.handle.shared.clock, Clock::System) { in_thread } else { in_task };
+        self.register_task(name, state, start).await
     }
 
     /// Like [`replicated_slow`](Fleet::replicated_slow), for an async state. It runs as a task on the caller's tokio
@@ -176,21 +176,21 @@ impl Fleet {
         name: impl Into<String>,
         state: S,
     ) -> Result<Replicated<S>, JoinError> {
-        self.in_lane(name.into(), state, in_task).await
+        self.register_task(name.into(), state, in_task).await
     }
 
-    async fn in_lane<S: Any>(
+    async fn register_task<S: Any>(
         &self,
         name: String,
-        state: impl LaneState,
-        start: fn(Errand) -> io::Result<()>,
+        state: impl TaskState,
+        start: fn(Task) -> io::Result<()>,
     ) -> Result<Replicated<S>, JoinError> {
         let replicated = Replicated::new(self, name.clone());
-        let ((give, work), me, post) =
-            (mpsc::unbounded_channel(), Config::number(self.name()), Post::clone(&self.line));
-        start(Box::pin(Lane { name: name.clone(), me, state, work, post, failure: None }.run()))?;
-        let registered = self.ask(move |core| {
-            let is_new = core.services.register_apart(&name) && core.lanes.insert(name.clone(), give).is_none();
+        let ((sender, work), me, mailbox) =
+            (mpsc::unbounded_channel(), Config::number(self.name()), Mailbox::clone(&self.handle));
+        start(Box::pin(StateTask { name: name.clone(), me, state, work, mailbox, failure: None }.run()))?;
+        let registered = self.call(move |core| {
+            let is_new = core.services.register_apart(&name) && core.state_tasks.insert(name.clone(), sender).is_none();
             is_new.then(|| look(core, &name, |_: &S| ()))
         });
         let reason = match registered.await {
@@ -204,7 +204,7 @@ impl Fleet {
         if let Some(stopped) = replicated.stopped().await {
             return Err(JoinError::State(stopped.to_string()));
         }
-        Err(JoinError::State(format!("the state '{}': {reason}", replicated.of.name)))
+        Err(JoinError::State(format!("the state '{}': {reason}", replicated.inner.name)))
     }
 
     /// A read barrier: waits until the local replicas have every change committed before the call.
@@ -222,13 +222,13 @@ impl Fleet {
     }
 }
 
-fn in_task(lane: Errand) -> io::Result<()> {
-    tokio::runtime::Handle::try_current().map_err(io::Error::other)?.spawn(lane);
+fn in_task(task: Task) -> io::Result<()> {
+    tokio::runtime::Handle::try_current().map_err(io::Error::other)?.spawn(task);
     Ok(())
 }
 
 /// Polls the task without a runtime, so that the state can call `block_on` with its own.
-fn in_thread(mut lane: Errand) -> io::Result<()> {
+fn in_thread(mut task: Task) -> io::Result<()> {
     struct Unpark(Thread);
 
     impl Wake for Unpark {
@@ -239,7 +239,7 @@ fn in_thread(mut lane: Errand) -> io::Result<()> {
 
     let work = move || {
         let waker = Arc::new(Unpark(thread::current())).into();
-        while lane.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
+        while task.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
             thread::park();
         }
     };

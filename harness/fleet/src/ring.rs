@@ -33,16 +33,16 @@ use totem_core::wire::NodeId;
 
 /// How long the services may be blocked before the member stops receiving and drops out. Otherwise it would stall the
 /// others, which need its reply after each membership change.
-pub(super) const STUCK: Duration = Duration::from_secs(10);
+pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a new key is announced until all members have it.
-const REKEY: Duration = Duration::from_secs(1);
+const REKEY_INTERVAL: Duration = Duration::from_secs(1);
 /// Checks by the standby thread per member's share of the token timeout. It takes over by the second check.
-const LOOKS: u32 = 32;
+const STANDBY_CHECKS: u32 = 32;
 /// The longest interval between checks. Shutdown waits for the next one.
 const GRACE: Duration = Duration::from_millis(10);
 
 /// A command from the services to the ring.
-pub(super) enum Order {
+pub(super) enum RingCommand {
     /// Apply new members or addresses, with the ports that differ from those of the local links.
     Configure(Box<Config>, BTreeMap<(NodeId, u8), u16>),
     /// Change the secret.
@@ -52,24 +52,24 @@ pub(super) enum Order {
 }
 
 /// An event from the ring to the services.
-pub(super) enum News {
+pub(super) enum RingEvent {
     /// A delivery or a membership change.
-    Heard(Output),
+    Output(Output),
     /// The token was received.
     Visit(Visit),
     /// A VM pause or snapshot rollback was detected.
-    Lapse(Lapse),
+    VmPause(Lapse),
     /// Members were started with these lists.
     Lists(Box<Lists>),
     /// The result of changing the secret.
-    Secret(Result<(), String>),
+    Secret(Result<(), RingError>),
 }
 
 /// An atomic `Option<Duration>`.
 #[derive(Default)]
-struct Noted(AtomicU64);
+struct AtomicTime(AtomicU64);
 
-impl Noted {
+impl AtomicTime {
     fn set(&self, time: Option<Duration>) {
         self.0.store(time.map_or(0, |time| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)), Ordering::Release);
     }
@@ -90,25 +90,25 @@ struct Shared {
     /// Deliveries that the services have not handled yet.
     behind: Backlog,
     /// When their current step began.
-    busy: Noted,
+    busy: AtomicTime,
     /// When the oldest unhandled event arrived.
-    unheard: Noted,
+    oldest_event: AtomicTime,
     /// When the event loop stopped driving the ring.
-    away: Noted,
+    away: AtomicTime,
     /// How long after that the standby thread takes over.
-    grace: Noted,
+    grace: AtomicTime,
     ended: AtomicBool,
 }
 
 /// The member and its sockets, driven by the thread that holds the lock.
-struct Place {
+struct Inner {
     driver: Loop,
     transport: Transport,
     failed: Option<RingError>,
 }
 
-impl Place {
-    fn turn(&mut self) {
+impl Inner {
+    fn run_once(&mut self) {
         if self.failed.is_none() {
             self.failed = turn::turn(&mut self.driver, &mut self.transport).err();
         }
@@ -132,16 +132,16 @@ pub(super) struct Parts {
 }
 
 /// Wakes the event loop while it blocks on the sockets.
-pub(super) type Bell = Orders<()>;
+pub(super) type Waker = Orders<()>;
 
 /// The event loop's handle to the ring. Dropping it leaves the ring cleanly and frees the address, even after a panic,
 /// so the other members need not wait for a timeout.
 pub(super) struct Ring {
-    place: Arc<Mutex<Place>>,
+    inner: Arc<Mutex<Inner>>,
     shared: Arc<Shared>,
     /// Ring sequence numbers that are durable. Also wakes the standby thread.
     stored: Orders<u64>,
-    deputy: Option<JoinHandle<()>>,
+    standby: Option<JoinHandle<()>>,
 }
 
 impl Ring {
@@ -150,7 +150,7 @@ impl Ring {
     pub(super) fn start(
         Parts { mut member, transport, log }: Parts,
         connection: Option<ConnectionId>,
-        rung: Ordered<()>,
+        wakeups: Ordered<()>,
         disk: Option<mpsc::Sender<Job>>,
         stored: (Orders<u64>, Ordered<u64>),
     ) -> io::Result<Ring> {
@@ -164,23 +164,23 @@ impl Ring {
         let driver = Loop {
             member,
             connection,
-            server: Server::Deputy,
-            rung,
+            owner: Owner::Standby,
+            wakeups,
             stored: stored.1,
             shared: shared.clone(),
             log,
             disk,
             refused: None,
-            news: Vec::new(),
-            untold: None,
+            events: Vec::new(),
+            pending_visit: None,
             visit: None,
             listening: true,
             rekeying: None,
         };
-        let place = Arc::new(Mutex::new(Place { driver, transport, failed: None }));
-        let (served, seen) = (place.clone(), shared.clone());
-        let deputy = threads::spawn("fleet-standby", move || stand_by(&served, &seen))?;
-        Ok(Ring { place, shared, stored: stored.0, deputy: Some(deputy) })
+        let inner = Arc::new(Mutex::new(Inner { driver, transport, failed: None }));
+        let (served, seen) = (inner.clone(), shared.clone());
+        let standby = threads::spawn("fleet-standby", move || run_standby(&served, &seen))?;
+        Ok(Ring { inner, shared, stored: stored.0, standby: Some(standby) })
     }
 
     /// Applies commands and sends pending messages, then blocks until a datagram, a wake-up or `due`, which is
@@ -188,59 +188,59 @@ impl Ring {
     pub(super) fn wait(
         &self,
         services: &mut Services,
-        orders: &mut Vec<Order>,
+        ring_commands: &mut Vec<RingCommand>,
         due: impl FnOnce() -> Duration,
     ) -> Option<Woken> {
-        self.with_place(|place| {
-            place.driver.obey(orders);
-            place.driver.send(services);
-            place.carry_out();
-            place.driver.server = Server::Services { due: due() };
-            let woken = turn::wait(&mut place.driver, &mut place.transport);
-            place.unless_failed(woken)?.continue_value()
+        self.with_lock(|inner| {
+            inner.driver.apply_commands(ring_commands);
+            inner.driver.send(services);
+            inner.carry_out();
+            inner.driver.owner = Owner::Services { due: due() };
+            let woken = turn::wait(&mut inner.driver, &mut inner.transport);
+            inner.unless_failed(woken)?.continue_value()
         })
     }
 
     /// Handles received datagrams. Replies and pending messages share one datagram per member.
-    pub(super) fn serve(&self, services: &mut Services, woken: Woken) -> Option<Vec<News>> {
-        self.with_place(|place| {
-            place.driver.send(services);
-            let served = turn::finish(&mut place.driver, &mut place.transport, woken);
-            place.unless_failed(served)?;
-            let driver = &mut place.driver;
-            driver.tell_visit();
-            let (news, config) = (std::mem::take(&mut driver.news), driver.member.config());
+    pub(super) fn serve(&self, services: &mut Services, woken: Woken) -> Option<Vec<RingEvent>> {
+        self.with_lock(|inner| {
+            inner.driver.send(services);
+            let served = turn::finish(&mut inner.driver, &mut inner.transport, woken);
+            inner.unless_failed(served)?;
+            let driver = &mut inner.driver;
+            driver.flush_visit();
+            let (events, config) = (std::mem::take(&mut driver.events), driver.member.config());
             let members = u32::try_from(config.peers.len()).unwrap_or(u32::MAX).max(1);
-            self.shared.grace.set(Some(GRACE.min(config.ring.timers.token / LOOKS / members)));
-            Some(news)
+            self.shared.grace.set(Some(GRACE.min(config.ring.timers.token / STANDBY_CHECKS / members)));
+            Some(events)
         })
     }
 
     /// Locks the ring for `serve`, then leaves it to the standby thread.
-    fn with_place<T>(&self, serve: impl FnOnce(&mut Place) -> Option<T>) -> Option<T> {
-        let served = serve(&mut *self.relieve().filter(|place| place.failed.is_none())?);
+    fn with_lock<T>(&self, serve: impl FnOnce(&mut Inner) -> Option<T>) -> Option<T> {
+        let served = serve(&mut *self.reclaim().filter(|inner| inner.failed.is_none())?);
         self.shared.away.set(Some(clock::now()));
         // No system call unless the standby thread is parked.
-        self.deputy.iter().for_each(|deputy| deputy.thread().unpark());
+        self.standby.iter().for_each(|standby| standby.thread().unpark());
         served
     }
 
     /// Takes the ring back from the standby thread. Returns `None` if the lock is poisoned.
-    fn relieve(&self) -> Option<MutexGuard<'_, Place>> {
+    fn reclaim(&self) -> Option<MutexGuard<'_, Inner>> {
         // Clear this before the wake-up, or the standby thread could block again while it holds the lock.
         self.shared.away.set(None);
         self.busy(None);
-        match self.place.try_lock() {
+        match self.inner.try_lock() {
             Err(TryLockError::WouldBlock) => {
                 self.stored.wake();
-                self.place.lock().ok()
+                self.inner.lock().ok()
             }
             free => free.ok(),
         }
     }
 
     /// Records that the services have handled an output.
-    pub(super) fn took(&self, output: &Output) {
+    pub(super) fn handled(&self, output: &Output) {
         self.shared.behind.take(output);
     }
 
@@ -251,31 +251,31 @@ impl Ring {
 
     /// Records the arrival time of the oldest unhandled event.
     pub(super) fn behind(&self, since: Option<Duration>) {
-        self.shared.unheard.set(since);
+        self.shared.oldest_event.set(since);
     }
 }
 
 impl Drop for Ring {
     fn drop(&mut self) {
-        if let Some(mut place) = self.relieve() {
-            place.driver.member.shutdown(clock::now());
-            place.carry_out();
-            if let Some(error) = &place.failed {
-                (place.driver.log)(&format!("sockets cannot be read any more: {error}"));
+        if let Some(mut inner) = self.reclaim() {
+            inner.driver.member.shutdown(clock::now());
+            inner.carry_out();
+            if let Some(error) = &inner.failed {
+                (inner.driver.log)(&format!("sockets cannot be read any more: {error}"));
             }
         }
         self.shared.ended.store(true, Ordering::Release);
-        if let Some(deputy) = self.deputy.take() {
-            deputy.thread().unpark();
+        if let Some(standby) = self.standby.take() {
+            standby.thread().unpark();
             // An error means that the thread has panicked.
-            let _ = deputy.join();
+            let _ = standby.join();
         }
     }
 }
 
 /// The standby thread: drives the ring while the event loop is busy for too long. The loop unparks it each time it
 /// releases the ring.
-fn stand_by(place: &Mutex<Place>, shared: &Shared) {
+fn run_standby(inner: &Mutex<Inner>, shared: &Shared) {
     loop {
         thread::park();
         if shared.ended.load(Ordering::Acquire) {
@@ -284,11 +284,11 @@ fn stand_by(place: &Mutex<Place>, shared: &Shared) {
         let grace = shared.grace.get().unwrap_or_default();
         thread::sleep(grace);
         if shared.away.is_older(grace)
-            && let Ok(mut place) = place.try_lock()
+            && let Ok(mut inner) = inner.try_lock()
         {
-            place.driver.server = Server::Deputy;
-            while shared.away.get().is_some() && place.failed.is_none() {
-                place.turn();
+            inner.driver.owner = Owner::Standby;
+            while shared.away.get().is_some() && inner.failed.is_none() {
+                inner.run_once();
             }
         }
     }
@@ -310,20 +310,20 @@ pub(super) fn reconfigure(
 
 /// The thread that drives the ring.
 #[derive(Clone, Copy)]
-enum Server {
+enum Owner {
     /// The event loop, with its next deadline.
     Services {
         due: Duration,
     },
-    Deputy,
+    Standby,
 }
 
 struct Loop {
     member: Member,
     connection: Option<ConnectionId>,
-    server: Server,
+    owner: Owner,
     /// Readable when the services have an input.
-    rung: Ordered<()>,
+    wakeups: Ordered<()>,
     /// Durable ring sequence numbers. Also readable when the event loop wants the ring back.
     stored: Ordered<u64>,
     shared: Arc<Shared>,
@@ -332,9 +332,9 @@ struct Loop {
     /// A message that the ring cannot accept yet. Later ones stay queued in the services.
     refused: Option<(Bytes, Guarantee)>,
     /// Events for the services.
-    news: Vec<News>,
+    events: Vec<RingEvent>,
     /// The latest token visit, until it is added to `events`.
-    untold: Option<Visit>,
+    pending_visit: Option<Visit>,
     /// Its number.
     visit: Option<u64>,
     /// Whether the services were keeping up at the start of the last iteration.
@@ -355,8 +355,9 @@ impl Driver for Loop {
     }
 
     fn attention(&mut self, _: Duration) -> Attention {
-        let listening =
-            !self.shared.busy.is_older(STUCK) && !self.shared.unheard.is_older(STUCK) && !self.shared.behind.is_full();
+        let listening = !self.shared.busy.is_older(STALL_TIMEOUT)
+            && !self.shared.oldest_event.is_older(STALL_TIMEOUT)
+            && !self.shared.behind.is_full();
         if std::mem::replace(&mut self.listening, listening) && !listening {
             (self.log)(
                 "this member cannot keep up: a state's apply or read takes too long. It is back when that has ended",
@@ -366,25 +367,25 @@ impl Driver for Loop {
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        let due = match self.server {
-            Server::Services { .. } if !self.news.is_empty() || self.untold.is_some() => Some(Duration::ZERO),
-            Server::Services { due } => Some(due),
-            Server::Deputy => None,
+        let due = match self.owner {
+            Owner::Services { .. } if !self.events.is_empty() || self.pending_visit.is_some() => Some(Duration::ZERO),
+            Owner::Services { due } => Some(due),
+            Owner::Standby => None,
         };
-        self.rekeying.as_ref().map(|(_, again)| *again).into_iter().chain(due).min()
+        self.rekeying.as_ref().map(|(_, retry_at)| *retry_at).into_iter().chain(due).min()
     }
 
     fn fds(&self) -> Vec<BorrowedFd<'_>> {
-        vec![match self.server {
-            Server::Services { .. } => self.rung.as_fd(),
-            Server::Deputy => self.stored.as_fd(),
+        vec![match self.owner {
+            Owner::Services { .. } => self.wakeups.as_fd(),
+            Owner::Standby => self.stored.as_fd(),
         }]
     }
 
     fn woken(&mut self, _: &mut Transport, _: Option<Duration>, ready: &[bool]) -> ControlFlow<()> {
-        match self.server {
-            Server::Services { .. } if ready[0] => self.rung.silence(),
-            Server::Deputy if ready[0] => self.stored.silence(),
+        match self.owner {
+            Owner::Services { .. } if ready[0] => self.wakeups.silence(),
+            Owner::Standby if ready[0] => self.stored.silence(),
             _ => {}
         }
         while let Ok(number) = self.stored.take() {
@@ -403,7 +404,7 @@ impl Driver for Loop {
 
     fn poll_output(&mut self) -> Option<Output> {
         // Report a pause before any later token visit, which would otherwise renew the lease from stale times.
-        self.news.extend(self.member.take_lapse().map(News::Lapse));
+        self.events.extend(self.member.take_lapse().map(RingEvent::VmPause));
         let output = self.member.poll_output();
         if output.is_none() {
             self.note_visit();
@@ -425,16 +426,16 @@ impl Driver for Loop {
             }
             Output::Log(line) if line.level <= Level::Notice => (self.log)(&line.to_string()),
             Output::Message { .. } | Output::Configuration(_) | Output::Synchronized(_) | Output::Group(_) => {
-                self.tell_visit();
+                self.flush_visit();
                 self.shared.behind.add(&output);
-                self.news.push(News::Heard(output));
+                self.events.push(RingEvent::Output(output));
             }
             _ => {}
         }
     }
 
     fn sent(&mut self) {
-        self.news.extend(self.member.poll_lists().map(|lists| News::Lists(Box::new(lists))));
+        self.events.extend(self.member.poll_lists().map(|lists| RingEvent::Lists(Box::new(lists))));
     }
 
     fn work(&mut self, _: &[bool]) -> bool {
@@ -447,14 +448,14 @@ impl Driver for Loop {
 }
 
 impl Loop {
-    fn obey(&mut self, orders: &mut Vec<Order>) {
-        for order in orders.drain(..) {
-            match order {
-                Order::Configure(config, ports) => {
+    fn apply_commands(&mut self, ring_commands: &mut Vec<RingCommand>) {
+        for command in ring_commands.drain(..) {
+            match command {
+                RingCommand::Configure(config, ports) => {
                     reconfigure(&mut self.member, clock::now(), &config, ports, &self.log);
                 }
-                Order::Introduce(list) => self.member.introduce(list),
-                Order::Secret(config) => self.rekeying = Some((config, Duration::ZERO)),
+                RingCommand::Introduce(list) => self.member.introduce(list),
+                RingCommand::Secret(config) => self.rekeying = Some((config, Duration::ZERO)),
             }
         }
     }
@@ -471,16 +472,16 @@ impl Loop {
 
     /// Members get a new secret at different times, so it is announced until all present members have it.
     fn rekey(&mut self, now: Duration) {
-        let Some((config, again)) = &mut self.rekeying else { return };
+        let Some((config, retry_at)) = &mut self.rekeying else { return };
         let changed = match keys::protection(config) {
             Ok(wanted) => {
                 let links =
                     self.member.with_links(now, |links| (links.rekeying(), links.protection() == wanted.as_ref()));
                 let (announced, loaded) = links.unwrap_or((None, true));
-                if now < *again && !(loaded && announced.is_none()) {
+                if now < *retry_at && !(loaded && announced.is_none()) {
                     return;
                 }
-                *again = now + REKEY;
+                *retry_at = now + REKEY_INTERVAL;
                 match announced {
                     None if loaded => Ok(()),
                     Some(key) if loaded => {
@@ -489,27 +490,27 @@ impl Loop {
                     }
                     _ => match keys::apply(&mut self.member, now, config, wanted) {
                         Ok(()) => return,
-                        Err(error) => Err(error.to_string()),
+                        Err(error) => Err(error),
                     },
                 }
             }
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(error),
         };
         self.rekeying = None;
-        self.news.push(News::Secret(changed));
+        self.events.push(RingEvent::Secret(changed));
     }
 
     /// Coalesces token visits. The services see the last visit before each delivery, the last of each ring, and the
     /// latest.
     fn note_visit(&mut self) {
         let Some(visit) = self.member.visit().filter(|visit| self.visit != Some(visit.number)) else { return };
-        if self.untold.is_some_and(|untold| untold.ring != visit.ring) {
-            self.tell_visit();
+        if self.pending_visit.is_some_and(|pending_visit| pending_visit.ring != visit.ring) {
+            self.flush_visit();
         }
-        (self.untold, self.visit) = (Some(visit), Some(visit.number));
+        (self.pending_visit, self.visit) = (Some(visit), Some(visit.number));
     }
 
-    fn tell_visit(&mut self) {
-        self.news.extend(self.untold.take().map(News::Visit));
+    fn flush_visit(&mut self) {
+        self.events.extend(self.pending_visit.take().map(RingEvent::Visit));
     }
 }

@@ -5,8 +5,8 @@
 
 use super::engine::Core;
 use super::plan::{Endpoint, Plan};
-use super::ring::Order;
-use super::tell::Level;
+use super::ring::RingCommand;
+use super::telemetry::Level;
 use super::{Addresses, Config, ConfigError, Fleet, Outcome, Refusal, Request};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -20,10 +20,10 @@ use totem_core::services::{Batch, RequestId, Services};
 use totem_core::wire::NodeId;
 
 /// The delay before a failed voter change is retried.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How often, and for how long, to check that a removed member has stopped. Without quorum this cannot be determined.
-const LOOK: Duration = Duration::from_millis(20);
-const PATIENCE: Duration = Duration::from_secs(30);
+const REMOVAL_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The key prefix of member entries. No map has an empty name.
 const PREFIX: &[u8] = b"\0member\0";
 
@@ -72,13 +72,13 @@ fn done(outcome: Outcome) -> Result<(), ChangeError> {
 pub(super) struct Roster {
     pub(super) config: Config,
     /// The configured addresses of all members.
-    pub(super) written: BTreeMap<String, Vec<Endpoint>>,
+    pub(super) configured: BTreeMap<String, Vec<Endpoint>>,
     /// Their resolved addresses, where known.
     pub(super) addresses: BTreeMap<String, Vec<SocketAddr>>,
     /// Members that are only in the lists of other members.
-    guests: BTreeMap<String, Vec<SocketAddr>>,
+    adopted: BTreeMap<String, Vec<SocketAddr>>,
     /// The majority's `suspect_after`, if it differs from the local one.
-    silence: Option<Duration>,
+    suspect_after: Option<Duration>,
 }
 
 impl Roster {
@@ -88,12 +88,13 @@ impl Roster {
         addresses: BTreeMap<String, Vec<SocketAddr>>,
         services: &Services,
     ) -> Result<Roster, ConfigError> {
-        let (guests, silence) = (BTreeMap::new(), None);
-        let mut roster = Roster { config: config.clone(), written: config.endpoints()?, addresses, guests, silence };
+        let (adopted, suspect_after) = (BTreeMap::new(), None);
+        let mut roster =
+            Roster { config: config.clone(), configured: config.endpoints()?, addresses, adopted, suspect_after };
         for (key, entry) in services.entries(PREFIX) {
             let name = name_in(key);
-            if !roster.written.contains_key(&name) {
-                roster.note(name, &entry.value);
+            if !roster.configured.contains_key(&name) {
+                roster.apply_entry(name, &entry.value);
             }
         }
         Ok(roster)
@@ -105,7 +106,7 @@ impl Roster {
     }
 
     /// Whether `key` belongs to a member entry.
-    pub(super) fn knows(key: &[u8]) -> bool {
+    pub(super) fn is_member_key(key: &[u8]) -> bool {
         key.starts_with(PREFIX)
     }
 
@@ -114,19 +115,19 @@ impl Roster {
     }
 
     /// Applies a member entry: resolved addresses, then configured ones prefixed with `@`, which older releases ignore.
-    fn note(&mut self, name: String, addresses: &[u8]) {
+    fn apply_entry(&mut self, name: String, addresses: &[u8]) {
         let text = String::from_utf8_lossy(addresses);
         let addresses: Vec<SocketAddr> = text.split_whitespace().filter_map(|one| one.parse().ok()).collect();
         if addresses.is_empty() {
             self.addresses.remove(&name);
-            self.written.remove(&name);
+            self.configured.remove(&name);
             return;
         }
         let all: Vec<_> =
             text.split_whitespace().filter_map(|one| Endpoint::read(one.trim_start_matches('@'), 0)).collect();
-        let Some(written) = all.rchunks_exact(addresses.len()).next() else { return };
+        let Some(configured) = all.rchunks_exact(addresses.len()).next() else { return };
         // If the configured names are unchanged, keep the local resolution: it is newer than the entry's.
-        if self.written.insert(name.clone(), written.to_vec()).is_none_or(|before| before != written) {
+        if self.configured.insert(name.clone(), configured.to_vec()).is_none_or(|before| before != configured) {
             self.addresses.insert(name, addresses);
         }
     }
@@ -134,8 +135,8 @@ impl Roster {
     /// The effective ring configuration.
     pub(super) fn plan(&self) -> Result<Plan, ConfigError> {
         let mut config = self.config.clone();
-        config.silence = self.silence.unwrap_or(config.silence);
-        Plan::at(&config, self.everybody())
+        config.suspect_after = self.suspect_after.unwrap_or(config.suspect_after);
+        Plan::at(&config, self.all_addresses())
     }
 
     /// The configured members with replicated changes, which the others compare with their own lists.
@@ -143,23 +144,24 @@ impl Roster {
         Plan::at(&self.config, self.addresses.clone()).map(|plan| NodeList::of(&plan.engine, &plan.ports))
     }
 
-    fn everybody(&self) -> BTreeMap<String, Vec<SocketAddr>> {
+    fn all_addresses(&self) -> BTreeMap<String, Vec<SocketAddr>> {
         // Another member's list may be older than the latest DNS answer.
         let free = |(_, at): &(String, Vec<SocketAddr>)| !self.addresses.values().any(|taken| taken == at);
-        self.guests.clone().into_iter().filter(free).chain(self.addresses.clone()).collect()
+        self.adopted.clone().into_iter().filter(free).chain(self.addresses.clone()).collect()
     }
 
     /// Adopts members from the lists of others, unless they were removed, and the majority's `suspect_after`. Returns
     /// whether anything changed.
-    fn fit(&mut self, lists: &Lists, removed: impl Fn(&str) -> bool) -> bool {
+    fn adopt(&mut self, lists: &Lists, removed: impl Fn(&str) -> bool) -> bool {
         let own = self.own().len();
         let lacking = lists.lacking().into_iter().filter(|(node, listed)| {
             Config::number(&listed.name) == *node && listed.addresses.len() == own && !removed(&listed.name)
         });
-        let guests = lacking.map(|(_, listed)| (listed.name, listed.addresses.into_values().collect())).collect();
-        let silence = lists.token().filter(|silence| *silence != self.config.silence);
-        let before = (std::mem::replace(&mut self.guests, guests), std::mem::replace(&mut self.silence, silence));
-        before != (self.guests.clone(), silence)
+        let adopted = lacking.map(|(_, listed)| (listed.name, listed.addresses.into_values().collect())).collect();
+        let suspect_after = lists.token().filter(|suspect_after| *suspect_after != self.config.suspect_after);
+        let before =
+            (std::mem::replace(&mut self.adopted, adopted), std::mem::replace(&mut self.suspect_after, suspect_after));
+        before != (self.adopted.clone(), suspect_after)
     }
 
     /// A member's name, or its node ID if the name is unknown.
@@ -169,7 +171,7 @@ impl Roster {
     }
 
     fn all(&self) -> impl Iterator<Item = &String> {
-        self.written.keys().chain(self.guests.keys().filter(|name| !self.written.contains_key(*name)))
+        self.configured.keys().chain(self.adopted.keys().filter(|name| !self.configured.contains_key(*name)))
     }
 
     fn names(&self) -> String {
@@ -177,8 +179,8 @@ impl Roster {
     }
 
     /// The configuration with this member added or moved.
-    fn described_with(&self, name: &str, at: Addresses) -> Config {
-        let others = self.everybody().into_iter().filter(|(other, _)| other != name);
+    fn config_with(&self, name: &str, at: Addresses) -> Config {
+        let others = self.all_addresses().into_iter().filter(|(other, _)| other != name);
         let others = others.map(|(name, addresses)| (name, Addresses::from(addresses)));
         self.config.clone().members(others.chain([(name.to_owned(), at)]))
     }
@@ -190,15 +192,15 @@ fn name_in(key: &[u8]) -> String {
 
 /// Reconfiguration in progress.
 #[derive(Default)]
-pub(super) struct Changing {
+pub(super) struct Reconfiguration {
     /// This member's pending voter change.
     votes: Option<RequestId>,
     /// A member was removed, and the ring does not know yet.
     removed: bool,
     /// When to retry the voter change and reconfigure the ring.
-    pub(super) again: Option<Duration>,
+    pub(super) retry_at: Option<Duration>,
     /// Callers that wait for a change of the secret.
-    secret: Vec<oneshot::Sender<Result<(), String>>>,
+    secret: Vec<oneshot::Sender<Result<(), ChangeError>>>,
 }
 
 impl Core {
@@ -216,11 +218,12 @@ impl Core {
             // This member's own sockets are never rebound.
             return;
         }
-        roster.note(name, addresses);
+        roster.apply_entry(name, addresses);
         self.roster.send_replace(roster.into());
         if addresses.is_empty() {
             // Delay this, so that the removed member learns of its removal before it is disconnected.
-            (self.changing.removed, self.changing.again) = (true, Some(self.clock.now() + AGAIN * 2));
+            (self.reconfiguration.removed, self.reconfiguration.retry_at) =
+                (true, Some(self.clock.now() + RETRY_INTERVAL * 2));
         } else {
             self.configure();
         }
@@ -231,18 +234,18 @@ impl Core {
         let (mut roster, here) = ((**self.roster.borrow()).clone(), self.shared.view().members);
         // Ignore a stale answer that contradicts the address of a connected member.
         let contradicts =
-            roster.everybody().iter().any(|(other, is)| here.contains(other) && (*other == name) != (*is == at));
-        if contradicts || roster.addresses.get(&name) == Some(&at) || !roster.written.contains_key(&name) {
+            roster.all_addresses().iter().any(|(other, is)| here.contains(other) && (*other == name) != (*is == at));
+        if contradicts || roster.addresses.get(&name) == Some(&at) || !roster.configured.contains_key(&name) {
             return;
         }
-        let Roster { addresses, written, .. } = &mut roster;
-        let fixed = |other: &String| written.get(other).into_iter().flatten().all(|one| one.address().is_some());
+        let Roster { addresses, configured, .. } = &mut roster;
+        let fixed = |other: &String| configured.get(other).into_iter().flatten().all(|one| one.address().is_some());
         // Addresses get reused: the previous owner of this one must be resolved again.
         addresses.retain(|other, was| *was != at || fixed(other));
         let text = format!("{name} is at {}", at.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "));
         addresses.insert(name, at);
         if roster.plan().is_ok() {
-            self.config.tell(Level::Info, &text);
+            self.config.emit(Level::Info, &text);
             self.roster.send_replace(roster.into());
             self.configure();
         }
@@ -250,32 +253,32 @@ impl Core {
 
     /// Applies the member list to the ring.
     fn configure(&mut self) {
-        self.changing.removed = false;
+        self.reconfiguration.removed = false;
         let roster = self.roster.borrow().clone();
         // Invalid changes were already rejected by the member that received them.
         if let (Ok(plan), Ok(list)) = (roster.plan(), roster.node_list()) {
-            self.orders.push(Order::Configure(Box::new(plan.engine), plan.ports));
-            self.orders.push(Order::Introduce(list));
+            self.ring_commands.push(RingCommand::Configure(Box::new(plan.engine), plan.ports));
+            self.ring_commands.push(RingCommand::Introduce(list));
         }
     }
 
     /// Reconciles the local member list with those of the others. An incomplete list then does not disrupt the fleet,
     /// and a new list can be rolled out one process at a time.
-    pub(super) fn compare(&mut self, lists: Lists) {
+    pub(super) fn reconcile_lists(&mut self, lists: Lists) {
         let mut roster = (**self.roster.borrow()).clone();
-        let alone = roster.config.members.len() == 1 && self.leaves.is_none();
+        let alone = roster.config.members.len() == 1 && self.leave_deadline.is_none();
         let removed = |name: &str| {
-            let entry = self.services().get(&[PREFIX, name.as_bytes()].concat());
+            let entry = self.services.get(&[PREFIX, name.as_bytes()].concat());
             entry.is_some_and(|entry| entry.value.is_empty())
         };
-        if roster.fit(&lists, removed) {
+        if roster.adopt(&lists, removed) {
             self.roster.send_replace(roster.into());
             self.configure();
         }
         if alone && let Some(from) = lists.callers().next() {
             (self.log)(&format!(
                 "this process lists nobody but itself, and {from} counts it to a fleet: it leaves before there are two \
-                 that are the one. Start it with all members, or at another port"
+                 leaders. Start it with all members, or at another port"
             ));
             self.leave(None);
         }
@@ -288,51 +291,51 @@ impl Core {
             }
         });
         self.lists = lists;
-        self.vote();
+        self.update_voters();
     }
 
     /// Runs deferred reconfiguration.
-    pub(super) fn follow(&mut self) {
-        self.changing.again = None;
-        if self.changing.removed {
+    pub(super) fn run_deferred(&mut self) {
+        self.reconfiguration.retry_at = None;
+        if self.reconfiguration.removed {
             self.configure();
         }
-        self.vote();
+        self.update_voters();
     }
 
     /// Adds this member as a voter, or removes a voter that no member lists any more.
-    pub(super) fn vote(&mut self) {
-        if self.changing.votes.is_some() || self.leaves.is_some() || !self.services().is_primary() {
+    pub(super) fn update_voters(&mut self) {
+        if self.reconfiguration.votes.is_some() || self.leave_deadline.is_some() || !self.services.is_primary() {
             return;
         }
-        let (me, voters) = (Config::number(&self.roster.borrow().config.name), self.services().voters());
+        let (me, voters) = (Config::number(&self.roster.borrow().config.name), self.services.voters());
         // A member whose name does not resolve is missing from the ring's lists, but must remain a voter.
-        let written = |node: NodeId| self.roster.borrow().written.keys().any(|name| Config::number(name) == node);
+        let configured = |node: NodeId| self.roster.borrow().configured.keys().any(|name| Config::number(name) == node);
         let gone =
-            |node: &&NodeId| !written(**node) && self.lists.is_listed(**node, voters.iter().copied()) == Some(false);
+            |node: &&NodeId| !configured(**node) && self.lists.is_listed(**node, voters.iter().copied()) == Some(false);
         let request = match voters.iter().find(gone) {
             _ if !voters.contains(&me) => Request::add_voter(me),
             Some(gone) => Request::remove_voter(*gone),
             None => return,
         };
         let now = self.clock.now();
-        self.changing.votes = Some(self.with_services(|services| services.request(now, request)));
+        self.reconfiguration.votes = Some(self.services.request(now, request));
     }
 
     /// Returns whether `request` is the pending voter change. A failed one, as after a concurrent change, is retried.
-    pub(super) fn voted(&mut self, request: RequestId, outcome: &Outcome) -> bool {
-        let voted = self.changing.votes.take_if(|asked| *asked == request).is_some();
-        if voted && !matches!(outcome, Outcome::Done { .. }) {
-            self.changing.again = Some(self.clock.now() + AGAIN);
+    pub(super) fn handle_voter_outcome(&mut self, request: RequestId, outcome: &Outcome) -> bool {
+        let handle_voter_outcome = self.reconfiguration.votes.take_if(|asked| *asked == request).is_some();
+        if handle_voter_outcome && !matches!(outcome, Outcome::Done { .. }) {
+            self.reconfiguration.retry_at = Some(self.clock.now() + RETRY_INTERVAL);
         }
-        voted
+        handle_voter_outcome
     }
 
-    fn change_secret(&mut self, secret: Vec<u8>, answer: oneshot::Sender<Result<(), String>>) {
+    fn change_secret(&mut self, secret: Vec<u8>, answer: oneshot::Sender<Result<(), ChangeError>>) {
         let mut roster = (**self.roster.borrow()).clone();
         if roster.config.secret.replace(secret).is_none() {
             let text = "the fleet began without one. End all members, and start them with a secret";
-            return drop(answer.send(Err(text.to_owned())));
+            return drop(answer.send(Err(ChangeError::Secret(text.to_owned()))));
         }
         if self.upstream.is_some() {
             // A read-only member uses it from its next connection.
@@ -341,24 +344,24 @@ impl Core {
         }
         match roster.plan() {
             Ok(plan) => {
-                self.orders.push(Order::Secret(Box::new(plan.engine)));
+                self.ring_commands.push(RingCommand::Secret(Box::new(plan.engine)));
                 self.roster.send_replace(roster.into());
-                self.changing.secret.push(answer);
+                self.reconfiguration.secret.push(answer);
             }
-            Err(error) => _ = answer.send(Err(error.to_string())),
+            Err(error) => _ = answer.send(Err(ChangeError::Secret(error.to_string()))),
         }
     }
 
-    pub(super) fn secret_changed(&mut self, changed: Result<(), String>) {
-        for asker in self.changing.secret.drain(..) {
-            let _ = asker.send(changed.clone());
+    pub(super) fn secret_changed(&mut self, changed: Result<(), ChangeError>) {
+        for caller in self.reconfiguration.secret.drain(..) {
+            let _ = caller.send(changed.clone());
         }
     }
 }
 
 impl Fleet {
     fn roster(&self) -> Arc<Roster> {
-        self.line.roster()
+        self.handle.roster()
     }
 
     /// Adds a member to the running fleet, or changes the address of an existing one.
@@ -373,11 +376,11 @@ impl Fleet {
     /// The name or address is invalid, or no majority is reachable.
     pub async fn add_member(&self, name: impl Into<String>, at: impl Into<Addresses>) -> Result<(), ChangeError> {
         let name = name.into();
-        let wanted = self.roster().described_with(&name, at.into());
+        let wanted = self.roster().config_with(&name, at.into());
         let plan = Plan::of(&wanted).await?;
         let addresses = plan.addresses.get(&name).into_iter().flatten().map(ToString::to_string);
-        let written = wanted.endpoints()?.remove(&name).into_iter().flatten().map(|endpoint| format!("@{endpoint}"));
-        self.write_member(&name, addresses.chain(written).collect::<Vec<_>>().join(" ")).await
+        let configured = wanted.endpoints()?.remove(&name).into_iter().flatten().map(|endpoint| format!("@{endpoint}"));
+        self.write_member(&name, addresses.chain(configured).collect::<Vec<_>>().join(" ")).await
     }
 
     /// Removes a member permanently, so that it no longer counts towards the majority.
@@ -400,10 +403,10 @@ impl Fleet {
         // It may never learn of its removal, so wait until it cannot hold a lease.
         let stops = async {
             while self.look(move |services| services.may_act(node)).await == Some(true) {
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(REMOVAL_POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(PATIENCE, stops).await.map_err(|_| ChangeError::AtWork(name.to_owned()))?;
+        tokio::time::timeout(REMOVAL_TIMEOUT, stops).await.map_err(|_| ChangeError::AtWork(name.to_owned()))?;
         // It may have added itself as a voter again before it saw the entry.
         if self.look(move |services| services.voters().contains(&node)).await == Some(true) {
             done(self.request(Request::remove_voter(node)).await)?;
@@ -425,7 +428,7 @@ impl Fleet {
         let (new, at) = (new.into(), at.into());
         let mut without = (*self.roster()).clone();
         without.addresses.remove(old);
-        Plan::of(&without.described_with(&new, at.clone())).await?;
+        Plan::of(&without.config_with(&new, at.clone())).await?;
         if old != new {
             self.remove_member(old).await?;
         }
@@ -448,9 +451,9 @@ impl Fleet {
         let secret = secret.as_ref().to_vec();
         self.roster().config.clone().secret(&secret).check()?;
         let (answer, answered) = oneshot::channel();
-        self.line.order(move |core| core.change_secret(secret, answer));
+        self.handle.submit(move |core| core.change_secret(secret, answer));
         match answered.await {
-            Ok(changed) => changed.map_err(ChangeError::Secret),
+            Ok(changed) => changed,
             Err(_) => Err(ChangeError::Refused(Refusal::Withdrawn)),
         }
     }
@@ -469,9 +472,9 @@ impl Fleet {
     /// effect.
     #[doc(alias("force_quorum", "bootstrap"))]
     pub async fn go_on_without_majority(&self) {
-        self.ask(|core| {
+        self.call(|core| {
             let now = core.clock.now();
-            core.with_services(|services| services.found(now));
+            core.services.found(now);
         })
         .await;
     }

@@ -1,6 +1,6 @@
 //! Work that is split into shards, which spread evenly over the members.
 
-use super::lock::AGAIN;
+use super::lock::RETRY_INTERVAL;
 use super::{Fleet, Lock, Request, Token};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -80,7 +80,7 @@ impl Shards {
         let token = guard.token();
         // Wait for earlier members with another shard count: they map the same key to a different lock.
         while !self.look(move |sharding, services| sharding.admits(services, token)).await? {
-            sleep(AGAIN).await;
+            sleep(RETRY_INTERVAL).await;
         }
         let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<u16, AbortHandle>::new());
         let _membership = self.acquire(self.sharding.membership()).await?;
@@ -93,7 +93,7 @@ impl Shards {
                     running.entry(index).or_insert_with(start);
                 }
             }
-            sleep(AGAIN).await;
+            sleep(RETRY_INTERVAL).await;
             while let Some(ended) = tasks.try_join_next() {
                 if let Some(panic) = ended.err().and_then(|error| error.try_into_panic().ok()) {
                     std::panic::resume_unwind(panic);
@@ -109,7 +109,7 @@ impl Shards {
         // A pending lock request is retried in the next session, in which this guard is no longer valid.
         while !shard.lock.is_lost() && !shard.guard.is_lost() {
             shard.lock.run(async { work(shard.clone()).await }).await;
-            sleep(AGAIN).await;
+            sleep(RETRY_INTERVAL).await;
         }
     }
 
@@ -120,7 +120,7 @@ impl Shards {
                 return Some(lock);
             }
             self.fleet.look(|_| ()).await?;
-            sleep(AGAIN).await;
+            sleep(RETRY_INTERVAL).await;
         }
     }
 

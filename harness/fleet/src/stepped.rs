@@ -2,11 +2,11 @@
 //! ones.
 
 use super::clock::Clock;
-use super::engine::{Core, Input, Line, Post};
+use super::engine::{Core, Handle, Input, Mailbox};
 use super::plan::Plan;
-use super::ring::{Order, reconfigure};
+use super::ring::{RingCommand, reconfigure};
 use super::store::Job;
-use super::{Config, Fleet, JoinError, enter, remember};
+use super::{ChangeError, Config, Fleet, JoinError, create_member, recover};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -20,7 +20,7 @@ use totem_core::services::{self, Commit, Services, Write};
 use totem_core::wire::NodeId;
 
 /// The receive buffer size of a simulated socket.
-const ROOM: usize = 4 << 20;
+const RECEIVE_BUFFER: usize = 4 << 20;
 
 /// Idle rotations before the token is held. Real members use 30, which programs cannot observe and which would dominate
 /// the simulation's run time.
@@ -116,21 +116,22 @@ impl Stepped {
         let node = NodeId(plan.engine.local_node().id);
         let identity = services::Identity::new(node, run).with_stored(stored.clone().unwrap_or_default());
         let identity = identity.with_commit(commit.map(|bytes| (bytes, 0)));
-        let (mut services, roster) = remember(&config, &mut plan, identity, stored.is_some(), now)?;
+        let (mut services, roster) = recover(&config, &mut plan, identity, stored.is_some(), now)?;
         plan.engine.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
-        let interface_mtu = plan.engine.links.iter().map(|link| (link.number, super::ETHERNET)).collect();
+        let interface_mtu = plan.engine.links.iter().map(|link| (link.number, super::ETHERNET_MTU)).collect();
         let links = links.then(|| Settings { config: plan.engine.clone(), protection: None, interface_mtu, seed });
         let identity = member::Identity { ring_sequence, ..member::Identity::new(node, run) };
-        let member = enter(plan, links, ROOM, identity, &mut services, now)?;
+        let member = create_member(plan, links, RECEIVE_BUFFER, identity, &mut services, now)?;
 
         let clock = Arc::new(AtomicU64::new(u64::try_from(now.as_nanos()).unwrap_or(u64::MAX)));
-        let (core, shared) = Core::new(services, roster, Clock::Set(clock.clone()));
-        let (tell, inputs) = mpsc::channel();
+        let (core, shared) = Core::new(services, roster, Clock::Virtual(clock.clone()));
+        let (sender, inputs) = mpsc::channel();
         // There is no thread to wait for, so the channel starts disconnected.
-        let line = Arc::new(Line::new(Post::new(tell, shared), mpsc::channel().1, std::thread::current().id()));
+        let handle =
+            Arc::new(Handle::new(Mailbox::new(sender, shared), mpsc::channel().1, std::thread::current().id()));
         let running = Running { member, core, due: Some(now), inputs: Mutex::new(inputs) };
         let stepped = Stepped { clock, running: Some(Box::new(running)), outputs: VecDeque::new(), lines };
-        Ok((stepped, Fleet { line, name: name.into() }))
+        Ok((stepped, Fleet { handle, name: name.into() }))
     }
 
     /// Sets the clock that its handles read.
@@ -140,7 +141,7 @@ impl Stepped {
 
     /// The services of the member; `None` when it has left.
     pub fn services(&self) -> Option<&Services> {
-        self.running.as_deref().map(|running| running.core.services())
+        self.running.as_deref().map(|running| &running.core.services)
     }
 
     /// Handles a received datagram.
@@ -184,16 +185,16 @@ impl Stepped {
     pub fn settle(&mut self, now: Duration) -> bool {
         self.set(now);
         let Some(running) = &mut self.running else { return false };
-        let heard = running.settle(now, &mut self.outputs);
-        if running.core.is_gone()
+        let progressed = running.settle(now, &mut self.outputs);
+        if running.core.has_left()
             && let Some(mut running) = self.running.take()
         {
             running.member.shutdown(now);
-            running.pass_on(now, &mut self.outputs);
+            running.route_outputs(now, &mut self.outputs);
             running.core.end();
             return true;
         }
-        heard
+        progressed
     }
 }
 
@@ -202,11 +203,11 @@ impl Running {
         if self.member.poll_timeout().is_some_and(|at| at <= now) {
             self.member.handle_timeout(now);
         }
-        if self.core.services().poll_timeout().is_some_and(|at| at <= now) {
-            self.core.with_services(|services| services.handle_timeout(now));
+        if self.core.services.poll_timeout().is_some_and(|at| at <= now) {
+            self.core.services.handle_timeout(now);
         }
-        if self.core.changing.again.is_some_and(|at| at <= now) {
-            self.core.follow();
+        if self.core.reconfiguration.retry_at.is_some_and(|at| at <= now) {
+            self.core.run_deferred();
         }
     }
 
@@ -214,50 +215,57 @@ impl Running {
         if self.due.is_some_and(|due| due <= now) {
             self.handle_timeout(now);
         }
-        let mut heard = false;
+        let mut progressed = false;
         loop {
-            let mut any = self.take_wishes();
-            self.pass_on(now, outputs);
+            let mut any = self.take_inputs();
+            self.route_outputs(now, outputs);
             let Running { member, core, .. } = self;
             if let Some(lists) = member.poll_lists() {
-                core.compare(lists);
+                core.reconcile_lists(lists);
             }
-            let sent = core.with_services(|services| services.handle_member(now, member));
-            while let Some(output) = core.with_services(Services::poll_output) {
+            let sent = core.services.handle_member(now, member);
+            while let Some(output) = core.services.poll_output() {
                 any = true;
                 if let Some(Job::State(ticket, write, commit)) = core.take_output(output) {
                     outputs.push_back(Effect::Write(ticket, write, commit));
                 }
             }
-            while !core.orders.is_empty() {
+            while !core.ring_commands.is_empty() {
                 any = true;
-                match core.orders.remove(0) {
-                    Order::Introduce(list) => member.introduce(list),
-                    Order::Configure(mut config, ports) => {
+                match core.ring_commands.remove(0) {
+                    RingCommand::Introduce(list) => member.introduce(list),
+                    RingCommand::Configure(mut config, ports) => {
                         config.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
                         reconfigure(member, now, &config, ports, &core.log);
                     }
-                    Order::Secret(_) => core.secret_changed(Err("a simulated fleet has none".to_owned())),
+                    RingCommand::Secret(_) => {
+                        core.secret_changed(Err(ChangeError::Secret("a simulated fleet has none".to_owned())))
+                    }
                 }
             }
-            heard |= any;
+            progressed |= any;
             if !any && !sent {
                 break;
             }
         }
         let Running { member, core, due, .. } = self;
-        *due = earliest(&[member.poll_timeout(), core.services().poll_timeout(), core.leaves, core.changing.again]);
-        core.publish(now) || heard
+        *due = earliest(&[
+            member.poll_timeout(),
+            core.services.poll_timeout(),
+            core.leave_deadline,
+            core.reconfiguration.retry_at,
+        ]);
+        core.publish(now) || progressed
     }
 
-    fn take_wishes(&mut self) -> bool {
+    fn take_inputs(&mut self) -> bool {
         let mut any = false;
         loop {
             let input = self.inputs.get_mut().unwrap_or_else(PoisonError::into_inner).try_recv();
             match input {
-                Ok(Input::Wish(wish)) => wish(&mut self.core),
-                Ok(Input::Request(request, asker)) => self.core.request(request, asker),
-                Ok(Input::Alone) => self.core.leave(None),
+                Ok(Input::Command(command)) => command(&mut self.core),
+                Ok(Input::Request(request, caller)) => self.core.request(request, caller),
+                Ok(Input::HandlesDropped) => self.core.leave(None),
                 // Only the storage thread sends this.
                 Ok(Input::Stored(_)) => {}
                 Err(_) => return any,
@@ -267,12 +275,12 @@ impl Running {
     }
 
     /// Routes the ring's outputs to the simulator or to the services.
-    fn pass_on(&mut self, now: Duration, outputs: &mut VecDeque<Effect>) {
+    fn route_outputs(&mut self, now: Duration, outputs: &mut VecDeque<Effect>) {
         while let Some(output) = self.member.poll_output() {
             match output {
                 Output::Transmit { to, datagram, .. } => outputs.push_back(Effect::Transmit(to, datagram)),
                 Output::PersistRingSequence(number) => outputs.push_back(Effect::Ring(number)),
-                other => self.core.with_services(|services| services.handle_output(now, &other)),
+                other => self.core.services.handle_output(now, &other),
             }
         }
     }

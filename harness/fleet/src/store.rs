@@ -30,9 +30,9 @@ pub(super) const COMMIT: &str = "commit";
 const CLUSTER: &str = "cluster";
 pub(super) const DISCARDED: &str = "state-1.discarded";
 /// The delay before a failed write of the ring sequence number is retried.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a leaving member waits for a hung disk.
-const GIVE_UP: Duration = Duration::from_secs(30);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An error from the state directory.
 #[derive(Error)]
@@ -99,7 +99,7 @@ pub(super) enum Stored {
     /// The state is durable up to this ticket.
     State(u64),
     /// A write has failed.
-    Failed(String),
+    Failed(StoreError),
 }
 
 /// The directory, locked for this process.
@@ -172,7 +172,7 @@ impl Store {
             return Err(StoreError::Foreign { path: path.to_owned(), found, configured: cluster.to_owned() });
         }
         let ring = text(RING)?.map_or(Ok(0), |text| text.parse()).map_err(|_| {
-            let text = "no number: the member could enter a ring twice. Check the calendar of this machine, and delete \
+            let text = "no number: the member could enter a ring twice. Check the clock of this machine, and delete \
                 the file";
             StoreError::at(&path.join(RING))(io::Error::new(io::ErrorKind::InvalidData, text))
         })?;
@@ -278,7 +278,7 @@ impl Store {
             Ok(false) => {}
             Err(error) => {
                 self.state = None;
-                done(Stored::Failed(error.to_string()));
+                done(Stored::Failed(error));
             }
         }
     }
@@ -289,7 +289,7 @@ impl Store {
         let work = move || {
             let mut ring = None;
             loop {
-                let first = match waiting.recv_timeout(if ring.is_some() { AGAIN } else { Duration::MAX }) {
+                let first = match waiting.recv_timeout(if ring.is_some() { RETRY_INTERVAL } else { Duration::MAX }) {
                     Err(mpsc::RecvTimeoutError::Disconnected) => break,
                     first => first.ok(),
                 };
@@ -333,6 +333,6 @@ impl Writer {
 impl Drop for Writer {
     fn drop(&mut self) {
         self.jobs = None;
-        let _ = self.ended.recv_timeout(GIVE_UP);
+        let _ = self.ended.recv_timeout(FLUSH_TIMEOUT);
     }
 }

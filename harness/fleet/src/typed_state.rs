@@ -1,7 +1,7 @@
 //! Replicated state with typed commands, replies and snapshots, and idempotency keys.
 
 use super::codec::{decode, decode_lossless, encode, encode_unchecked, result, undecodable};
-use super::lane::{Failure, LaneState, Reply};
+use super::state_task::{Failure, Reply, TaskState};
 use super::{Bytes, Context, Fleet, JoinError, Refusal, Replicated, RequestError, Snapshot};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -33,7 +33,7 @@ struct Machine<S> {
     keys: IdempotencyTable,
 }
 
-impl<S: StateMachine> LaneState for Machine<S> {
+impl<S: StateMachine> TaskState for Machine<S> {
     async fn step(&mut self, command: Bytes, context: &Context, digest: &mut Fingerprint) -> Result<Reply, Failure> {
         let applied = self.keys.apply(command, |command| {
             let reply = self.state.apply(decode_lossless(&command)?, context);
@@ -121,6 +121,6 @@ impl Fleet {
     /// This program cannot decode the stored snapshot or commands, or has used the name already.
     pub async fn state<S: StateMachine>(&self, name: &str, initial: S) -> Result<TypedState<S>, JoinError> {
         let machine = Machine { state: initial, keys: IdempotencyTable::default() };
-        self.in_blocking_lane(format!("typed/{name}"), machine).await.map(TypedState)
+        self.register_blocking(format!("typed/{name}"), machine).await.map(TypedState)
     }
 }

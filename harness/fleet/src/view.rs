@@ -48,7 +48,7 @@ pub struct View {
 
 /// The parts of the view whose changes do not wake [`Views`].
 #[derive(Default)]
-pub(super) struct Seen {
+pub(super) struct ViewDetails {
     pub(super) voters: BTreeSet<NodeId>,
     pub(super) unanswered: Vec<Unreachable>,
     pub(super) waits: Vec<Why>,
@@ -106,7 +106,7 @@ fn setting(difference: &Difference) -> &'static str {
 /// Explains why writes are refused, and what to do.
 fn awaited(names: &[String]) -> String {
     format!(
-        "turns are given, but nothing is kept yet: no state directory here remembers anything, and {} may remember \
+        "leases are granted, but nothing is kept yet: no state directory here remembers anything, and {} may remember \
          more. Start what is missing; if it will not come, call go_on_without_majority",
         names.join(", ")
     )
@@ -115,12 +115,12 @@ fn awaited(names: &[String]) -> String {
 impl Fleet {
     /// Returns the current view. It has no members until the first membership has formed.
     pub fn view(&self) -> View {
-        self.line.shared.view()
+        self.handle.shared.view()
     }
 
     /// Subscribes to view changes.
     pub fn views(&self) -> Views {
-        let shared = &self.line.shared;
+        let shared = &self.handle.shared;
         Views {
             views: shared.view.clone(),
             differences: shared.differences.clone(),

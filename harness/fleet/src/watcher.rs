@@ -1,9 +1,9 @@
 //! A read-only member. It is not in the ring, and replicates from a voting member over TCP.
 
-use super::channel::{self, Frame, GREETING, Reader, Writer, foreign};
+use super::background::BackgroundTasks;
+use super::channel::{self, Frame, HANDSHAKE_TIMEOUT, Reader, Writer, protocol_error};
 use super::clock::{self, Clock};
-use super::engine::{Core, Input, Line, Post};
-use super::errands::Errands;
+use super::engine::{Caller, Core, Handle, Input, Mailbox};
 use super::plan::Endpoint;
 use super::roster::Roster;
 use super::{Bytes, Config, JoinError, Outcome, Refusal, Trouble};
@@ -18,48 +18,45 @@ use tokio::time::{sleep, timeout};
 use totem_core::services::{self, Services};
 
 /// The pause after all members were tried.
-const AGAIN: Duration = Duration::from_millis(500);
-
-/// The reply channel of a request.
-pub(super) type Asker = oneshot::Sender<Outcome>;
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Starts a read-only member.
-pub(super) fn open(config: &Config) -> Result<Line, JoinError> {
-    let mut wants = super::services_config(config);
-    (wants.read_only, wants.recall) = (true, 0);
+pub(super) fn open(config: &Config) -> Result<Handle, JoinError> {
+    let mut settings = super::services_config(config);
+    (settings.read_only, settings.recall) = (true, 0);
     let identity = services::Identity::new(Config::number(&config.name), 0);
     let mut services =
-        Services::new(wants, identity, clock::now()).map_err(|error| JoinError::State(error.to_string()))?;
+        Services::new(settings, identity, clock::now()).map_err(|error| JoinError::State(error.to_string()))?;
     services.watch(Roster::prefix(), None);
     let roster = Roster::new(config, BTreeMap::new(), &services)?;
-    let (mut core, shared) = Core::new(services, roster, Clock::Machine);
-    let ((tell, inputs), (end, ended), (upstream, askers)) = (mpsc::channel(), mpsc::channel(), unbounded_channel());
-    let post = Post::new(tell, shared);
+    let (mut core, shared) = Core::new(services, roster, Clock::System);
+    let ((sender, inputs), (end, ended), (upstream, callers)) = (mpsc::channel(), mpsc::channel(), unbounded_channel());
+    let mailbox = Mailbox::new(sender, shared);
     core.upstream = Some(upstream);
-    let errands = Errands::start(vec![Box::pin(watch(post.clone(), askers))])?;
+    let tasks = BackgroundTasks::start(vec![Box::pin(watch(mailbox.clone(), callers))])?;
     let thread = threads::spawn("fleet-state", move || {
         serve(&mut core, &inputs);
-        drop(errands);
+        drop(tasks);
         core.end();
         drop::<mpsc::Sender<()>>(end);
     })?;
-    Ok(Line::new(post, ended, thread.thread().id()))
+    Ok(Handle::new(mailbox, ended, thread.thread().id()))
 }
 
 /// Its event loop.
 fn serve(core: &mut Core, inputs: &mpsc::Receiver<Input>) {
-    while !core.is_gone() {
-        match inputs.recv_timeout(core.review.due.saturating_sub(clock::now())) {
-            Ok(Input::Wish(wish)) => wish(core),
-            Ok(Input::Request(request, asker)) => core.request(request, asker),
+    while !core.has_left() {
+        match inputs.recv_timeout(core.monitor.due.saturating_sub(clock::now())) {
+            Ok(Input::Command(command)) => command(core),
+            Ok(Input::Request(request, caller)) => core.request(request, caller),
             Ok(_) | Err(RecvTimeoutError::Disconnected) => core.leave(None),
             Err(RecvTimeoutError::Timeout) => {}
         }
-        core.with_services(|services| services.handle_timeout(clock::now()));
-        while let Some(output) = core.with_services(Services::poll_output) {
+        core.services.handle_timeout(clock::now());
+        while let Some(output) = core.services.poll_output() {
             core.take_output(output);
         }
-        core.orders.clear();
+        core.ring_commands.clear();
         core.publish(clock::now());
     }
 }
@@ -69,38 +66,38 @@ fn is_unfed(trouble: &Trouble) -> bool {
 }
 
 /// Follows a member, and fails over to the next, forever.
-async fn watch(post: Post, mut askers: UnboundedReceiver<Asker>) {
+async fn watch(mailbox: Mailbox, mut callers: UnboundedReceiver<Caller>) {
     let mut troubles = BTreeMap::new();
     loop {
-        let roster = post.roster();
-        let mut members: Vec<_> = roster.written.iter().collect();
+        let roster = mailbox.roster();
+        let mut members: Vec<_> = roster.configured.iter().collect();
         // Spread the watchers over the members by the hash of their names.
         let first = Config::number(&roster.config.name).0 as usize % members.len().max(1);
         members.rotate_left(first);
         for (member, endpoints) in members {
             let ended = match find(member, &endpoints[0], &roster.config).await {
-                Ok((reader, writer)) => follow(reader, writer, &post, &mut askers).await,
+                Ok((reader, writer)) => follow(reader, writer, &mailbox, &mut callers).await,
                 Err(error) => error,
             };
             // Not a failure: it reconnects to get a snapshot of the states that it has not registered.
             if ended.kind() == io::ErrorKind::Interrupted {
                 continue;
             }
-            if post.shared.can_act() {
+            if mailbox.shared.can_act() {
                 troubles.clear();
             }
             troubles.insert(member.clone(), Trouble::Unfed { member: member.clone(), reason: reason(&ended) });
             let all: Vec<_> = troubles.values().cloned().collect();
-            let unfed = post.ask(move |core| {
-                core.with_services(Services::handle_unfed);
-                core.set_troubles(is_unfed, all);
+            let unfed = mailbox.call(move |core| {
+                core.services.handle_unfed();
+                core.set_issues(is_unfed, all);
             });
             unfed.await;
         }
-        while let Ok(asker) = askers.try_recv() {
-            let _ = asker.send(Outcome::Refused(Refusal::NoMajority));
+        while let Ok(caller) = callers.try_recv() {
+            let _ = caller.send(Outcome::Refused(Refusal::NoMajority));
         }
-        sleep(AGAIN).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -118,7 +115,7 @@ async fn find(member: &str, endpoint: &Endpoint, config: &Config) -> io::Result<
     let unresolved = |reason| io::Error::other(format!("'{}' does not resolve: {reason}", endpoint.host));
     let mut last = io::Error::other(format!("it is not at {endpoint}"));
     for address in endpoint.look_up(config).await.map_err(unresolved)? {
-        match channel::call(address, config).await {
+        match channel::connect(address, config).await {
             Ok((name, reader, writer)) if name == member => return Ok((reader, writer)),
             Ok(_) => {}
             Err(error) => last = error,
@@ -128,27 +125,32 @@ async fn find(member: &str, endpoint: &Endpoint, config: &Config) -> io::Result<
 }
 
 /// Follows a member, and returns the error that ended the connection.
-async fn follow(reader: Reader, writer: Writer, post: &Post, askers: &mut UnboundedReceiver<Asker>) -> io::Error {
+async fn follow(
+    reader: Reader,
+    writer: Writer,
+    mailbox: &Mailbox,
+    callers: &mut UnboundedReceiver<Caller>,
+) -> io::Error {
     let (sent, waiting) = unbounded_channel();
     let ended = tokio::select! {
-        ended = speak(writer, post, askers, sent) => ended,
-        ended = listen(reader, post, waiting) => ended,
+        ended = send_requests(writer, mailbox, callers, sent) => ended,
+        ended = listen(reader, mailbox, waiting) => ended,
     };
     ended.err().unwrap_or_else(|| io::Error::other("this member has left"))
 }
 
-async fn speak(
+async fn send_requests(
     mut writer: Writer,
-    post: &Post,
-    askers: &mut UnboundedReceiver<Asker>,
-    sent: UnboundedSender<(Vec<Asker>, oneshot::Sender<()>)>,
+    mailbox: &Mailbox,
+    callers: &mut UnboundedReceiver<Caller>,
+    sent: UnboundedSender<(Vec<Caller>, oneshot::Sender<()>)>,
 ) -> io::Result<()> {
-    let Some(bookmark) = post.ask(|core| core.services().bookmark()).await else { return Ok(()) };
+    let Some(bookmark) = mailbox.call(|core| core.services.bookmark()).await else { return Ok(()) };
     writer.write(Frame::From(bookmark)).await?;
     // One barrier is in flight at a time. It covers only callers that asked before it was sent: a later caller could
     // miss a write that was committed in between.
     let mut all = Vec::new();
-    while askers.recv_many(&mut all, usize::MAX).await > 0 {
+    while callers.recv_many(&mut all, usize::MAX).await > 0 {
         let (answer, answered) = oneshot::channel();
         let _ = sent.send((std::mem::take(&mut all), answer));
         writer.write(Frame::Current).await?;
@@ -159,34 +161,34 @@ async fn speak(
 
 async fn listen(
     mut reader: Reader,
-    post: &Post,
-    mut waiting: UnboundedReceiver<(Vec<Asker>, oneshot::Sender<()>)>,
+    mailbox: &Mailbox,
+    mut waiting: UnboundedReceiver<(Vec<Caller>, oneshot::Sender<()>)>,
 ) -> io::Result<()> {
     // Long enough for a membership change.
-    let silence = GREETING + post.roster().config.silence * 4;
+    let suspect_after = HANDSHAKE_TIMEOUT + mailbox.roster().config.suspect_after * 4;
     let connected = clock::now();
     loop {
-        match timeout(silence, reader.read()).await?? {
-            Frame::Portion(records, complete) => {
-                let taken = post.ask(move |core| {
-                    core.set_troubles(is_unfed, []);
+        match timeout(suspect_after, reader.read()).await?? {
+            Frame::Chunk(records, complete) => {
+                let taken = mailbox.call(move |core| {
+                    core.set_issues(is_unfed, []);
                     core.services.handle_feed(clock::now(), records, complete).map(|()| core.services.needs_snapshot())
                 });
                 let needs_snapshot = taken.await.transpose().map_err(io::Error::other)? == Some(true);
                 // Not right after connecting, because the member's own log may be just as long, nor while a barrier is
                 // pending.
-                if complete && needs_snapshot && clock::now() > connected + GREETING && waiting.is_empty() {
+                if complete && needs_snapshot && clock::now() > connected + HANDSHAKE_TIMEOUT && waiting.is_empty() {
                     return Err(io::ErrorKind::Interrupted.into());
                 }
             }
             Frame::Current => {
-                let at = post.ask(|core| core.services().position()).await.unwrap_or_default();
-                for asker in waiting.try_recv().map_err(|_| foreign())?.0 {
-                    let _ = asker.send(Outcome::Done { at, reply: Bytes::new() });
+                let at = mailbox.call(|core| core.services.position()).await.unwrap_or_default();
+                for caller in waiting.try_recv().map_err(|_| protocol_error())?.0 {
+                    let _ = caller.send(Outcome::Done { at, reply: Bytes::new() });
                 }
             }
-            Frame::Sorry(why) => return Err(io::Error::other(why)),
-            Frame::Name(_) | Frame::From(_) => return Err(foreign()),
+            Frame::Refused(why) => return Err(io::Error::other(why)),
+            Frame::Name(_) | Frame::From(_) => return Err(protocol_error()),
         }
     }
 }

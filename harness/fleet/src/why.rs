@@ -97,7 +97,7 @@ impl Core {
         if !self.shared.can_act() {
             return Why::Fleet(Box::new(self.shared.view()));
         }
-        let services = self.services();
+        let services = &self.services;
         let name = names.iter().find(|name| !services.holders(name).is_empty()).or(names.first());
         let Some(name) = name.filter(|_| services.is_primary()).cloned() else { return Why::Regrouping };
         let roster = self.roster.borrow().clone();
@@ -109,7 +109,9 @@ impl Core {
         let ahead = services.waiters(&name).take_while(|waiter| Some(*waiter) != services.session());
         let ahead = ahead.take(AHEAD).map(|waiter| roster.name(waiter.node)).collect();
         match holder.zip(by) {
-            Some((holder, by)) => Why::Held { name, by, token: holder.token, lease: roster.config.silence, ahead },
+            Some((holder, by)) => {
+                Why::Held { name, by, token: holder.token, lease: roster.config.suspect_after, ahead }
+            }
             None => Why::Free { name, ahead },
         }
     }
@@ -131,12 +133,12 @@ impl Fleet {
     }
 
     pub(super) async fn why_not(&self, names: Vec<String>) -> Why {
-        self.ask(move |core| core.why(&names)).await.unwrap_or(Why::Refused(Refusal::Withdrawn))
+        self.call(move |core| core.why(&names)).await.unwrap_or(Why::Refused(Refusal::Withdrawn))
     }
 
     /// Adds current details to a refusal: which members are missing for quorum, or who holds the lock.
     pub async fn explain(&self, refusal: Refusal) -> Why {
         let plain = Why::Refused(refusal.clone());
-        self.ask(move |core| core.explain(refusal)).await.unwrap_or(plain)
+        self.call(move |core| core.explain(refusal)).await.unwrap_or(plain)
     }
 }

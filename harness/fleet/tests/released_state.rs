@@ -70,7 +70,7 @@ fn written() -> impl Iterator<Item = String> {
     (10..30).map(|n| format!("w{n}"))
 }
 
-#[allow(deprecated, reason = "tests the released queue")]
+#[allow(deprecated, reason = "tests the deprecated queue")]
 async fn assert_complete(members: &[(Fleet, Replicated<Words>)]) {
     for (fleet, words) in members {
         let entries = fleet.map("map").current().await.unwrap().entries("").await;
@@ -83,7 +83,7 @@ async fn assert_complete(members: &[(Fleet, Replicated<Words>)]) {
     }
 }
 
-#[allow(deprecated, reason = "tests the released queue")]
+#[allow(deprecated, reason = "tests the deprecated queue")]
 async fn opens(release: &str) {
     let copy = copy_of(release);
     let members = start(copy.path(), &NAMES).await;

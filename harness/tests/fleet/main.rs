@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 /// Far longer than any step takes on an idle machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A failure detection timeout that a busy machine does not trigger.
 const LONG: Duration = Duration::from_secs(3);
@@ -34,7 +34,7 @@ const LONG: Duration = Duration::from_secs(3);
 const SECRET: [u8; 32] = [7; 32];
 
 /// Tests that run side by side, unless `--test-threads` says otherwise.
-const AT_ONCE: usize = 8;
+const TEST_THREADS: usize = 8;
 
 /// Until it executes its program, a child process has copies of all sockets (fork(2)), so a member of another test
 /// could not bind its port again. Tests that start processes take this for writing, the others for reading.
@@ -55,7 +55,7 @@ fn main() -> ExitCode {
     let mut trials = trials![read:
         // Before any failure of another test turns retries off.
         starved::a_deadline_is_retried_only_on_a_starved_machine,
-        states::a_member_whose_state_panics_or_diverges_says_so_and_loses_its_turn,
+        states::a_member_whose_state_panics_or_diverges_reports_it_and_loses_its_lease,
         states::a_deploy_can_be_rolled_back_until_its_first_new_command,
         states::a_corrected_program_recovers_from_a_command_that_panics_everywhere,
         states::a_new_member_reads_nothing_before_it_has_the_state,
@@ -66,25 +66,25 @@ fn main() -> ExitCode {
         readers::readers_that_lag_are_told_so_and_get_the_latest_values,
         readers::a_cancelled_wait_for_a_message_counts_no_attempt,
         two_of_three_begin_although_the_third_is_not_there_yet,
-        without_the_others_nothing_changes,
+        a_minority_refuses_writes,
         a_list_changes_from_process_to_process,
         members_come_and_go_while_it_runs,
         production::names_are_waited_for_and_followed,
-        a_process_with_a_wrong_list_fits_in_and_costs_no_turn,
-        the_others_confirm_a_turn_while_they_are_there,
-        production::a_hundred_watch_and_three_decide,
-        production::who_waits_says_who_holds_it,
-        who_is_not_listed_stays_out_and_both_sides_say_so,
-        one_at_a_time_is_the_one_and_hands_over_when_it_resigns,
-        production::who_cannot_act_says_who_is_missing_and_whose_secret_differs,
+        a_wrong_member_list_is_reconciled_without_losing_a_lease,
+        a_lease_is_confirmed_while_the_others_are_reachable,
+        production::three_voters_serve_a_hundred_watchers,
+        production::a_waiting_member_names_the_holder,
+        an_unlisted_process_is_rejected_and_both_sides_report_it,
+        one_leader_at_a_time_hands_over_when_it_resigns,
+        production::a_minority_reports_missing_members_and_wrong_secrets,
         a_slow_state_costs_no_membership,
         a_member_that_is_dropped_hands_over_at_once,
-        production::a_state_that_takes_its_time_holds_up_nothing_else,
+        production::a_slow_state_delays_nothing_else,
         a_map_is_the_same_everywhere,
         services::members_share_typed_data_jobs_and_shards,
-        what_was_done_survives_the_end_of_all_members,
+        committed_writes_survive_a_full_restart,
         the_secret_changes_without_an_interruption,
-        after_the_loss_of_a_majority_the_rest_goes_on_when_told,
+        quorum_can_be_forced_after_losing_a_majority,
         a_placed_service_runs_where_the_rules_want_it,
         production::refusals_name_their_limits,
         production::members_find_each_other_behind_one_name,
@@ -97,7 +97,7 @@ fn main() -> ExitCode {
     ]);
     starved::record_panics();
     let mut arguments = Arguments::from_args();
-    arguments.test_threads.get_or_insert(AT_ONCE);
+    arguments.test_threads.get_or_insert(TEST_THREADS);
     libtest_mimic::run(&arguments, trials).exit_code()
 }
 
@@ -142,25 +142,25 @@ async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(PATIENCE, waits).await.unwrap_or_else(|_| panic!("{what}"));
+    timeout(TIMEOUT, waits).await.unwrap_or_else(|_| panic!("{what}"));
 }
 
 async fn try_put(fleet: &Fleet, value: &str) -> Outcome {
-    timeout(PATIENCE, fleet.map("test").put("key", value.to_owned())).await.expect("an outcome")
+    timeout(TIMEOUT, fleet.map("test").put("key", value.to_owned())).await.expect("an outcome")
 }
 
 async fn put(fleet: &Fleet, value: &str) {
     try_put(fleet, value).await.in_time().done().unwrap();
 }
 
-fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
+fn one_leader_at_a_time_hands_over_when_it_resigns() {
     unless_starved(async || {
         let fleets = three().await;
         let mut last: Option<Token> = None;
-        let mut seats = fleets.each_ref().map(|fleet| fleet.exactly_one("billing"));
+        let mut candidates = fleets.each_ref().map(|fleet| fleet.exactly_one("billing"));
         for round in 0..4 {
-            let [a, b, c] = &mut seats;
-            let (who, token) = timeout(PATIENCE, async {
+            let [a, b, c] = &mut candidates;
+            let (who, token) = timeout(TIMEOUT, async {
                 tokio::select! {
                     turn = a.turn() => (0, turn.unwrap().token()),
                     turn = b.turn() => (1, turn.unwrap().token()),
@@ -168,11 +168,11 @@ fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
                 }
             })
             .await
-            .expect("somebody is the one");
+            .expect("a leader is elected");
             assert!(last.is_none_or(|last| token > last), "round {round}: {token} after {last:?}");
             last = Some(token);
             // No other member leads while this one does.
-            let [holder, other] = seats.get_disjoint_mut([who, (who + 1) % 3]).unwrap();
+            let [holder, other] = candidates.get_disjoint_mut([who, (who + 1) % 3]).unwrap();
             let Ok(turn) = timeout(LONG, holder.turn()).await else { missed("the turn was lost") };
             let turn = turn.unwrap();
             if let Ok(second) = timeout(Duration::from_millis(300), other.turn()).await {
@@ -194,14 +194,14 @@ fn one_at_a_time_is_the_one_and_hands_over_when_it_resigns() {
 }
 
 /// Before an irreversible action, the other members confirm the lease.
-fn the_others_confirm_a_turn_while_they_are_there() {
+fn a_lease_is_confirmed_while_the_others_are_reachable() {
     unless_starved(async || {
         let [one, two, three] = three().await;
         let mut billing = one.exactly_one("billing");
-        let turn = timeout(PATIENCE, billing.turn()).await.expect("it is alone").unwrap();
+        let turn = timeout(TIMEOUT, billing.turn()).await.expect("it is alone").unwrap();
         let start = Instant::now();
         for _ in 0..20 {
-            deadline(timeout(PATIENCE, turn.confirm()).await.expect("an answer"), "the turn was lost");
+            deadline(timeout(TIMEOUT, turn.confirm()).await.expect("an answer"), "the turn was lost");
         }
         println!("one confirmation takes {:?}", start.elapsed() / 20);
         tokio::join!(two.leave(), three.leave());
@@ -215,7 +215,7 @@ async fn a_map_is_the_same_everywhere() {
     let [one, two, three] = fleets.each_ref().map(|fleet| fleet.map("prices"));
     // A late member gets a snapshot, and sees only the latest value.
     let mut changes = three.current().await.unwrap().watch("t").await;
-    let done = timeout(PATIENCE, one.put("tea", "3")).await.expect("an outcome");
+    let done = timeout(TIMEOUT, one.put("tea", "3")).await.expect("an outcome");
     assert!(matches!(done, Outcome::Done { .. }), "{done:?}");
     let read = two.current().await.unwrap().get("tea").await.expect("written before");
     assert_eq!(read.value, "3");
@@ -230,17 +230,17 @@ async fn a_map_is_the_same_everywhere() {
 }
 
 #[tokio::main(flavor = "current_thread")]
-async fn without_the_others_nothing_changes() {
+async fn a_minority_refuses_writes() {
     let members = members(port());
     let fleet = Fleet::join(Config::new("n1").members(members)).await.unwrap();
-    let outcome = timeout(PATIENCE, fleet.map("a").put("b", "c")).await.expect("an outcome");
+    let outcome = timeout(TIMEOUT, fleet.map("a").put("b", "c")).await.expect("an outcome");
     assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
-    let mut seat = fleet.exactly_one("a");
-    assert!(timeout(Duration::from_secs(2), seat.turn()).await.is_err());
+    let mut candidate = fleet.exactly_one("a");
+    assert!(timeout(Duration::from_secs(2), candidate.turn()).await.is_err());
 }
 
 #[tokio::main(flavor = "current_thread")]
-async fn what_was_done_survives_the_end_of_all_members() {
+async fn committed_writes_survive_a_full_restart() {
     let (members, folder) = (members(port()), tempfile::tempdir().unwrap());
     let start = |n: usize| {
         let config = Config::new(&members[n].0).members(members.clone()).state_dir(folder.path().join(&members[n].0));
@@ -250,7 +250,7 @@ async fn what_was_done_survives_the_end_of_all_members() {
         let fleets = [start(0).await.unwrap(), start(1).await.unwrap(), start(2).await.unwrap()];
         together(&fleets.each_ref()).await;
         let map = fleets[0].map("kept");
-        let known = timeout(PATIENCE, async {
+        let known = timeout(TIMEOUT, async {
             while map.current().await.is_err() {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
@@ -269,12 +269,12 @@ fn a_member_that_is_dropped_hands_over_at_once() {
     unless_starved(async || {
         let [one, two, _three] = three().await;
         let (mut first, mut second) = (one.exactly_one("billing"), two.exactly_one("billing"));
-        let token = timeout(PATIENCE, first.turn()).await.unwrap().unwrap().token();
+        let token = timeout(TIMEOUT, first.turn()).await.unwrap().unwrap().token();
         let waits = tokio::spawn(async move { second.turn().await.unwrap().token() });
         until("the second waits", async || !two.view().waits.is_empty()).await;
         let begun = Instant::now();
         drop((one, first));
-        assert!(timeout(PATIENCE, waits).await.unwrap().unwrap() > token);
+        assert!(timeout(TIMEOUT, waits).await.unwrap().unwrap() > token);
         deadline(begun.elapsed() < LONG, "the handover took as long as a failure detection");
     });
 }
@@ -306,13 +306,13 @@ fn members_come_and_go_while_it_runs() {
         put(&five, "2").await;
 
         // Remove the leader: it leaves by itself, and has stopped when the call returns.
-        let mut turns = four.exactly_one("a");
-        let turn = timeout(PATIENCE, turns.turn()).await.expect("a free lock").expect("a member");
+        let mut election = four.exactly_one("a");
+        let turn = timeout(TIMEOUT, election.turn()).await.expect("a free lock").expect("a member");
         one.remove_member("n4").await.in_time().unwrap();
         assert!(!turn.is_mine());
         for name in ["a", "b"] {
-            let mut turns = four.exactly_one(name);
-            let turn = timeout(PATIENCE, turns.turn()).await.expect("an answer at once");
+            let mut election = four.exactly_one(name);
+            let turn = timeout(TIMEOUT, election.turn()).await.expect("an answer at once");
             assert!(turn.is_none(), "a turn for who is no member");
         }
         put(&two, "3").await;
@@ -344,7 +344,7 @@ fn the_secret_changes_without_an_interruption() {
 }
 
 #[tokio::main(flavor = "current_thread")]
-async fn after_the_loss_of_a_majority_the_rest_goes_on_when_told() {
+async fn quorum_can_be_forced_after_losing_a_majority() {
     let [one, two, three] = three().await;
     put(&one, "kept").await;
     two.leave().await;
@@ -358,16 +358,16 @@ async fn after_the_loss_of_a_majority_the_rest_goes_on_when_told() {
 }
 
 /// Becomes the leader, and ends if the lease is ever lost.
-async fn keeps(fleet: &Fleet) -> tokio::task::JoinHandle<()> {
-    let mut seat = fleet.exactly_one("billing");
-    drop(timeout(PATIENCE, seat.turn()).await.expect("a turn").expect("a member"));
+async fn keep_leading(fleet: &Fleet) -> tokio::task::JoinHandle<()> {
+    let mut candidate = fleet.exactly_one("billing");
+    drop(timeout(TIMEOUT, candidate.turn()).await.expect("a turn").expect("a member"));
     tokio::spawn(async move {
-        let turn = seat.turn().await.expect("a member");
+        let turn = candidate.turn().await.expect("a member");
         turn.until_lost().await;
     })
 }
 
-fn a_process_with_a_wrong_list_fits_in_and_costs_no_turn() {
+fn a_wrong_member_list_is_reconciled_without_losing_a_lease() {
     unless_starved(async || {
         let port = port();
         let members = members(port);
@@ -376,7 +376,7 @@ fn a_process_with_a_wrong_list_fits_in_and_costs_no_turn() {
         };
         let one = join("n1", members.to_vec()).await.unwrap();
         let two = join("n2", members.to_vec()).await.unwrap();
-        let kept = keeps(&one).await;
+        let kept = keep_leading(&one).await;
 
         let [n1, n2, n3] = members;
         let wrong = ("n2".to_owned(), format!("127.0.0.1:{port}"));
@@ -397,7 +397,7 @@ fn a_process_with_a_wrong_list_fits_in_and_costs_no_turn() {
     });
 }
 
-fn who_is_not_listed_stays_out_and_both_sides_say_so() {
+fn an_unlisted_process_is_rejected_and_both_sides_report_it() {
     unless_starved(async || {
         let port = port();
         let members = members(port);
@@ -405,7 +405,7 @@ fn who_is_not_listed_stays_out_and_both_sides_say_so() {
             Fleet::join(Config::new(name).members(members.to_vec()).suspect_after(LONG))
         };
         let (one, _two) = (join("n1", &members).await.unwrap(), join("n2", &members).await.unwrap());
-        let kept = keeps(&one).await;
+        let kept = keep_leading(&one).await;
         let mut other = members.clone();
         other[2].0 = "x3".to_owned();
         let stranger = join("x3", &other).await.unwrap();
@@ -417,7 +417,7 @@ fn who_is_not_listed_stays_out_and_both_sides_say_so() {
 
         // A process that lists only itself would become a second leader.
         let alone = join("n3", &members[2..]).await.unwrap();
-        assert!(timeout(PATIENCE, alone.exactly_one("billing").turn()).await.expect("an answer").is_none());
+        assert!(timeout(TIMEOUT, alone.exactly_one("billing").turn()).await.expect("an answer").is_none());
     });
 }
 
@@ -433,7 +433,7 @@ fn a_list_changes_from_process_to_process() {
         for (name, _) in &three {
             fleets.push(join(name, &three).await.unwrap());
         }
-        let kept = keeps(&fleets[2]).await;
+        let kept = keep_leading(&fleets[2]).await;
         // The new member starts before the others list it.
         fleets.push(join("n4", &four).await.unwrap());
         for n in [0, 1] {
@@ -467,12 +467,12 @@ async fn two_of_three_begin_although_the_third_is_not_there_yet() {
         Fleet::join(config.suspect_after(LONG))
     };
     let (one, _two) = (start(0).await.unwrap(), start(1).await.unwrap());
-    let mut seat = one.exactly_one("billing");
-    timeout(PATIENCE, seat.turn()).await.expect("a turn").expect("a member");
+    let mut candidate = one.exactly_one("billing");
+    timeout(TIMEOUT, candidate.turn()).await.expect("a turn").expect("a member");
     assert!(one.view().awaited == ["n3"] && one.view().to_string().contains("go_on_without_majority"));
     // Events do not wait for the third, as the first change does for ten seconds.
     timeout(Duration::from_secs(9), one.publish("news", "early")).await.expect("at once").done().unwrap();
-    let refused = timeout(PATIENCE, one.map("test").put("key", "early")).await.expect("an outcome");
+    let refused = timeout(TIMEOUT, one.map("test").put("key", "early")).await.expect("an outcome");
     assert_eq!(refused, Outcome::Refused(Refusal::Unfounded));
     let _three = start(2).await.unwrap();
     until("nobody is awaited", async || one.view().can_act && one.view().awaited.is_empty()).await;
@@ -508,7 +508,7 @@ fn a_slow_state_costs_no_membership() {
         put(&fleets[0], "begin").await;
         let mut views = fleets[0].views();
         views.next().await;
-        let done = timeout(PATIENCE, states[1].command("x")).await.unwrap().in_time();
+        let done = timeout(TIMEOUT, states[1].command("x")).await.unwrap().in_time();
         assert!(matches!(&done, Outcome::Done { reply, .. } if reply == "x"), "{done:?}");
         let news = timeout(Duration::from_millis(100), views.next()).await;
         deadline(news.is_err(), &format!("a member has timed out: {news:?}"));
@@ -544,7 +544,7 @@ async fn a_placed_service_runs_where_the_rules_want_it() {
         let placement = Placement::new(config).service("db", move || Job(running.clone(), false));
         placed.push(placement.rules("location home db 100: n2").start().await.unwrap());
     }
-    let settled = timeout(PATIENCE, async {
+    let settled = timeout(TIMEOUT, async {
         while running.each_ref().map(|running| running.load(Ordering::SeqCst)) != [0, 1, 0] {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
@@ -591,7 +591,7 @@ fn the_example_goes_on_in_another_process_when_one_is_killed() {
                 let said = |process: &Option<Example>| process.as_ref().and_then(|p| p.1.try_iter().last());
                 processes.iter().enumerate().find_map(|(who, process)| Some((who, said(process)?)))
             })
-            .expect("somebody is the one");
+            .expect("a leader is elected");
         let token: Vec<u64> =
             line.rsplit(' ').next().unwrap().split('.').map(|number| number.parse().unwrap()).collect();
         assert!(last.as_ref().is_none_or(|last| token > *last), "{line} after {last:?}");

@@ -25,7 +25,7 @@ impl Log {
 }
 
 #[tokio::main(flavor = "current_thread")]
-pub(super) async fn who_cannot_act_says_who_is_missing_and_whose_secret_differs() {
+pub(super) async fn a_minority_reports_missing_members_and_wrong_secrets() {
     let (members, log) = (members(port()), Log::default());
     let config = |name: &str| Config::new(name).members(members.clone()).patience(Duration::from_secs(1));
     let one = Fleet::join(log.of(config("n1").secret(SECRET))).await.unwrap();
@@ -51,13 +51,13 @@ pub(super) async fn who_cannot_act_says_who_is_missing_and_whose_secret_differs(
     assert!(!one.health().await.live);
 }
 
-pub(super) fn who_waits_says_who_holds_it() {
+pub(super) fn a_waiting_member_names_the_holder() {
     unless_starved(async || {
         let log = Log::default();
         let [one, two, three] = joined(&members(port()), |config| log.of(config)).await;
-        let kept = keeps(&one).await;
-        let mut seat = two.exactly_one("billing");
-        let _waits = tokio::spawn(async move { seat.turn().await.is_some() });
+        let kept = keep_leading(&one).await;
+        let mut candidate = two.exactly_one("billing");
+        let _waits = tokio::spawn(async move { candidate.turn().await.is_some() });
         until("the log and the view say it", async || {
             deadline(!kept.is_finished(), "the turn was lost");
             log.text().contains("n2 waits: n1 holds 'billing' under token")
@@ -83,7 +83,7 @@ pub(super) fn who_waits_says_who_holds_it() {
 }
 
 #[tokio::main(flavor = "current_thread")]
-#[allow(deprecated, reason = "tests the released queue")]
+#[allow(deprecated, reason = "tests the deprecated queue")]
 pub(super) async fn refusals_name_their_limits() {
     let fleet = Fleet::join(Config::new("n1").members(members(port()).into_iter().take(1))).await.unwrap();
     together(&[&fleet]).await;
@@ -146,7 +146,7 @@ impl AsyncState for Count {
     }
 }
 
-pub(super) fn a_state_that_takes_its_time_holds_up_nothing_else() {
+pub(super) fn a_slow_state_delays_nothing_else() {
     unless_starved(async || {
         let (members, count) = (members(port()), Count::default());
         let join = |name: &str| Fleet::join(Config::new(name).members(members.clone()).suspect_after(LONG));
@@ -211,7 +211,7 @@ pub(super) fn names_are_waited_for_and_followed() {
         names.set("pod-0.set", &[1]);
         names.set("pod-1.set", &[2]);
         let (zero, one) = (early.await.unwrap().unwrap(), join("pod-1").await.unwrap());
-        let kept = keeps(&zero).await;
+        let kept = keep_leading(&zero).await;
         assert!(matches!(&zero.view().troubles[..], [Trouble::Unresolved { member, .. }] if member == "pod-2"));
         assert_eq!(zero.view().missing, ["pod-2"], "it keeps its vote");
 
@@ -248,7 +248,7 @@ pub(super) async fn members_find_each_other_behind_one_name() {
     until("it follows", async || watcher.view().members == ["a", "b", "c"]).await;
 }
 
-pub(super) fn a_hundred_watch_and_three_decide() {
+pub(super) fn three_voters_serve_a_hundred_watchers() {
     unless_starved(async || {
         let members = members(port());
         let [one, two, three] = joined(&members, |config| config.watchers(60)).await;

@@ -39,7 +39,7 @@ pub(super) async fn readers_that_lag_are_told_so_and_get_the_latest_values() {
 }
 
 #[tokio::main(flavor = "current_thread")]
-#[allow(deprecated, reason = "tests the released queue")]
+#[allow(deprecated, reason = "tests the deprecated queue")]
 pub(super) async fn a_cancelled_wait_for_a_message_counts_no_attempt() {
     let fleet = alone().await;
     let queue = fleet.queue("jobs");
@@ -54,6 +54,6 @@ pub(super) async fn a_cancelled_wait_for_a_message_counts_no_attempt() {
         }
     }
     for attempts in [seen, seen + 1] {
-        assert_eq!(timeout(PATIENCE, queue.next()).await.unwrap().unwrap().attempts(), attempts);
+        assert_eq!(timeout(TIMEOUT, queue.next()).await.unwrap().unwrap().attempts(), attempts);
     }
 }

@@ -29,7 +29,7 @@ pub(super) async fn members_share_typed_data_jobs_and_shards() {
         jobs(&fleets).await;
         shards(fleets).await;
     };
-    timeout(PATIENCE, all).await.unwrap();
+    timeout(TIMEOUT, all).await.unwrap();
 }
 
 async fn typed_data(fleets: &[Fleet; 3]) {

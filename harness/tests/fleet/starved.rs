@@ -12,7 +12,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// The probe sleeps so long, and then computes for a moment.
-const NAP: Duration = Duration::from_millis(50);
+const SLEEP: Duration = Duration::from_millis(50);
 const WORK: Duration = Duration::from_millis(1);
 /// The process is starved if ten of these rounds together are this late.
 const LATE: Duration = Duration::from_millis(100);
@@ -125,12 +125,12 @@ fn run(test: impl AsyncFn(), probe: fn(&mpsc::Receiver<()>) -> Duration) -> thre
 fn latest(ended: &mpsc::Receiver<()>) -> Duration {
     let used = || Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime)).unwrap();
     let (mut lates, mut begun) = (Vec::new(), Instant::now());
-    while ended.recv_timeout(NAP) == Err(RecvTimeoutError::Timeout) {
+    while ended.recv_timeout(SLEEP) == Err(RecvTimeoutError::Timeout) {
         let enough = used() + WORK;
         while used() < enough {}
-        lates.push(std::mem::replace(&mut begun, Instant::now()).elapsed().saturating_sub(NAP + WORK));
+        lates.push(std::mem::replace(&mut begun, Instant::now()).elapsed().saturating_sub(SLEEP + WORK));
     }
-    lates.push(begun.elapsed().saturating_sub(NAP));
+    lates.push(begun.elapsed().saturating_sub(SLEEP));
     lates.windows(lates.len().min(10)).map(|ten| ten.iter().sum()).max().unwrap_or_default()
 }
 

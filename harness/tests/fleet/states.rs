@@ -51,16 +51,17 @@ async fn register_all(all: &[Fleet; 3], [a, b, c]: [Release; 3]) -> [Replicated<
 }
 
 #[tokio::main(flavor = "current_thread")]
-pub(super) async fn a_member_whose_state_panics_or_diverges_says_so_and_loses_its_turn() {
+pub(super) async fn a_member_whose_state_panics_or_diverges_reports_it_and_loses_its_lease() {
     for odd in [Release::Panics, Release::Refuses] {
         let all = three().await;
         let counts = register_all(&all, [Release::Accepts, Release::Accepts, odd]).await;
         let held = all[2].lock("one").await.unwrap();
         counts[0].command("new").await.done().unwrap();
-        let next = all[0].lock_within("one", PATIENCE).await.unwrap();
+        let next = all[0].lock_within("one", TIMEOUT).await.unwrap();
         assert!(!held.is_mine() && next.token() > held.token());
         let health = all[2].health().await;
-        let is_named = |trouble: &Trouble| matches!(trouble, Trouble::Stopped { fault, .. } if (*fault == StateFault::Diverged) == (odd == Release::Refuses));
+        let is_expected = |fault: &StateFault| (*fault == StateFault::Diverged) == (odd == Release::Refuses);
+        let is_named = |trouble: &Trouble| matches!(trouble, Trouble::Stopped { fault, .. } if is_expected(fault));
         assert!(!health.live && !health.ready && health.view.troubles.iter().any(is_named), "{health}");
         assert!(matches!(counts[2].read_current(|count| count.0).await, Err(Refusal::Stopped { .. })));
         assert!(matches!(all[2].try_lock("other").await, Err(Refusal::Stopped { .. })));

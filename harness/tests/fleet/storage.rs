@@ -133,7 +133,7 @@ pub(super) async fn a_member_is_not_ready_while_its_disk_fails_or_hangs() {
 }
 
 #[tokio::main(flavor = "current_thread")]
-#[allow(deprecated, reason = "tests the released queue")]
+#[allow(deprecated, reason = "tests the deprecated queue")]
 pub(super) async fn a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a_backup() {
     let (site, new) = (Site::new(), Site::new());
     let (all, backup) = (site.start().await, site.root.path().join("backup"));

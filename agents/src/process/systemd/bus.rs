@@ -21,7 +21,7 @@ pub(super) enum BusError {
     /// The bus, or the called service, returned an error.
     Call(zbus::Error),
     /// There was no answer in time.
-    Silent,
+    TimedOut,
     /// The connection has ended.
     Closed,
 }
@@ -75,7 +75,7 @@ pub(super) async fn within<T, E: Into<BusError>>(
     it: impl Future<Output = Result<T, E>>,
 ) -> Result<T, BusError> {
     match limit {
-        Some(limit) => tokio::time::timeout(limit, it).await.map_err(|_| BusError::Silent)?.map_err(Into::into),
+        Some(limit) => tokio::time::timeout(limit, it).await.map_err(|_| BusError::TimedOut)?.map_err(Into::into),
         None => it.await.map_err(Into::into),
     }
 }

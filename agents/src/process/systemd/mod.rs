@@ -23,7 +23,7 @@ const RETRY: Duration = Duration::from_millis(200);
 /// This directory exists if systemd manages the machine.
 const RUNS_HERE: &str = "/run/systemd/system";
 /// The timeout for queries outside an operation.
-const LOOK_UP: Duration = Duration::from_secs(20);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The connection to the service manager, made when it is first needed and made again after it broke.
 #[derive(Debug)]
@@ -75,7 +75,7 @@ impl Units {
             match result {
                 Ok(answer) => return answer,
                 Err(error) if error.is_transient() && is_monitor(call) => return pending(),
-                Err(error) if error.is_transient() && began.elapsed() < limit.unwrap_or(LOOK_UP) => {
+                Err(error) if error.is_transient() && began.elapsed() < limit.unwrap_or(QUERY_TIMEOUT) => {
                     tokio::time::sleep(RETRY).await;
                 }
                 Err(error) => return of_error(call, &error),
@@ -91,20 +91,22 @@ impl Units {
         let began = Instant::now();
         loop {
             match self.load_state(name).await {
-                Err(error) if error.is_manager_away() && began.elapsed() < LOOK_UP => tokio::time::sleep(RETRY).await,
+                Err(error) if error.is_manager_away() && began.elapsed() < QUERY_TIMEOUT => {
+                    tokio::time::sleep(RETRY).await
+                }
                 state => return state.is_ok_and(|state| state == "loaded" || state == "masked"),
             }
         }
     }
 
     async fn load_state(&self, name: &str) -> Result<String, BusError> {
-        let bus = self.connect(Some(LOOK_UP)).await?;
+        let bus = self.connect(Some(QUERY_TIMEOUT)).await?;
         bus.property(&bus.load(&unit_name(name, true)).await?, "LoadState").await
     }
 
     /// The names of all unit files that can be resources, in the order of [`super::Listing`]; none without a bus.
     pub async fn list(&self) -> Vec<String> {
-        let Ok(bus) = self.connect(Some(LOOK_UP)).await else { return Vec::new() };
+        let Ok(bus) = self.connect(Some(QUERY_TIMEOUT)).await else { return Vec::new() };
         unit_names(bus.unit_files().await.unwrap_or_default())
     }
 

@@ -9,7 +9,7 @@ use zbus::OwnedObjectPath;
 pub(super) const CLUSTER: [&str; 4] =
     ["metronome.service", "pacemaker.service", "pacemaker_remote.service", "metronome-remote.service"];
 /// The most units that are examined for each of them.
-const MOST: usize = 256;
+const MAX_UNITS: usize = 256;
 
 /// Those of [`CLUSTER`] that the unit is not ordered after, as `dlm.service` is after `corosync.service`.
 pub(super) async fn successors(bus: &Bus, unit: &OwnedObjectPath) -> Result<Vec<&'static str>, BusError> {
@@ -27,7 +27,7 @@ pub(super) async fn successors(bus: &Bus, unit: &OwnedObjectPath) -> Result<Vec<
 async fn precedes(bus: &Bus, service: &str, units: &[String]) -> Result<bool, BusError> {
     let Some(path) = unless_refused(bus.loaded(service).await)? else { return Ok(false) };
     let mut later = vec![bus.property(&path, "Id").await?];
-    for next in 0..MOST {
+    for next in 0..MAX_UNITS {
         let Some(name) = later.get(next) else { break };
         if units.contains(name) {
             return Ok(true);

@@ -41,7 +41,7 @@ impl Local {
         }
     }
 
-    pub(crate) async fn turn(&mut self) {
+    pub(crate) async fn run_once(&mut self) {
         self.drain();
         let deadline =
             self.executor.poll_timeout().map_or(Duration::from_secs(60), |at| at.saturating_sub(self.origin.elapsed()));
@@ -62,7 +62,7 @@ impl Local {
             if let Some(at) = self.reports.iter().position(|r| r.call == call) {
                 return self.reports.remove(at);
             }
-            self.turn().await;
+            self.run_once().await;
         }
     }
 

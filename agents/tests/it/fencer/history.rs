@@ -43,7 +43,7 @@ fn histories_become_equal() {
 }
 
 #[test]
-fn a_pending_entry_of_an_earlier_life_is_presumed_failed() {
+fn a_pending_entry_of_an_earlier_incarnation_is_presumed_failed() {
     let mut c = Cluster::new(&["n1", "n2"]);
     let record = Record {
         id: OperationId("x".into()),

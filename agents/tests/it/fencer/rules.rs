@@ -71,7 +71,7 @@ fn a_request_to_fence_oneself_is_owned_by_another() {
     c.run(Duration::from_secs(100));
     assert_eq!(c.ran(), ["a off"]);
     assert_eq!(c.ran[0].node, "n1");
-    assert_eq!(c.verdicts.len(), 1, "the asker hears of it");
+    assert_eq!(c.verdicts.len(), 1, "the caller gets the result");
     assert_eq!(c.fencers["n3"].history()[0].origin, "n1");
 }
 
@@ -142,7 +142,7 @@ fn the_wait_for_a_watchdog_fails_when_its_target_returns() {
 }
 
 #[test]
-fn a_live_target_is_told_to_fall_by_its_watchdog() {
+fn a_live_target_self_fences_with_its_watchdog() {
     let mut c = Cluster::new(&["n1", "n3"]);
     for fencer in c.fencers.values_mut() {
         fencer.set_watchdog(START, Some(Duration::from_secs(10)));

@@ -259,7 +259,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 20_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     /// Whatever devices do, and whoever falls silent or dies: each request of a node that lives on is answered exactly
-    /// once and in bounded time, nothing waits for ever, no node acts against itself unless it may, and levels,
+    /// once and in bounded time, nothing waits forever, no node acts against itself unless it may, and levels,
     /// remapped reboots and delays are kept.
     #[test]
     fn every_cluster_keeps_the_invariants(plan in plan()) {
@@ -278,7 +278,8 @@ proptest! {
         }
         let may = plan.requests.iter().any(|asked| asked.allow_self);
         for run in c.ran.iter().filter(|run| matches!(run.action.as_str(), "off" | "reboot")) {
-            prop_assert!(may || run.lines.get("nodename") != Some(&run.node), "a node runs {} against itself", run.action);
+            let targets_other = run.lines.get("nodename") != Some(&run.node);
+            prop_assert!(may || targets_other, "a node runs {} against itself", run.action);
             let kind = run_device(&plan, run).map(|device| KINDS[device.kind]);
             prop_assert!(kind != Some("fence_no_reboot") || run.action != "reboot", "an action that the agent lacks");
         }

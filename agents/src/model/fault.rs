@@ -112,14 +112,14 @@ impl Cue {
 }
 
 /// Returns the first matching fault, and decrements its count.
-pub(super) fn take(cues: &mut Vec<Cue>, now: Duration, node: &str, call: &Call) -> Option<Fault> {
-    let at = cues.iter().position(|cue| cue.matches(now, node, call))?;
-    let cue = cues.get_mut(at)?;
-    let fault = cue.fault.clone();
-    if let Some(times) = &mut cue.times {
+pub(super) fn take(faults: &mut Vec<Cue>, now: Duration, node: &str, call: &Call) -> Option<Fault> {
+    let at = faults.iter().position(|injected| injected.matches(now, node, call))?;
+    let injected = faults.get_mut(at)?;
+    let fault = injected.fault.clone();
+    if let Some(times) = &mut injected.times {
         *times -= 1;
         if *times == 0 {
-            cues.remove(at);
+            faults.remove(at);
         }
     }
     Some(fault)

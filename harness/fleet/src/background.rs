@@ -6,26 +6,26 @@ use std::pin::Pin;
 use std::thread::JoinHandle;
 use tokio::sync::oneshot;
 
-pub(super) type Errand = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub(super) type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Dropping it cancels the tasks and closes their sockets.
-pub(super) struct Errands(Option<(oneshot::Sender<()>, JoinHandle<()>)>);
+pub(super) struct BackgroundTasks(Option<(oneshot::Sender<()>, JoinHandle<()>)>);
 
-impl Errands {
-    pub(super) fn start(errands: Vec<Errand>) -> io::Result<Errands> {
+impl BackgroundTasks {
+    pub(super) fn start(tasks: Vec<Task>) -> io::Result<BackgroundTasks> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (stop, stopped) = oneshot::channel();
         let thread = threads::spawn("fleet-network", move || {
-            errands.into_iter().for_each(|errand| drop(runtime.spawn(errand)));
+            tasks.into_iter().for_each(|task| drop(runtime.spawn(task)));
             let _ = runtime.block_on(stopped);
             // Do not wait for an unresponsive name server.
             runtime.shutdown_background();
         })?;
-        Ok(Errands(Some((stop, thread))))
+        Ok(BackgroundTasks(Some((stop, thread))))
     }
 }
 
-impl Drop for Errands {
+impl Drop for BackgroundTasks {
     fn drop(&mut self) {
         if let Some((stop, thread)) = self.0.take() {
             drop(stop);

@@ -28,82 +28,82 @@ const STEP: Duration = Duration::from_millis(100);
 
 /// The VMClock counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Marks {
+struct Counters {
     /// Changes after any clock disruption, such as a migration.
     disruption: u64,
     /// Changes after a snapshot rollback or a clone.
     generation: u64,
 }
 
-impl Marks {
-    fn read(page: &File) -> Option<Marks> {
+impl Counters {
+    fn read(page: &File) -> Option<Counters> {
         let mut bytes = [0; LENGTH];
         // The kernel never returns a partially updated page.
         page.read_exact_at(&mut bytes, 0).ok()?;
         let number = |at: usize| bytes[at..at + 8].iter().rev().fold(0, |n, byte| n << 8 | u64::from(*byte));
         let generation = if number(24) & HAS_GENERATION == 0 { 0 } else { number(104) };
-        bytes.starts_with(b"VCLK").then_some(Marks { disruption: number(16), generation })
+        bytes.starts_with(b"VCLK").then_some(Counters { disruption: number(16), generation })
     }
 }
 
 /// Watches the VMClock page.
 #[derive(Debug, Default)]
-pub(super) struct Guest {
+pub(super) struct VmClock {
     page: Option<File>,
     /// The counters that the published lease accounts for.
-    known: Mutex<Marks>,
+    known: Mutex<Counters>,
 }
 
-impl Guest {
-    pub(super) fn here() -> Guest {
-        Guest::with_page(Path::new(PAGE))
+impl VmClock {
+    pub(super) fn open() -> VmClock {
+        VmClock::with_page(Path::new(PAGE))
     }
 
-    fn with_page(path: &Path) -> Guest {
+    fn with_page(path: &Path) -> VmClock {
         // Most machines have no such device, and it may not be readable.
-        let page = File::open(path).ok().filter(|page| Marks::read(page).is_some());
-        let known = page.as_ref().and_then(Marks::read).unwrap_or_default();
-        Guest { page, known: Mutex::new(known) }
+        let page = File::open(path).ok().filter(|page| Counters::read(page).is_some());
+        let known = page.as_ref().and_then(Counters::read).unwrap_or_default();
+        VmClock { page, known: Mutex::new(known) }
     }
 
     /// Whether VMClock is available. It sends no wake-ups here, so waiters must poll.
-    pub(super) fn is_told(&self) -> bool {
+    pub(super) fn is_available(&self) -> bool {
         self.page.is_some()
     }
 
-    fn news(&self) -> Option<(Marks, Marks)> {
-        let marks = Marks::read(self.page.as_ref()?)?;
+    fn change(&self) -> Option<(Counters, Counters)> {
+        let counters = Counters::read(self.page.as_ref()?)?;
         let known = *self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        (marks != known).then_some((known, marks))
+        (counters != known).then_some((known, counters))
     }
 
     /// Whether there was a disruption that the lease does not account for yet.
-    pub(super) fn is_disturbed(&self) -> bool {
-        self.news().is_some()
+    pub(super) fn is_disrupted(&self) -> bool {
+        self.change().is_some()
     }
 
     /// Calls `end_leases` if there was a disruption. After a rollback, it passes a new incarnation number.
     pub(super) fn settle(&self, end_leases: impl FnOnce(Option<u64>)) {
-        let Some((known, marks)) = self.news() else { return };
+        let Some((known, counters)) = self.change() else { return };
         let start = || random().ok()?.first_chunk().copied().map(u64::from_le_bytes);
-        end_leases((known.generation != marks.generation).then(start).flatten());
+        end_leases((known.generation != counters.generation).then(start).flatten());
         // Only after the lease has ended: from here on, handles trust the published expiry again.
-        *self.known.lock().unwrap_or_else(PoisonError::into_inner) = marks;
+        *self.known.lock().unwrap_or_else(PoisonError::into_inner) = counters;
     }
 }
 
 /// The offset of the wall clock from the lease clock.
 #[derive(Debug)]
-pub(super) struct Calendar(Duration);
+pub(super) struct WallClock(Duration);
 
-impl Calendar {
-    pub(super) fn read() -> Calendar {
+impl WallClock {
+    pub(super) fn read() -> WallClock {
         let time = UNIX_EPOCH.elapsed().unwrap_or_default();
-        Calendar(time.saturating_sub(clock::now()))
+        WallClock(time.saturating_sub(clock::now()))
     }
 
     /// Records a new reading, and returns whether the wall clock jumped forward.
-    pub(super) fn jumps_to(&mut self, present: Calendar) -> bool {
+    pub(super) fn jumps_to(&mut self, present: WallClock) -> bool {
         let before = std::mem::replace(self, present);
         self.0 > before.0 + STEP
     }
@@ -123,33 +123,33 @@ mod tests {
     }
 
     #[test]
-    fn the_host_tells_of_a_pause_and_of_a_snapshot() {
+    fn detects_a_pause_and_a_snapshot_rollback() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, page(1, 1)).unwrap();
-        let guest = Guest::with_page(file.path());
+        let vm_clock = VmClock::with_page(file.path());
         let settle = || {
-            let mut lapse = None;
-            guest.settle(|what| lapse = Some(what));
-            lapse
+            let mut disruption = None;
+            vm_clock.settle(|what| disruption = Some(what));
+            disruption
         };
-        assert!(guest.is_told() && !guest.is_disturbed() && settle().is_none());
+        assert!(vm_clock.is_available() && !vm_clock.is_disrupted() && settle().is_none());
         std::fs::write(&file, page(2, 1)).unwrap();
-        assert!(guest.is_disturbed());
+        assert!(vm_clock.is_disrupted());
         assert_eq!(settle(), Some(None));
-        assert!(!guest.is_disturbed());
+        assert!(!vm_clock.is_disrupted());
         std::fs::write(&file, page(3, 2)).unwrap();
         assert!(matches!(settle(), Some(Some(_))));
 
         std::fs::write(&file, [0; LENGTH]).unwrap();
-        assert!(!Guest::with_page(file.path()).is_told(), "that is another device");
-        assert!(!Guest::with_page(Path::new("/nonexistent")).is_told());
+        assert!(!VmClock::with_page(file.path()).is_available(), "that is another device");
+        assert!(!VmClock::with_page(Path::new("/nonexistent")).is_available());
     }
 
     #[test]
     fn only_a_jump_forward_counts() {
-        let at = |ms| Calendar(Duration::from_millis(ms));
-        let mut calendar = at(1_000_000);
-        let jumps = [1_000_050, 1_000_100, 1_003_000, 1_003_000, 5, 6].map(|ms| calendar.jumps_to(at(ms)));
+        let at = |ms| WallClock(Duration::from_millis(ms));
+        let mut wall_clock = at(1_000_000);
+        let jumps = [1_000_050, 1_000_100, 1_003_000, 1_003_000, 5, 6].map(|ms| wall_clock.jumps_to(at(ms)));
         assert_eq!(jumps, [false, false, true, false, false, false]);
     }
 }

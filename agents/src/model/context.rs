@@ -46,18 +46,18 @@ pub enum Effect {
     },
 }
 
-pub(super) struct Scene<'a> {
+pub(super) struct Context<'a> {
     pub(super) now: Duration,
     pub(super) node: &'a str,
     pub(super) call: &'a Call,
-    pub(super) luck: u64,
+    pub(super) random: u64,
     pub(super) state: &'a mut State,
     pub(super) effects: Vec<Effect>,
 }
 
-impl<'a> Scene<'a> {
-    pub(super) fn new(now: Duration, node: &'a str, call: &'a Call, luck: u64, state: &'a mut State) -> Self {
-        Self { now, node, call, luck, state, effects: Vec::new() }
+impl<'a> Context<'a> {
+    pub(super) fn new(now: Duration, node: &'a str, call: &'a Call, random: u64, state: &'a mut State) -> Self {
+        Self { now, node, call, random, state, effects: Vec::new() }
     }
 
     pub(super) fn here(&self) -> &Node {

@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 ///
 /// # Errors
 /// The thread cannot be created.
-pub(super) async fn apart<T: Send + 'static>(
+pub(super) async fn run_in_thread<T: Send + 'static>(
     act: impl FnOnce() -> T + Send + 'static,
     unwanted: impl FnOnce(T) + Send + 'static,
 ) -> io::Result<T> {
@@ -59,7 +59,7 @@ mod tests {
     #[tokio::test]
     async fn the_runtime_goes_on_while_something_waits() {
         let (open, gate) = mpsc::channel::<()>();
-        let waiting = tokio::spawn(apart(move || gate.recv().is_ok(), |_| {}));
+        let waiting = tokio::spawn(run_in_thread(move || gate.recv().is_ok(), |_| {}));
         // A runtime with one thread gets here only if that thread does not block.
         tokio::time::sleep(Duration::from_millis(20)).await;
         assert!(!waiting.is_finished());
@@ -70,8 +70,9 @@ mod tests {
     #[tokio::test]
     async fn what_nobody_waits_for_any_more_is_handed_back() {
         let (open, gate) = mpsc::channel::<()>();
-        let (tell, told) = mpsc::channel();
-        let waiting = tokio::spawn(apart(move || gate.recv().map(|()| 7), move |result| tell.send(result).unwrap()));
+        let (sender, told) = mpsc::channel();
+        let waiting =
+            tokio::spawn(run_in_thread(move || gate.recv().map(|()| 7), move |result| sender.send(result).unwrap()));
         tokio::time::sleep(Duration::from_millis(20)).await;
         waiting.abort();
         assert!(waiting.await.is_err());
@@ -84,13 +85,13 @@ mod tests {
         if !rustix::process::geteuid().is_root() {
             return eprintln!("skipped: only root may lower a nice value");
         }
-        let (tell, told) = mpsc::channel();
+        let (sender, told) = mpsc::channel();
         let runtime = Handle::current();
         let nice = move || {
             rustix::process::setpriority_process(None, 3).unwrap();
             let _inside = runtime.enter();
             let look = || rustix::process::getpriority_process(None);
-            tell.send(runtime.block_on(apart(look, |_| {})).unwrap().unwrap()).unwrap();
+            sender.send(runtime.block_on(run_in_thread(look, |_| {})).unwrap().unwrap()).unwrap();
         };
         tokio::task::spawn_blocking(nice).await.unwrap();
         assert_eq!(told.recv(), Ok(0));

@@ -15,7 +15,7 @@ pub(super) enum Level {
 /// An update to a metric.
 #[derive(Clone, Copy)]
 #[cfg_attr(not(feature = "metrics"), expect(dead_code))]
-pub(super) enum Reading {
+pub(super) enum Sample {
     /// Increments a counter.
     Count(u64),
     /// Sets a gauge.
@@ -25,7 +25,7 @@ pub(super) enum Reading {
 }
 
 impl Config {
-    pub(super) fn tell(&self, level: Level, text: &str) {
+    pub(super) fn emit(&self, level: Level, text: &str) {
         (self.log)(text);
         #[cfg(feature = "tracing")]
         match (level, self.cluster.as_str(), self.name.as_str()) {
@@ -39,22 +39,22 @@ impl Config {
     /// Returns a callback that logs warnings.
     pub(super) fn warnings(&self) -> Log {
         let config = self.clone();
-        std::sync::Arc::new(move |text| config.tell(Level::Warn, text))
+        std::sync::Arc::new(move |text| config.emit(Level::Warn, text))
     }
 
     #[cfg(feature = "metrics")]
-    pub(super) fn measure(&self, name: &'static str, label: Option<(&'static str, &str)>, reading: Reading) {
+    pub(super) fn measure(&self, name: &'static str, label: Option<(&'static str, &str)>, sample: Sample) {
         let labels = [("fleet", self.cluster.as_str()), ("member", self.name.as_str())].into_iter().chain(label);
         let labels: Vec<_> = labels.map(|(key, value)| metrics::Label::new(key, value.to_owned())).collect();
-        match reading {
-            Reading::Count(more) => metrics::counter!(name, labels).increment(more),
-            Reading::Gauge(value) => metrics::gauge!(name, labels).set(value as f64),
-            Reading::Time(time) => metrics::histogram!(name, labels).record(time),
+        match sample {
+            Sample::Count(more) => metrics::counter!(name, labels).increment(more),
+            Sample::Gauge(value) => metrics::gauge!(name, labels).set(value as f64),
+            Sample::Time(time) => metrics::histogram!(name, labels).record(time),
         }
     }
 
     #[cfg(not(feature = "metrics"))]
-    pub(super) fn measure(&self, _: &'static str, _: Option<(&'static str, &str)>, _: Reading) {}
+    pub(super) fn measure(&self, _: &'static str, _: Option<(&'static str, &str)>, _: Sample) {}
 }
 
 /// Runs a future in a span of `tracing`, if that feature is on.
@@ -62,7 +62,10 @@ macro_rules! spanned {
     ($future:expr, $level:ident, $($span:tt)*) => {{
         let future = $future;
         #[cfg(feature = "tracing")]
-        let future = tracing::Instrument::instrument(future, tracing::span!(target: "metronome::fleet", tracing::Level::$level, $($span)*));
+        let future = tracing::Instrument::instrument(
+            future,
+            tracing::span!(target: "metronome::fleet", tracing::Level::$level, $($span)*),
+        );
         future
     }};
 }
@@ -70,9 +73,9 @@ pub(super) use spanned;
 
 impl Roster {
     /// Logs a line from the ring.
-    pub(super) fn tell_of_ring(&self, line: &str) {
+    pub(super) fn log_ring_line(&self, line: &str) {
         if let Some(line) = reworded(line, |node| self.name(node)) {
-            self.config.tell(Level::Warn, &line);
+            self.config.emit(Level::Warn, &line);
         }
     }
 }
@@ -113,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_ring_is_told_in_the_words_of_the_program() {
+    fn ring_log_lines_use_member_names() {
         let worded = |line| reworded(line, |node| format!("n{}", node.0 % 4));
         assert_eq!(worded("[KNET] host: 55571 has no active links").unwrap(), "n3 cannot be reached");
         assert_eq!(

@@ -1,6 +1,6 @@
 //! Runs a slow or async state in its own task or thread, which applies commands in their total order. [SV-17.5]
 
-use super::engine::{Core, Post};
+use super::engine::{Core, Mailbox};
 use super::{Bytes, CodecError, Context, Outcome, Position, Refusal, Snapshot, State};
 use std::any::Any;
 use std::collections::VecDeque;
@@ -72,7 +72,7 @@ pub(super) enum Failure {
 }
 
 /// What a [`StateTask`] runs: an [`AsyncState`], or a typed state, whose every step can fail.
-pub(super) trait LaneState: Send + 'static {
+pub(super) trait TaskState: Send + 'static {
     /// Applies a command, and adds the reply to the digest.
     fn step(
         &mut self,
@@ -90,7 +90,7 @@ pub(super) trait LaneState: Send + 'static {
     }
 }
 
-impl<S: AsyncState> LaneState for S {
+impl<S: AsyncState> TaskState for S {
     async fn step(&mut self, command: Bytes, context: &Context, digest: &mut Fingerprint) -> Result<Reply, Failure> {
         let reply = self.apply(command, context).await;
         digest.add(context, &reply);
@@ -122,69 +122,67 @@ pub(super) enum Work {
 }
 
 /// A state and its work queue.
-pub(super) struct Lane<S> {
+pub(super) struct StateTask<S> {
     pub(super) name: String,
     pub(super) me: NodeId,
     pub(super) state: S,
     pub(super) work: mpsc::UnboundedReceiver<Work>,
-    pub(super) post: Post,
+    pub(super) mailbox: Mailbox,
     /// Why the task ended. `None` after a panic or a runtime shutdown.
     pub(super) failure: Option<String>,
 }
 
-impl<S> Drop for Lane<S> {
+impl<S> Drop for StateTask<S> {
     fn drop(&mut self) {
         // A closed queue means that the event loop ended the task on purpose.
         if !self.work.is_closed() {
             let name = std::mem::take(&mut self.name);
             let reason = self.failure.take().unwrap_or_else(|| "it has panicked or lost its runtime".to_owned());
-            self.post.order(move |core| core.services.handle_state_failed(core.clock.now(), &name, reason));
+            self.mailbox.submit(move |core| core.services.handle_state_failed(core.clock.now(), &name, reason));
         }
     }
 }
 
-impl<S: LaneState> Lane<S> {
+impl<S: TaskState> StateTask<S> {
     /// Runs until the member leaves or the state fails.
     pub(super) async fn run(mut self) {
-        self.failure = self.work_off().await.err().map(|failure| failure.to_string());
+        self.failure = self.process().await.err().map(|failure| failure.to_string());
     }
 
-    async fn work_off(&mut self) -> Result<(), Failure> {
+    async fn process(&mut self) -> Result<(), Failure> {
         let initial = self.snapshot()?;
         let (mut replies, mut steps) = (VecDeque::new(), 0);
         // Take a snapshot when the commands since the last one add up to its size, so the amortized cost per command is
         // constant.
-        let (mut room, mut fingerprint) = (0, Fingerprint::default());
+        let (mut until_snapshot, mut fingerprint) = (0, Fingerprint::default());
         while let Some(work) = self.work.recv().await {
             steps += u64::from(matches!(work, Work::Step(Step::Restore(_) | Step::Apply(..))));
             match work {
                 Work::Step(Step::Restore(snapshot)) => {
                     let snapshot = snapshot.unwrap_or_else(|| initial.clone());
-                    room = snapshot.len();
+                    until_snapshot = snapshot.len();
                     replies.clear();
                     fingerprint = Fingerprint::default();
                     self.state.load(snapshot)?;
                 }
                 Work::Step(Step::Apply(command, context)) => {
-                    room = room.saturating_sub(OVERHEAD + command.len());
+                    until_snapshot = until_snapshot.saturating_sub(OVERHEAD + command.len());
                     let reply = self.state.step(command, &context, &mut fingerprint).await?;
                     replies.extend((context.from.node == self.me).then_some((context.at, reply)));
-                    if room == 0 {
+                    if until_snapshot == 0 {
                         let (name, snapshot) = (self.name.clone(), self.snapshot()?);
-                        room = snapshot.len() + 64 * OVERHEAD;
-                        self.post.order(move |core| {
-                            core.with_services(|services| services.handle_snapshot(&name, steps, snapshot))
-                        });
+                        until_snapshot = snapshot.len() + 64 * OVERHEAD;
+                        self.mailbox.submit(move |core| core.services.handle_snapshot(&name, steps, snapshot));
                     }
                 }
                 Work::Step(Step::Check(check)) => {
                     // A state that cannot be saved stops at its next snapshot.
                     let snapshot = || self.state.save().unwrap_or_else(|_| Bytes::new().into());
                     let (name, report) = (self.name.clone(), fingerprint.report(self.state.own_checksum(), snapshot));
-                    self.post.order(move |core| core.services.handle_report(&name, check, report));
+                    self.mailbox.submit(move |core| core.services.handle_report(&name, check, report));
                 }
                 Work::Step(_) => {}
-                Work::Answer(at, asker) => _ = asker.send(outcome(&mut replies, at)),
+                Work::Answer(at, caller) => _ = caller.send(outcome(&mut replies, at)),
                 Work::Read(read) => read(&self.state),
             }
         }
@@ -198,8 +196,8 @@ impl<S: LaneState> Lane<S> {
 
 /// Returns the outcome of the command at `at`, and discards earlier replies.
 fn outcome(replies: &mut VecDeque<(Position, Reply)>, at: Position) -> Outcome {
-    let through = replies.partition_point(|(place, _)| *place <= at);
-    match replies.drain(..through).next_back().filter(|(place, _)| *place == at) {
+    let through = replies.partition_point(|(position, _)| *position <= at);
+    match replies.drain(..through).next_back().filter(|(position, _)| *position == at) {
         Some((_, Ok(reply))) => Outcome::Done { at, reply },
         Some((_, Err(answer))) => Outcome::Refused(Refusal::State { answer }),
         // The command arrived as part of another member's snapshot, so its reply is unknown.
@@ -209,22 +207,22 @@ fn outcome(replies: &mut VecDeque<(Position, Reply)>, at: Position) -> Outcome {
 
 impl Core {
     /// Sends newly ordered commands to the state tasks. Returns whether there were any.
-    pub(super) fn fill_lanes(&mut self) -> bool {
+    pub(super) fn feed_state_tasks(&mut self) -> bool {
         let mut any = false;
-        for (name, lane) in &self.lanes {
+        for (name, task) in &self.state_tasks {
             while let Some(step) = self.services.poll_step(name) {
-                any |= lane.send(Work::Step(step)).is_ok();
+                any |= task.send(Work::Step(step)).is_ok();
             }
         }
         any
     }
 
     /// Queues work for a state task. A stopped task drops it, which the caller sees as a closed channel.
-    pub(super) fn in_lane(&mut self, name: &str, work: Work) {
+    pub(super) fn send_to_task(&mut self, name: &str, work: Work) {
         // Commands first, so that a read or a reply sees everything that was ordered before it.
-        self.fill_lanes();
-        if let Some(lane) = self.lanes.get(name) {
-            let _ = lane.send(work);
+        self.feed_state_tasks();
+        if let Some(task) = self.state_tasks.get(name) {
+            let _ = task.send(work);
         }
     }
 }
