@@ -30,7 +30,7 @@
 //! agents. Without the feature `process` the crate does no I/O and reads no clock: the same inputs give the same
 //! outputs, bit for bit.
 //!
-//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of
+//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/differences.md` of
 //! the repository.
 
 #![forbid(unsafe_code)]
