@@ -1,9 +1,8 @@
-//! Carries out requests as a node among those of Pacemaker 2.1 does. `.ci/peer-documents` compares its answers with
-//! those of a real node.
+//! Applies requests as a peer of Pacemaker 2.1 nodes does. `.ci/peer-documents` compares its answers with those of a
+//! real node.
 //!
-//! Each line of the input is a `cib_command`, or a `cib` to go on with. Each line of the output has four fields, with
-//! tabs between them: the result as in messages, the digest, what is amiss with the outcome's patch set (usually
-//! nothing), and the document.
+//! Each input line is a `cib_command`, or a `cib` to continue from. Each output line has four tab-separated fields: the
+//! legacy result code, the digest, any defect of the outcome's patch set, and the document.
 
 use std::error::Error;
 use std::io::stdin;
@@ -16,7 +15,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut cib = Cib::empty_as_peer();
     for line in stdin().lines() {
         let message = Document::parse(&line?)?;
-        let (mut result, mut amiss) = (Ok(()), "");
+        let (mut result, mut defect) = (Ok(()), "");
         if message.name(message.root()) == "cib" {
             cib = Cib::from_document(message);
         } else {
@@ -25,17 +24,17 @@ fn main() -> Result<(), Box<dyn Error>> {
             let outcome = cib.try_perform_as_peer(&request)?;
             result = outcome.result;
             if !request.options.has(CallOptions::DRY_RUN) {
-                amiss = judge(before, &outcome, &cib);
+                defect = check_patch(before, &outcome, &cib);
             }
         }
         let code = result.map_or_else(|code| -code.legacy().abs(), |()| 0);
-        println!("{code}\t{}\t{amiss}\t{}", cib.digest_as_peer(), peer::write(&cib, cib.root()));
+        println!("{code}\t{}\t{defect}\t{}", cib.digest_as_peer(), peer::write(&cib, cib.root()));
     }
     Ok(())
 }
 
-/// Whoever follows the patch sets must get the document.
-fn judge(mut copy: Document, outcome: &Outcome, cib: &Cib) -> &'static str {
+/// Checks that applying the patch set reproduces the document.
+fn check_patch(mut copy: Document, outcome: &Outcome, cib: &Cib) -> &'static str {
     if outcome.patch.as_ref().is_some_and(|patch| patch.apply(&mut copy).is_err()) {
         return "it does not apply";
     }

@@ -107,7 +107,7 @@ fn marked(bytes: &[u8]) -> Result<Option<Cow<'_, str>>, EncodingError> {
     }
 }
 
-/// The encoding that an XML declaration names, in small letters.
+/// The encoding that an XML declaration names, in lower case.
 fn declared(bytes: &[u8]) -> Option<String> {
     let end = memchr::memmem::find(bytes.strip_prefix(b"<?xml")?, b"?>")?;
     let declaration = core::str::from_utf8(&bytes[..end + 5]).ok()?;
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn old_code_pages_do_in_comments_and_are_named_elsewhere() {
+    fn legacy_code_pages_are_accepted_only_in_comments() {
         assert_eq!(text(b"# Gr\xf6\xdfe\nx\n\xa0 y\n").as_deref(), Ok("# Gr\u{fffd}\u{fffd}e\nx\n  y\n"));
         assert_eq!(
             text(b"# \x95\x5c\nx\n").as_deref(),

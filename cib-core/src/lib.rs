@@ -29,7 +29,7 @@
 //! The feature `serde` covers documents, differences, requests, and a replica's configuration, status and outputs. A
 //! document is written as its whole XML text, with any passwords in it.
 //!
-//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of
+//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/differences.md` of
 //! the repository.
 
 #![forbid(unsafe_code)]

@@ -103,7 +103,7 @@ fn duration(text: &str) -> Option<u32> {
 pub enum Reader {
     /// The scheduler, which decides where resources run.
     Scheduler,
-    /// The controller, which manages the membership and carries out decisions.
+    /// The controller, which manages the membership and executes decisions.
     Controller,
     /// The cluster information base, which holds the configuration.
     Cib,
@@ -111,9 +111,10 @@ pub enum Reader {
     Nobody,
 }
 
-/// How an option is presented.
+/// The category of an option in listings.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
+#[doc(alias = "category")]
 pub enum Standing {
     /// For everybody.
     Plain,
@@ -194,54 +195,102 @@ use Standing::{Advanced, Deprecated, Generated, Plain};
 /// All options of a cluster, in the order in which they are listed and checked.
 #[rustfmt::skip]
 pub const CLUSTER_OPTIONS: &[ClusterOption] = &[
-    option("dc-version", Version, "", Controller, Generated, "The release that the node runs which makes the decisions"),
+    option("dc-version", Version, "", Controller, Generated, "The release that the DC runs"),
     option("cluster-infrastructure", Text, "", Controller, Generated, "What carries the messages between the nodes"),
-    option("cluster-name", Text, "", Scheduler, Plain, "A name for the cluster; rules can ask for it as the node attribute #cluster-name"),
-    option("dc-deadtime", Wait, "20s", Controller, Plain, "How long a starting node waits to hear from others before it decides alone"),
-    option("cluster-recheck-interval", Interval, "15min", Controller, Plain, "How often the cluster looks anew even if nothing happens: rules with dates and expired failures take effect no later than this"),
-    option("election-timeout", Wait, "2min", Controller, Advanced, "How long the choice of the deciding node may take"),
-    option("shutdown-escalation", Duration, "20min", Controller, Advanced, "A node that cannot stop its resources within this time leaves all the same"),
-    option("join-integration-timeout", Wait, "3min", Controller, Advanced, "How long the deciding node waits for the others to join"),
-    option("join-finalization-timeout", Wait, "30min", Controller, Advanced, "How long it waits until those that joined have told what runs on them"),
-    option("transition-delay", Duration, "0s", Controller, Advanced, "Wait so long after an event for further ones before acting on all of them"),
-    option("no-quorum-policy", OneOf(&["stop", "freeze", "ignore", "demote", "fence", "suicide"]), "stop", Scheduler, Plain, "What a part of the cluster does that has lost the majority"),
-    option("shutdown-lock", Boolean, "false", Scheduler, Plain, "Whether resources wait for a node that was shut down properly instead of moving away").since("2.0.4"),
-    option("shutdown-lock-limit", Duration, "0", Scheduler, Plain, "How long they wait; 0 is until the node is back").since("2.0.4"),
-    option("enable-acl", Boolean, "false", Cib, Plain, "Whether the section 'acls' decides who may read and change what"),
-    option("symmetric-cluster", Boolean, "true", Scheduler, Plain, "Whether resources may run on any node, or only where a location constraint lets them"),
-    option("maintenance-mode", Boolean, "false", Scheduler, Plain, "The cluster leaves all resources alone: it neither starts, stops nor watches them"),
-    option("start-failure-is-fatal", Boolean, "true", Scheduler, Plain, "Whether one failed start bans a resource from the node, or migration-threshold decides"),
-    option("enable-startup-probes", Boolean, "true", Scheduler, Deprecated, "Whether the cluster looks what runs on a node that joins"),
-    option("fence-remote-without-quorum", Boolean, "false", Scheduler, Advanced, "Whether a part without majority may fence remote nodes").since("3.0"),
-    option("fencing-enabled", Boolean, "true", Scheduler, Advanced, "Whether nodes that do not answer are fenced before their resources are recovered. Without it data can be damaged").once("stonith-enabled"),
-    option("fencing-action", Exactly(&["reboot", "off"]), "reboot", Scheduler, Plain, "What is done to a node that is fenced").once("stonith-action"),
-    option("fencing-reaction", Either(&["stop", "panic"]), "stop", Controller, Plain, "What a node does that learns of its own fencing while it still runs").once("fence-reaction"),
+    option("cluster-name", Text, "", Scheduler, Plain,
+        "A name for the cluster; rules can ask for it as the node attribute #cluster-name"),
+    option("dc-deadtime", Wait, "20s", Controller, Plain,
+        "How long a starting node waits to hear from others before it starts an election"),
+    option("cluster-recheck-interval", Interval, "15min", Controller, Plain,
+        "How often the cluster runs the scheduler even if nothing happens: rules with dates and expired failures take \
+         effect no later than this"),
+    option("election-timeout", Wait, "2min", Controller, Advanced, "How long the election of the DC may take"),
+    option("shutdown-escalation", Duration, "20min", Controller, Advanced,
+        "A node that cannot stop its resources within this time leaves all the same"),
+    option("join-integration-timeout", Wait, "3min", Controller, Advanced,
+        "How long the DC waits for the others to join"),
+    option("join-finalization-timeout", Wait, "30min", Controller, Advanced,
+        "How long it waits until those that joined have told what runs on them"),
+    option("transition-delay", Duration, "0s", Controller, Advanced,
+        "Wait so long after an event for further ones before acting on all of them"),
+    option("no-quorum-policy", OneOf(&["stop", "freeze", "ignore", "demote", "fence", "suicide"]), "stop", Scheduler,
+        Plain,
+        "What a part of the cluster does that has lost the majority"),
+    option("shutdown-lock", Boolean, "false", Scheduler, Plain,
+        "Whether resources wait for a node that was shut down properly instead of moving away").since("2.0.4"),
+    option("shutdown-lock-limit", Duration, "0", Scheduler, Plain,
+        "How long they wait; 0 is until the node is back").since("2.0.4"),
+    option("enable-acl", Boolean, "false", Cib, Plain,
+        "Whether the section 'acls' decides who may read and change what"),
+    option("symmetric-cluster", Boolean, "true", Scheduler, Plain,
+        "Whether resources may run on any node, or only where a location constraint lets them"),
+    option("maintenance-mode", Boolean, "false", Scheduler, Plain,
+        "The cluster leaves all resources alone: it neither starts, stops nor watches them"),
+    option("start-failure-is-fatal", Boolean, "true", Scheduler, Plain,
+        "Whether one failed start bans a resource from the node, or migration-threshold decides"),
+    option("enable-startup-probes", Boolean, "true", Scheduler, Deprecated,
+        "Whether the cluster looks what runs on a node that joins"),
+    option("fence-remote-without-quorum", Boolean, "false", Scheduler, Advanced,
+        "Whether a part without majority may fence remote nodes").since("3.0"),
+    option("fencing-enabled", Boolean, "true", Scheduler, Advanced,
+        "Whether nodes that do not answer are fenced before their resources are recovered. Without it data can be \
+         damaged").once("stonith-enabled"),
+    option("fencing-action", Exactly(&["reboot", "off"]), "reboot", Scheduler, Plain,
+        "What is done to a node that is fenced").once("stonith-action"),
+    option("fencing-reaction", Either(&["stop", "panic"]), "stop", Controller, Plain,
+        "What a node does that learns of its own fencing while it still runs").once("fence-reaction"),
     option("fencing-timeout", Wait, "60s", Scheduler, Plain, "How long fencing may take").once("stonith-timeout"),
-    option("have-watchdog", Boolean, "false", Scheduler, Generated, "Whether the nodes have watchdogs that can stand in for a fence device"),
-    option("fencing-watchdog-timeout", Timeout, "0", Controller, Plain, "After so long a lost node is taken for reset by its watchdog; 0 is never, a negative value twice the watchdog's own time").once("stonith-watchdog-timeout"),
-    option("fencing-max-attempts", Positive, "10", Controller, Plain, "How often fencing of a node may fail before the cluster stops trying at once").once("stonith-max-attempts"),
-    option("concurrent-fencing", Boolean, "true", Scheduler, Deprecated, "Whether several nodes are fenced at the same time"),
-    option("startup-fencing", Boolean, "true", Scheduler, Advanced, "Whether nodes are fenced that have not been seen since the cluster started. Without it data can be damaged"),
-    option("priority-fencing-delay", Duration, "0", Scheduler, Plain, "Fencing of the node with the more important resources waits so long, so that it wins when two nodes lose each other").since("2.0.4"),
-    option("node-pending-timeout", Duration, "0", Scheduler, Plain, "A node that has joined the ring but not the cluster is fenced after this time; 0 is never").since("2.1.7"),
-    option("cluster-delay", Duration, "60s", Scheduler, Plain, "How long a message through the whole cluster may take, beside the time of the action that it is about"),
-    option("load-threshold", Percentage, "80%", Controller, Plain, "From this load of its processors on a node gets fewer actions at once"),
-    option("node-action-limit", Integer, "0", Controller, Plain, "How many actions a node carries out at once; 0 is twice its processors"),
-    option("batch-limit", Integer, "0", Scheduler, Plain, "How many actions the cluster carries out at once; 0 lets the load decide"),
-    option("migration-limit", Integer, "-1", Scheduler, Plain, "How many live migrations a node takes part in at once; -1 is any number"),
+    option("have-watchdog", Boolean, "false", Scheduler, Generated,
+        "Whether the nodes have watchdogs that can stand in for a fence device"),
+    option("fencing-watchdog-timeout", Timeout, "0", Controller, Plain,
+        "After so long a lost node is taken for reset by its watchdog; 0 is never, a negative value twice the \
+         watchdog's own time").once("stonith-watchdog-timeout"),
+    option("fencing-max-attempts", Positive, "10", Controller, Plain,
+        "How often fencing of a node may fail before the cluster stops trying at once").once("stonith-max-attempts"),
+    option("concurrent-fencing", Boolean, "true", Scheduler, Deprecated,
+        "Whether several nodes are fenced at the same time"),
+    option("startup-fencing", Boolean, "true", Scheduler, Advanced,
+        "Whether nodes are fenced that have not been seen since the cluster started. Without it data can be damaged"),
+    option("priority-fencing-delay", Duration, "0", Scheduler, Plain,
+        "Fencing of the node with the more important resources waits so long, so that it wins when two nodes lose each \
+         other").since("2.0.4"),
+    option("node-pending-timeout", Duration, "0", Scheduler, Plain,
+        "A node that has joined the ring but not the cluster is fenced after this time; 0 is never").since("2.1.7"),
+    option("cluster-delay", Duration, "60s", Scheduler, Plain,
+        "How long a message through the whole cluster may take, beside the time of the action that it is about"),
+    option("load-threshold", Percentage, "80%", Controller, Plain,
+        "From this load of its processors on a node gets fewer actions at once"),
+    option("node-action-limit", Integer, "0", Controller, Plain,
+        "How many actions a node carries out at once; 0 is twice its processors"),
+    option("batch-limit", Integer, "0", Scheduler, Plain,
+        "How many actions the cluster carries out at once; 0 lets the load decide"),
+    option("migration-limit", Integer, "-1", Scheduler, Plain,
+        "How many live migrations a node takes part in at once; -1 is any number"),
     option("cluster-ipc-limit", Number, "", Nobody, Deprecated, "Ignored"),
     option("stop-all-resources", Boolean, "false", Scheduler, Plain, "Stop every resource and start none"),
-    option("stop-removed-resources", Boolean, "true", Scheduler, Deprecated, "Whether what runs is stopped when it is taken out of the configuration").once("stop-orphan-resources"),
-    option("cancel-removed-actions", Boolean, "true", Scheduler, Deprecated, "Whether recurring actions end when they are taken out of the configuration").once("stop-orphan-actions"),
-    option("pe-error-series-max", Integer, "-1", Scheduler, Plain, "How many inputs of decisions that brought errors are kept; -1 is all"),
-    option("pe-warn-series-max", Integer, "5000", Scheduler, Plain, "How many inputs of decisions that brought warnings are kept; -1 is all"),
-    option("pe-input-series-max", Integer, "4000", Scheduler, Plain, "How many other inputs of decisions are kept; -1 is all"),
-    option("node-health-strategy", OneOf(&["none", "migrate-on-red", "only-green", "progressive", "custom"]), "none", Scheduler, Plain, "What node attributes that begin with #health do to the resources of a node"),
-    option("node-health-base", Score, "0", Scheduler, Plain, "What every node starts from with the strategy 'progressive'"),
-    option("node-health-green", Score, "0", Scheduler, Plain, "What an attribute that is green counts, with 'custom' or 'progressive'"),
-    option("node-health-yellow", Score, "0", Scheduler, Plain, "What an attribute that is yellow counts, with 'custom' or 'progressive'"),
-    option("node-health-red", Score, "-INFINITY", Scheduler, Plain, "What an attribute that is red counts, with 'custom' or 'progressive'"),
-    option("placement-strategy", OneOf(&["default", "utilization", "minimal", "balanced"]), "default", Scheduler, Plain, "Whether the capacity of nodes decides where resources run"),
+    option("stop-removed-resources", Boolean, "true", Scheduler, Deprecated,
+        "Whether what runs is stopped when it is taken out of the configuration").once("stop-orphan-resources"),
+    option("cancel-removed-actions", Boolean, "true", Scheduler, Deprecated,
+        "Whether recurring actions end when they are taken out of the configuration").once("stop-orphan-actions"),
+    option("pe-error-series-max", Integer, "-1", Scheduler, Plain,
+        "How many scheduler inputs with errors are kept; -1 is all"),
+    option("pe-warn-series-max", Integer, "5000", Scheduler, Plain,
+        "How many scheduler inputs with warnings are kept; -1 is all"),
+    option("pe-input-series-max", Integer, "4000", Scheduler, Plain,
+        "How many other scheduler inputs are kept; -1 is all"),
+    option("node-health-strategy", OneOf(&["none", "migrate-on-red", "only-green", "progressive", "custom"]), "none",
+        Scheduler, Plain,
+        "What node attributes that begin with #health do to the resources of a node"),
+    option("node-health-base", Score, "0", Scheduler, Plain,
+        "What every node starts from with the strategy 'progressive'"),
+    option("node-health-green", Score, "0", Scheduler, Plain,
+        "What an attribute that is green counts, with 'custom' or 'progressive'"),
+    option("node-health-yellow", Score, "0", Scheduler, Plain,
+        "What an attribute that is yellow counts, with 'custom' or 'progressive'"),
+    option("node-health-red", Score, "-INFINITY", Scheduler, Plain,
+        "What an attribute that is red counts, with 'custom' or 'progressive'"),
+    option("placement-strategy", OneOf(&["default", "utilization", "minimal", "balanced"]), "default", Scheduler, Plain,
+        "Whether the capacity of nodes decides where resources run"),
 ];
 
 /// The option with this present or older name.
@@ -288,7 +337,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn defaults_can_work_and_names_are_there_once() {
+    fn defaults_are_valid_and_names_are_unique() {
         for option in CLUSTER_OPTIONS {
             assert!(option.default.is_none_or(|default| option.accepts(default)), "{}", option.name);
         }
@@ -300,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_judged_by_kind() {
+    fn values_are_validated_by_kind() {
         for (name, good, bad) in [
             ("load-threshold", "80%", "80"),
             ("dc-deadtime", "1s", "999ms"),

@@ -5,9 +5,11 @@
 //! use cib_core::xml::{Document, Style};
 //!
 //! let doc = Document::parse(r#"<cib><configuration><crm_config><cluster_property_set id="o">
-//!   <nvpair id="e" name="enable-acl" value="true"/></cluster_property_set></crm_config><nodes><node id="1" uname="a"/></nodes>
+//!   <nvpair id="e" name="enable-acl" value="true"/></cluster_property_set></crm_config>
+//!   <nodes><node id="1" uname="a"/></nodes>
 //!   <acls><acl_target id="fred"><role id="r"/></acl_target>
-//!     <acl_role id="r"><acl_permission id="p" kind="read" xpath="//nodes"/></acl_role></acls></configuration></cib>"#)?;
+//!     <acl_role id="r"><acl_permission id="p" kind="read" xpath="//nodes"/></acl_role></acls>
+//!   </configuration></cib>"#)?;
 //! let acl = Acl::for_user(&doc, Some("fred"), &[]).expect("access control is on");
 //! let seen = acl.filter(&doc).expect("something may be read");
 //! assert_eq!(

@@ -83,7 +83,7 @@ impl Permissions {
         self.refused_creations(doc, changes, false).is_empty()
     }
 
-    /// The outermost of the new elements that the user may not create; also of comments, if these are to be judged.
+    /// The outermost new elements that the user may not create. Comments are checked only if `comments` is set.
     pub(crate) fn refused_creations(&self, doc: &Document, changes: &Changes, comments: bool) -> Vec<XmlNode> {
         let allowed = |n: XmlNode| {
             let scaffolding = doc.attrs(n).all(|(name, _)| name == "id")

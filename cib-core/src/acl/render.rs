@@ -189,7 +189,7 @@ impl Rendering<'_> {
         }
     }
 
-    /// Declares the name spaces that are used.
+    /// Declares the namespaces that are used.
     fn declare(&mut self, root: XmlNode) {
         let doc = self.doc;
         for class in [Class::Writable, Class::Readable, Class::Denied] {

@@ -1,5 +1,4 @@
-//! The document for a display of the cluster's state: without the probes that found nothing, which are most of a large
-//! one.
+//! A reduced CIB for status displays. It omits probes that found a resource stopped, which make up most of a large CIB.
 
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
@@ -26,7 +25,7 @@ pub(super) fn fill(brief: &mut Document, doc: &Document) {
     }
 }
 
-/// Copies `n`, but of what is at the end of `path` only what is wanted.
+/// Copies `n`, filtering the elements at the end of `path`.
 fn copy_where(
     brief: &mut Document,
     parent: XmlNode,
@@ -45,8 +44,8 @@ fn copy_where(
     }
 }
 
-/// Primitives outside of clones and bundles, whose instances are told apart by their probes. Nor connections, on which
-/// the state of a node depends.
+/// Primitives whose probes can be omitted. This excludes clones and bundles, whose instances are identified by their
+/// probes, and remote connections, which determine a node's state.
 fn plain_primitives(doc: &Document) -> Ids<'_> {
     let resources = doc.path(doc.root(), &["configuration", "resources"]);
     let groups = resources.into_iter().flat_map(|resources| doc.children_named(resources, "group"));
@@ -59,7 +58,7 @@ fn plain_primitives(doc: &Document) -> Ids<'_> {
     ids
 }
 
-/// The resources whose failures on a node are counted. Displays find the counts by way of their histories.
+/// The resources with a fail count on a node. Displays look up fail counts through the resource histories.
 fn with_fail_counts(doc: &Document, state: XmlNode) -> Ids<'_> {
     let pairs = doc.children_named(state, "transient_attributes").flat_map(|sets| doc.descendants(sets));
     let names = pairs.filter_map(|pair| doc.attr(pair, "name"));
@@ -67,7 +66,7 @@ fn with_fail_counts(doc: &Document, state: XmlNode) -> Ids<'_> {
     keys.map(|key| key.split_once('#').map_or(key, |(resource, _)| resource)).collect()
 }
 
-/// Whether all that a history has is a probe that found the resource stopped, as expected.
+/// Whether a history contains only a probe that found the resource stopped, as expected.
 fn found_nothing(doc: &Document, history: XmlNode) -> bool {
     let Some(entry) = doc.first_node(history).filter(|&entry| doc.is_element(entry) && doc.next_node(entry).is_none())
     else {
@@ -86,10 +85,12 @@ mod tests {
     use crate::xml::Document;
 
     #[test]
-    fn only_probes_that_tell_nothing_are_left_out() {
+    fn only_redundant_probes_are_omitted() {
         let history = |(id, expected, rc): (&str, u8, u8)| {
             format!(
-                r#"<lrm_resource id="{id}"><lrm_rsc_op operation="monitor" interval="0" rc-code="{rc}" op-status="0" transition-key="1:1:{expected}:u"/></lrm_resource>"#
+                r#"<lrm_resource id="{id}">
+                    <lrm_rsc_op operation="monitor" interval="0" rc-code="{rc}" op-status="0"
+                        transition-key="1:1:{expected}:u"/></lrm_resource>"#
             )
         };
         let stopped = ["plain", "member", "cloned", "removed", "far", "counted"].map(|id| history((id, 7, 7))).concat();
@@ -97,9 +98,11 @@ mod tests {
         let primitives =
             ["plain", "far", "counted", "found", "missed"].map(|id| format!(r#"<primitive id="{id}"/>"#)).concat();
         let text = format!(
-            r#"<cib epoch="3"><configuration><resources>{primitives}<group id="g"><primitive id="member"/></group><clone id="c"><primitive id="cloned"/></clone></resources></configuration>
+            r#"<cib epoch="3"><configuration><resources>{primitives}<group id="g"><primitive id="member"/></group>
+                <clone id="c"><primitive id="cloned"/></clone></resources></configuration>
             <status><node_state id="far"/><node_state id="1"><lrm><lrm_resources>{stopped}{others}</lrm_resources></lrm>
-            <transient_attributes><instance_attributes><nvpair name="fail-count-counted#start_0"/></instance_attributes></transient_attributes></node_state><tickets/></status></cib>"#
+            <transient_attributes><instance_attributes><nvpair name="fail-count-counted#start_0"/></instance_attributes>
+              </transient_attributes></node_state><tickets/></status></cib>"#
         );
         let mut expected = Document::parse(&text).unwrap();
         let request = Request { options: CallOptions::BRIEF, ..Request::new(Operation::Query) };

@@ -1,4 +1,4 @@
-//! Finds a child by its name and id, however many its parent has.
+//! An index of children by name and id.
 
 use std::hash::BuildHasher;
 
@@ -8,10 +8,9 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 use crate::xml::{Document, Name, XmlNode};
 
 /// Fewer children than this are searched one by one.
-const MANY: usize = 16;
+const INDEX_THRESHOLD: usize = 16;
 
-/// For the wide elements of one document in which something was looked up: their children by id. Whoever changes the
-/// document says so here.
+/// Lazily built indexes for elements with many children. Every change of the document must be reported to it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ChildIndex(FxHashMap<XmlNode, Table>);
 
@@ -39,7 +38,7 @@ impl Table {
 impl ChildIndex {
     /// The first child of `parent` with this name and id.
     pub(super) fn find(&mut self, doc: &Document, parent: XmlNode, name: &str, id: &str) -> Option<XmlNode> {
-        if doc.node_count(parent) < MANY {
+        if doc.node_count(parent) < INDEX_THRESHOLD {
             return doc.children_named(parent, name).find(|&child| doc.id(child) == Some(id));
         }
         let table = self.0.entry(parent).or_insert_with(|| {
@@ -105,17 +104,24 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 24, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig {
+            cases: 24,
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
 
         /// A copy that has just been made has no index that could be outdated.
         #[test]
-        fn an_index_that_was_kept_finds_the_same_as_a_new_one(steps in prop::collection::vec((0..12_u8, 0..22_u8, 0..12_u8), 60)) {
+        fn an_index_that_was_kept_finds_the_same_as_a_new_one(
+            steps in prop::collection::vec((0..12_u8, 0..22_u8, 0..12_u8), 60)
+        ) {
             let mut cib = Cib::empty();
             let filling = (0..20).map(|node| (9, node, 0)).chain((0..10).map(|resource| (9, 1, resource)));
             for (kind, node, resource) in filling.chain(steps) {
                 let request = request(kind, if resource % 2 == 0 { node } else { 1 }, resource);
                 let mut fresh = Cib::from_document(cib.document().clone());
-                prop_assert_eq!(cib.perform(&request, Holder::Member).result, fresh.perform(&request, Holder::Member).result);
+                let result = cib.perform(&request, Holder::Member).result;
+                prop_assert_eq!(result, fresh.perform(&request, Holder::Member).result);
                 prop_assert_eq!(cib.document(), fresh.document());
             }
         }

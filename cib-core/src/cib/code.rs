@@ -3,7 +3,10 @@
 use core::fmt;
 
 macro_rules! codes {
-    ($($(#[$doc:meta])* $variant:ident = $internal:literal, $legacy:literal, $exit:literal, $name:literal, $text:literal;)*) => {
+    ($(
+        $(#[$doc:meta])*
+        $variant:ident = $internal:literal, $legacy:literal, $exit:literal, $name:literal, $text:literal;
+    )*) => {
         /// The result of an operation that did not succeed.
         ///
         /// Three number spaces exist: internal codes, "legacy" codes used in messages, and process exit codes.
@@ -202,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn legacy_numbers_come_back() {
+    fn legacy_numbers_round_trip() {
         assert_eq!(Code::from_legacy(0), None);
         assert_eq!(Code::from_legacy(Code::OldData.legacy()), Some(Code::OldData));
         assert_eq!(Code::from_legacy(Code::Einval.legacy()), Some(Code::Einval));

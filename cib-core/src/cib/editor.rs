@@ -13,8 +13,7 @@ pub(super) struct Editor<'a> {
     /// Permissions before the operation; `None` where access control does not apply.
     pub(super) permissions: Option<Permissions>,
     pub(super) denied: bool,
-    /// If there is such a list, the elements in which a comparison finds other attributes are noted here instead of
-    /// checked.
+    /// If set, elements whose attributes differ in a comparison are collected here instead of being checked.
     pub(super) rewritten: Option<Vec<XmlNode>>,
     /// Something was changed, or replaced by something equal.
     pub(super) changed: bool,
@@ -88,8 +87,8 @@ impl<'a> Editor<'a> {
         self.beyond_status = true;
     }
 
-    /// Whether all that has changed is new or other content of the `lrm` of other nodes than the one with this id.
-    pub(super) fn only_adds_to_histories_beside(&self, node: u32) -> bool {
+    /// Whether the changes only add or modify `lrm` content of nodes other than the one with this id.
+    pub(super) fn only_updates_other_histories(&self, node: u32) -> bool {
         let (doc, Changes { deletions, created, moved, attrs, .. }) = (&*self.doc, &self.changes);
         let Some(lrm) = doc.find_name("lrm") else { return false };
         let is_other = |state: XmlNode| doc.id(state).is_some_and(|id| id.parse() != Ok(node));
@@ -98,7 +97,7 @@ impl<'a> Editor<'a> {
                 core::iter::successors(doc.parent(n), |&n| doc.parent(n)).find(|&n| doc.name_ix(n) == Some(lrm));
             history.and_then(|n| doc.parent(n)).is_some_and(is_other)
         };
-        // The first result after a join also changes the note on the node's state that says who wrote it last.
+        // The first result after a join also changes `crm-debug-origin` of the node state.
         let is_note = |n: XmlNode, changed: &AttrChanges| {
             let only_note = changed.unset.is_empty() && changed.set.iter().all(|(name, _)| name == "crm-debug-origin");
             only_note && doc.name(n) == "node_state" && is_other(n)

@@ -36,7 +36,7 @@ pub mod settings;
 pub(crate) mod version;
 
 pub use code::{Code, exit_text};
-pub(crate) use perform::Described;
+pub(crate) use perform::PatchScope;
 pub use perform::{FEATURE_SET, Holder, Outcome};
 pub use request::{CallOptions, Operation, Request};
 pub use score::{INFINITY, expand as expand_score, parse_score};
@@ -58,17 +58,17 @@ pub struct Cib {
     /// Whether the last validation succeeded, and nothing but the status has changed since.
     valid: bool,
     index: ChildIndex,
-    /// The version, once somebody has asked for it.
+    /// The cached version.
     version: OnceLock<Version>,
-    /// The same with the versioned digest.
+    /// The cached versioned digest.
     digest: OnceLock<String>,
-    /// That digest as Pacemaker 2.1 computes it.
+    /// The cached digest in the form of Pacemaker 2.1.
     peer_digest: OnceLock<String>,
-    /// Whether no value is left that a peer would take for a sum.
+    /// Whether all values that Pacemaker 2.1 reads as increments have been expanded.
     summed: bool,
 }
 
-/// A request hit a bug of this crate. The document is as before.
+/// A request hit a bug in this crate. The document is as before.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 #[non_exhaustive]
@@ -132,8 +132,8 @@ impl Cib {
         self.digest.get_or_init(|| digest::versioned(&self.doc)).clone()
     }
 
-    /// Answers a request that modifies nothing, as [`perform`](Self::perform) does. Others fail with
-    /// [`Code::Eopnotsupp`].
+    /// Answers a read-only query, as [`perform`](Self::perform) does. Other requests fail with [`Code::Eopnotsupp`].
+    #[doc(alias = "query")]
     pub fn look(&self, request: &Request) -> Outcome {
         perform::look(&self.doc, request)
     }
@@ -143,21 +143,21 @@ impl Cib {
         self.doc.select(xpath)
     }
 
-    /// Carries out a request. After a failure the document is as before [CB-6.2].
+    /// Executes a request. After a failure the document is as before [CB-6.2].
     ///
     /// A merge into the status costs as much as its input is long, whatever the size of the document, unless access
     /// control applies.
     pub fn perform(&mut self, request: &Request, holder: Holder) -> Outcome {
-        perform::perform(self, request, holder, Described::Everything)
+        perform::perform(self, request, holder, PatchScope::Everything)
     }
 
-    /// As [`perform`](Self::perform), for a request that all members carry out. If it hits a bug of this crate, the
-    /// panic must not end all members at once. The document is then as before, too.
+    /// As [`perform`](Self::perform), but catches a panic and rolls the document back. All members apply the same
+    /// requests, so one bug would otherwise crash them all at once.
     ///
     /// # Errors
     /// The request caused a panic.
     pub fn try_perform(&mut self, request: &Request, holder: Holder) -> Result<Outcome, Panicked> {
-        self.perform_described(request, holder, Described::Everything)
+        self.perform_with_scope(request, holder, PatchScope::Everything)
     }
 
     /// As [`Self::try_perform`], with the error as text.
@@ -166,27 +166,27 @@ impl Cib {
         self.try_perform(request, holder).map_err(|error| error.to_string())
     }
 
-    /// As [`Self::try_perform`], perhaps without a patch set.
-    pub(crate) fn perform_described(
+    /// As [`Self::try_perform`], optionally without a patch set.
+    pub(crate) fn perform_with_scope(
         &mut self,
         request: &Request,
         holder: Holder,
-        described: Described,
+        scope: PatchScope,
     ) -> Result<Outcome, Panicked> {
-        self.guarded(|cib| perform::perform(cib, request, holder, described))
+        self.guarded(|cib| perform::perform(cib, request, holder, scope))
     }
 
-    /// Makes room for a history of each primitive on so many nodes, as probes are going to write it. Otherwise the
-    /// document is copied each time it doubles.
-    pub(crate) fn expect_histories(&mut self, nodes: usize) {
-        const MOST: usize = 100_000;
+    /// Reserves capacity for the probe history of every primitive on the given number of nodes, to avoid repeated
+    /// reallocation.
+    pub(crate) fn reserve_histories(&mut self, nodes: usize) {
+        const MAX_HISTORIES: usize = 100_000;
         let doc = &mut self.doc;
         let Some(resources) = doc.path(doc.root(), &["configuration", "resources"]) else { return };
         let primitives = doc.descendants(resources).filter(|&n| doc.name(n) == "primitive").count();
-        let histories = MOST.min(primitives * nodes);
-        // That of a probe has two elements with 21 attributes of 265 bytes together; the rest is for the configuration,
-        // and for what runs.
-        doc.make_room(histories * 5 / 2, histories * 25, histories * 320);
+        let histories = MAX_HISTORIES.min(primitives * nodes);
+        // A probe history has two elements with 21 attributes, 265 bytes in total. The rest is headroom for the
+        // configuration and for active resources.
+        doc.reserve(histories * 5 / 2, histories * 25, histories * 320);
     }
 
     fn guarded<T>(&mut self, work: impl FnOnce(&mut Cib) -> T) -> Result<T, Panicked> {

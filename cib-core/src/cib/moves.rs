@@ -6,9 +6,10 @@ use core::fmt;
 use crate::rules::DateTime;
 use crate::xml::{Document, XmlNode};
 
-/// An administrator's order to move or ban a resource, which becomes a constraint.
+/// A request to move or ban a resource, which becomes a location constraint.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
+#[doc(alias = "move")]
 pub struct Order<'a> {
     /// The resource, as the administrator has named it.
     pub resource: &'a str,
@@ -23,25 +24,25 @@ pub struct Order<'a> {
 }
 
 impl<'a> Order<'a> {
-    /// The resource is to run on this node.
+    /// Prefers this node for the resource.
     #[must_use]
     pub fn prefer(resource: &'a str, node: &'a str) -> Self {
         Order { resource, node, ban: false, promoted: false, end: None }
     }
 
-    /// The resource is to keep off this node.
+    /// Bans the resource from this node.
     #[must_use]
     pub fn ban(resource: &'a str, node: &'a str) -> Self {
         Order { ban: true, ..Order::prefer(resource, node) }
     }
 
-    /// The same until a date, or for ever.
+    /// Sets the expiry date, if any.
     #[must_use]
     pub fn until(self, end: Option<&'a str>) -> Self {
         Order { end, ..self }
     }
 
-    /// The same for the promoted role only, or for all.
+    /// Sets whether it applies only to the promoted role.
     #[must_use]
     pub fn of_promoted(self, promoted: bool) -> Self {
         Order { promoted, ..self }
@@ -150,7 +151,7 @@ impl fmt::Display for NoSourceNode {
     }
 }
 
-/// The orders that stand in a CIB.
+/// The moves and bans in a CIB.
 pub fn given(cib: &Document) -> impl Iterator<Item = Order<'_>> {
     locations(cib).filter_map(|constraint| {
         let parts = || cib.children_named(constraint, "rule").flat_map(|rule| cib.children(rule));
@@ -170,7 +171,7 @@ pub fn given(cib: &Document) -> impl Iterator<Item = Order<'_>> {
     })
 }
 
-/// Those of them whose end lies before `now` [TR-7.8].
+/// The moves and bans that expired before `now` [TR-7.8].
 pub fn expired<'d>(cib: &'d Document, now: &DateTime) -> Vec<Order<'d>> {
     given(cib)
         .filter(|order| order.end.is_some_and(|end| DateTime::parse(end, now).is_ok_and(|end| end < *now)))
@@ -222,7 +223,10 @@ mod tests {
         assert_eq!(written(&order), ban);
         let prefer = Order { ban: false, promoted: true, end: Some("2030-01-01 00:00:00Z"), ..order };
         let prefer = written(&prefer);
-        assert!(prefer.starts_with(r#"<rsc_location id="cli-prefer-web" rsc="web" role="Promoted"><rule id="cli-prefer-rule-web" score="INFINITY" boolean-op="and">"#));
+        assert!(prefer.starts_with(concat!(
+            r#"<rsc_location id="cli-prefer-web" rsc="web" role="Promoted">"#,
+            r#"<rule id="cli-prefer-rule-web" score="INFINITY" boolean-op="and">"#
+        )));
         assert!(prefer.contains(
             r#"<date_expression id="cli-prefer-lifetime-end-web" operation="lt" end="2030-01-01 00:00:00Z"/>"#
         ));

@@ -18,8 +18,8 @@ pub const FEATURE_SET: &str = "3.20.5";
 pub enum Holder {
     /// A member of the cluster: changes are tracked, and documents of newer clusters refused.
     Member,
-    /// A member in a part of the cluster without quorum. Its epoch never rises, so that its copy cannot win over
-    /// changes that the part with quorum has acknowledged. Otherwise as [`Holder::Member`].
+    /// A member in a partition without quorum. Its epoch never rises, so that its copy cannot win over changes that the
+    /// partition with quorum has acknowledged. Otherwise as [`Holder::Member`].
     Minority,
     /// A tool that works on a file. It neither tracks changes nor refuses documents of newer clusters.
     File,
@@ -27,10 +27,10 @@ pub enum Holder {
 
 /// The changes for which a patch set is made.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Described {
+pub(crate) enum PatchScope {
     Everything,
-    /// Not those that only record operations of other nodes than the one with this id.
-    NotHistoriesBeside(u32),
+    /// All except those that only record operations of nodes other than the one with this id.
+    ExceptOtherHistories(u32),
 }
 
 /// The result of an operation.
@@ -61,10 +61,10 @@ impl Outcome {
     }
 }
 
-/// Carries out a request on a document. After a failure the document is as before.
+/// Executes a request on a document. After a failure the document is as before.
 ///
 /// A document that is known to follow its schema is not validated again as long as only the status changes.
-pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder, described: Described) -> Outcome {
+pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder, scope: PatchScope) -> Outcome {
     let Cib { doc, valid, index, version, digest, peer_digest, summed } = cib;
     if !request.operation.modifies() {
         return look(doc, request);
@@ -78,7 +78,7 @@ pub(super) fn perform(cib: &mut Cib, request: &Request, holder: Holder, describe
     doc.checkpoint();
     let mut still_valid = *valid;
     let editor = Editor::new(doc, index, permissions);
-    let outcome = change(editor, &mut still_valid, request, (holder, described), acl.as_ref());
+    let outcome = change(editor, &mut still_valid, request, (holder, scope), acl.as_ref());
     let dry = request.options.has(CallOptions::DRY_RUN);
     if outcome.result.is_ok() && !dry {
         doc.commit();
@@ -117,7 +117,7 @@ fn change(
     mut editor: Editor<'_>,
     valid: &mut bool,
     request: &Request,
-    (holder, described): (Holder, Described),
+    (holder, scope): (Holder, PatchScope),
     acl: Option<&Acl>,
 ) -> Outcome {
     let source = versions(editor.doc);
@@ -146,9 +146,9 @@ fn change(
         let patch = editor.changes.patch(&source, editor.doc);
         return Outcome { result: Ok(()), output: None, patch, changed: false, configuration: false };
     }
-    let is_described = match described {
-        Described::Everything => true,
-        Described::NotHistoriesBeside(node) => !editor.only_adds_to_histories_beside(node),
+    let is_described = match scope {
+        PatchScope::Everything => true,
+        PatchScope::ExceptOtherHistories(node) => !editor.only_updates_other_histories(node),
     };
     if !request.final_versions {
         number(&mut editor, holder);
@@ -220,7 +220,7 @@ pub(super) fn is_newer(theirs: &str, ours: &str) -> bool {
 
 fn run(editor: &mut Editor<'_>, request: &Request) -> Done {
     #[cfg(test)]
-    if request.client.as_deref() == Some(tests::MISTAKEN) {
+    if request.client.as_deref() == Some(tests::PANICKING_CLIENT) {
         editor.append(editor.doc.root(), "half");
         panic!("half a change");
     }
@@ -239,7 +239,7 @@ fn run(editor: &mut Editor<'_>, request: &Request) -> Done {
     }
 }
 
-/// Carries out the members of a transaction on one working copy; the first failure is the result of all [CB-6.9].
+/// Executes the members of a transaction on one working copy; the first failure is the result of all [CB-6.9].
 fn commit(editor: &mut Editor<'_>, request: &Request) -> Done {
     let transaction = request.input.as_ref().ok_or(Code::NoTransaction)?;
     for member in transaction.children_named(transaction.root(), "cib_command") {
@@ -257,15 +257,15 @@ mod tests {
     use super::*;
 
     /// The name of a client whose requests panic.
-    pub(super) const MISTAKEN: &str = "mistaken";
+    pub(super) const PANICKING_CLIENT: &str = "mistaken";
 
     #[test]
-    fn a_mistake_of_this_crate_changes_nothing_and_ends_with_its_request() {
+    fn a_panic_is_caught_and_rolled_back() {
         let mut cib = Cib::empty();
         let before = cib.write();
         let tags = Document::parse("<tag id='t'><obj_ref id='x'/></tag>").unwrap();
         let request = Request::new(Operation::Modify).section("tags").options(CallOptions::MAY_CREATE).input(tags);
-        let mistaken = request.clone().from("n1", MISTAKEN);
+        let mistaken = request.clone().from("n1", PANICKING_CLIENT);
         assert_eq!(cib.try_perform(&mistaken, Holder::Member).unwrap_err().to_string(), "half a change");
         assert_eq!(cib.write(), before);
         assert_eq!(cib.try_perform(&request, Holder::Member).unwrap().result, Ok(()));

@@ -43,7 +43,7 @@ fn by_xpath(doc: &Document, xpath: &str, options: CallOptions) -> Result<Documen
         return Err(Code::Enxio);
     }
     let shallow = options.has(CallOptions::NO_CHILDREN);
-    // If both options are given, the released programs ignore the one for paths.
+    // If both options are given, Pacemaker ignores the one for paths.
     let paths = options.has(CallOptions::PATHS) && !shallow;
     let element = |f: &Found<'_>| match *f {
         Found::Document => Some(doc.root()),

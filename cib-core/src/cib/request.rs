@@ -5,7 +5,10 @@ use crate::xml::{Document, XmlNode};
 use super::Code;
 
 macro_rules! operations {
-    ($($(#[$doc:meta])* $variant:ident = $wire:literal, $modifies:literal, $privileged:literal, $through:literal, $transaction:literal;)*) => {
+    ($(
+        $(#[$doc:meta])*
+        $variant:ident = $wire:literal, $modifies:literal, $privileged:literal, $through:literal, $transaction:literal;
+    )*) => {
         /// The operation of a request.
         #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
         #[non_exhaustive]
@@ -68,7 +71,7 @@ operations! {
     Replace = "cib_replace", true, true, true, true;
     /// Raise the schema.
     Upgrade = "cib_upgrade", true, true, true, true;
-    /// Carry out several operations as one.
+    /// Execute several operations as one.
     Commit = "cib_commit_transact", true, true, true, false;
     /// Send the whole document to the others.
     Sync = "cib_sync", false, true, false, false;
@@ -116,7 +119,7 @@ impl CallOptions {
     pub const DRY_RUN: CallOptions = CallOptions(512);
     /// Part of a transaction.
     pub const TRANSACTION: CallOptions = CallOptions(1024);
-    /// `name++` and `name+=value` in attribute values are carried out.
+    /// `name++` and `name+=value` in attribute values are expanded.
     pub const SCORE: CallOptions = CallOptions(2048);
     /// The caller waits.
     pub const SYNC: CallOptions = CallOptions(4096);
@@ -243,7 +246,7 @@ impl Request {
 
     /// The request as element `cib_command`.
     pub fn to_message(&self) -> Document {
-        let mut doc = Document::with_room("cib_command", 12);
+        let mut doc = Document::with_element_capacity("cib_command", 12);
         let root = doc.root();
         doc.set_attr(root, "t", "cib");
         doc.set_attr(root, "cib_op", self.operation.wire_name());
@@ -320,7 +323,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_come_back() {
+    fn messages_round_trip() {
         let input = Document::parse(r#"<primitive id="A"/>"#).unwrap();
         let mut request = Request::new(Operation::Create).section("resources").input(input).user("fred");
         request.options = CallOptions::SYNC.and(CallOptions::SCORE);

@@ -1,7 +1,7 @@
-//! One setting has one value: whoever writes a setting removes what contradicts it [CB-15.6].
+//! Keeps settings unambiguous: writing one removes the values that contradict it [CB-15.6].
 //!
-//! A setting can stand in a CIB twice: under its present and its older name, in two sets, or as a lasting attribute of
-//! a node and one until its reboot. Sets with a rule are meant to differ, and are left alone.
+//! A setting can occur twice in a CIB: under its current and its legacy name, in two sets, or as a permanent and a
+//! transient node attribute. Sets with a rule are meant to differ, and are left alone.
 
 use super::{pairs, parse_score};
 use crate::options::cluster_option;
@@ -33,9 +33,9 @@ pub fn is_twofold(name: &str) -> bool {
 /// Removes everything that contradicts or overrules `pair`, which was just written. Returns a sentence for the user
 /// about each.
 pub fn enforce(doc: &mut Document, pair: XmlNode) -> Vec<String> {
-    let mut rivals = rivals(doc, pair);
-    rivals.extend(outranking(doc, pair));
-    rivals.into_iter().map(|rival| remove(doc, rival, pair)).collect()
+    let mut conflicting_pairs = conflicting_pairs(doc, pair);
+    conflicting_pairs.extend(overriding_pairs(doc, pair));
+    conflicting_pairs.into_iter().map(|conflicting| remove(doc, conflicting, pair)).collect()
 }
 
 /// The same for a change that was made as XML, from `before` to `after`: for each setting that it has written, the old
@@ -49,15 +49,17 @@ pub fn settle(before: &Document, after: &mut Document) -> Vec<String> {
     let configuration = after.child(after.root(), "configuration");
     let all = configuration.into_iter().flat_map(|section| after.descendants(section));
     let written: Vec<XmlNode> = all
-        .filter(|&pair| after.name(pair) == "nvpair" && !rivals(after, pair).is_empty() && is_new(after, pair))
+        .filter(|&pair| {
+            after.name(pair) == "nvpair" && !conflicting_pairs(after, pair).is_empty() && is_new(after, pair)
+        })
         .collect();
     let mut said = Vec::new();
     for (at, &pair) in written.iter().enumerate() {
-        for rival in rivals(after, pair) {
-            if !is_new(after, rival) {
-                said.push(remove(after, rival, pair));
-            } else if written[at..].contains(&rival) {
-                let (one, other) = (shown(after, pair), shown(after, rival));
+        for conflicting in conflicting_pairs(after, pair) {
+            if !is_new(after, conflicting) {
+                said.push(remove(after, conflicting, pair));
+            } else if written[at..].contains(&conflicting) {
+                let (one, other) = (shown(after, pair), shown(after, conflicting));
                 said.push(format!("{one} and {other} are one setting, and its newer name counts: remove one of them"));
             }
         }
@@ -65,9 +67,10 @@ pub fn settle(before: &Document, after: &mut Document) -> Vec<String> {
     said
 }
 
-/// The nodes and names of settings until reboot that `before` has and `after` has not. In a running cluster the
-/// attribute manager has to forget them, too.
+/// The transient settings that were removed between `before` and `after`, by node and name. In a running cluster they
+/// must also be deleted from the attribute manager.
 #[must_use]
+#[doc(alias = "removed")]
 pub fn lapsed(before: &Document, after: &Document) -> Vec<(String, &'static str)> {
     let nodes = states(after).filter_map(|state| Some((after.id(state)?, after.attr(state, "uname")?)));
     let all = nodes.flat_map(|(id, node)| OF_NODES.map(|name| (id, node, name)));
@@ -83,19 +86,19 @@ pub fn cluster_value<'d>(doc: &'d Document, name: &str) -> Option<&'d str> {
     let names = cluster_option(name).map_or([Some(name), None], |option| [Some(option.name), option.older_name]);
     let best = |name| {
         let pairs = pairs::named(doc, section, "cluster_property_set", name).into_iter();
-        pairs.max_by_key(|&pair| (holds_always(doc, pair), rank(doc, pair)))
+        pairs.max_by_key(|&pair| (is_unconditional(doc, pair), rank(doc, pair)))
     };
     doc.attr(names.into_iter().flatten().find_map(best)?, "value")
 }
 
-/// The same setting with another value under its other name, or with any value until the node's reboot.
-pub(crate) fn rivals(doc: &Document, pair: XmlNode) -> Vec<XmlNode> {
+/// The same setting with a different value under its other name, or as a transient attribute with any value.
+pub(crate) fn conflicting_pairs(doc: &Document, pair: XmlNode) -> Vec<XmlNode> {
     let Some((owner, kind, name)) = place(doc, pair) else { return Vec::new() };
     match other_name(kind, name) {
         Some(other) => pairs::named(doc, owner, kind, other).into_iter().filter(|&it| differ(doc, it, pair)).collect(),
         None if (doc.name(owner), kind) == ("node", "instance_attributes")
             && OF_NODES.contains(&name)
-            && holds_always(doc, pair) =>
+            && is_unconditional(doc, pair) =>
         {
             transient(doc, doc.id(owner).unwrap_or_default(), name)
         }
@@ -103,8 +106,8 @@ pub(crate) fn rivals(doc: &Document, pair: XmlNode) -> Vec<XmlNode> {
     }
 }
 
-/// Pairs of the same name with another value, in sets that count first.
-pub(crate) fn outranking(doc: &Document, pair: XmlNode) -> Vec<XmlNode> {
+/// Pairs with the same name and a different value, in sets that take precedence.
+pub(crate) fn overriding_pairs(doc: &Document, pair: XmlNode) -> Vec<XmlNode> {
     let Some((owner, kind, name)) = place(doc, pair) else { return Vec::new() };
     let mut same = pairs::named(doc, owner, kind, name);
     // Among equal sets the later one counts, and the sort is stable.
@@ -112,12 +115,12 @@ pub(crate) fn outranking(doc: &Document, pair: XmlNode) -> Vec<XmlNode> {
     same.into_iter().skip_while(|&it| it != pair).filter(|&it| differ(doc, it, pair)).collect()
 }
 
-pub(crate) fn remove(doc: &mut Document, rival: XmlNode, pair: XmlNode) -> String {
-    let set = doc.parent(rival).and_then(|set| doc.id(set)).unwrap_or_default();
-    let is_transient = place(doc, rival).is_some_and(|(owner, ..)| doc.name(owner) == "transient_attributes");
+pub(crate) fn remove(doc: &mut Document, conflicting: XmlNode, pair: XmlNode) -> String {
+    let set = doc.parent(conflicting).and_then(|set| doc.id(set)).unwrap_or_default();
+    let is_transient = place(doc, conflicting).is_some_and(|(owner, ..)| doc.name(owner) == "transient_attributes");
     let place = if is_transient { "until reboot".to_owned() } else { format!("in {set}") };
-    let said = format!("{} replaces {} {place}", shown(doc, pair), shown(doc, rival));
-    doc.remove(rival);
+    let said = format!("{} replaces {} {place}", shown(doc, pair), shown(doc, conflicting));
+    doc.remove(conflicting);
     said
 }
 
@@ -127,18 +130,18 @@ fn place(doc: &Document, pair: XmlNode) -> Option<(XmlNode, &str, &str)> {
     Some((doc.parent(set)?, doc.name(set), doc.attr(pair, "name")?))
 }
 
-/// The pair whose set has the higher rank counts [IN-5.2].
+/// The precedence of a pair's set; the highest wins [IN-5.2].
 fn rank(doc: &Document, pair: XmlNode) -> (bool, i32) {
     let of_set = |attribute| doc.attr(doc.parent(pair)?, attribute);
     (of_set("id") == Some("cib-bootstrap-options"), of_set("score").map_or(0, |score| parse_score(score).unwrap_or(0)))
 }
 
-fn holds_always(doc: &Document, pair: XmlNode) -> bool {
+fn is_unconditional(doc: &Document, pair: XmlNode) -> bool {
     doc.parent(pair).is_some_and(|set| doc.child(set, "rule").is_none())
 }
 
 fn differ(doc: &Document, one: XmlNode, other: XmlNode) -> bool {
-    doc.attr(one, "value") != doc.attr(other, "value") && holds_always(doc, one) && holds_always(doc, other)
+    doc.attr(one, "value") != doc.attr(other, "value") && is_unconditional(doc, one) && is_unconditional(doc, other)
 }
 
 fn shown(doc: &Document, pair: XmlNode) -> String {
@@ -149,7 +152,7 @@ fn states(doc: &Document) -> impl Iterator<Item = XmlNode> {
     doc.child(doc.root(), "status").into_iter().flat_map(|status| doc.children_named(status, "node_state"))
 }
 
-/// The pairs of this name among the attributes that the node with this id has until its reboot.
+/// The transient attributes with this name of the node with this id.
 pub(crate) fn transient(doc: &Document, id: &str, name: &str) -> Vec<XmlNode> {
     let owner =
         states(doc).find(|&state| doc.id(state) == Some(id)).and_then(|state| doc.child(state, "transient_attributes"));

@@ -1,11 +1,11 @@
-//! Comments with hyphens, on their way into XML and back.
+//! Escaping of hyphens in XML comments.
 
 /// A character without width. It is put after each hyphen of a comment that is followed by another hyphen or by the
 /// comment's end: XML does not allow two hyphens in a row in a comment, but people draw lines with them.
 const JOINER: char = '\u{2060}';
 
-/// The comment as XML takes it.
-pub(super) fn hyphens_apart(comment: &str) -> String {
+/// Escapes a comment for XML.
+pub(super) fn escape_hyphens(comment: &str) -> String {
     let mut apart = String::with_capacity(comment.len());
     let mut characters = comment.chars().peekable();
     while let Some(c) = characters.next() {
@@ -17,7 +17,7 @@ pub(super) fn hyphens_apart(comment: &str) -> String {
     apart
 }
 
-/// The comment as it was written.
-pub(super) fn hyphens_together(comment: &str) -> String {
+/// Restores the original comment.
+pub(super) fn unescape_hyphens(comment: &str) -> String {
     comment.replace("-\u{2060}", "-")
 }

@@ -74,7 +74,7 @@ pub struct Dialect<'a> {
     pub agents: &'a dyn Agents,
     /// The cluster nodes, for a fencing topology without targets.
     pub nodes: Vec<String>,
-    /// Whether characters outside ASCII become character references, as the released program does with files [SH-2.5].
+    /// Whether characters outside ASCII become character references, as crmsh does with files [SH-2.5].
     pub ascii: bool,
 }
 

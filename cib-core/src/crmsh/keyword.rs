@@ -178,7 +178,7 @@ impl Keyword {
     }
 
     /// The least number of arguments.
-    pub(super) fn least_arguments(self) -> usize {
+    pub(super) fn min_arguments(self) -> usize {
         match self {
             K::Node | K::Property | K::RscDefaults | K::OpDefaults => 1,
             K::FencingTopology => 0,

@@ -1,4 +1,4 @@
-//! Errors with their place, and messages of commands [SH-16.6].
+//! Errors with their position, and messages of commands [SH-16.6].
 
 use core::fmt;
 
@@ -42,7 +42,7 @@ impl fmt::Display for Message {
 
 /// An error in a text of the configuration language.
 ///
-/// `Display` gives the text of the released program: `syntax in KEYWORD: MESSAGE near <TOKEN> parsing 'TOKENS'`.
+/// `Display` gives the text of crmsh: `syntax in KEYWORD: MESSAGE near <TOKEN> parsing 'TOKENS'`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CrmError {
     /// Number of the logical line, comments counted, empty lines not.
@@ -53,9 +53,9 @@ pub struct CrmError {
     pub column: usize,
     /// What is wrong.
     pub message: String,
-    /// The words that could have stood at this place; empty where any word of a class could.
+    /// The words expected at this position; empty if any token of a class is allowed.
     pub expected: Vec<&'static str>,
-    /// For syntax errors: keyword, token at which the parser stands, and all tokens.
+    /// For syntax errors: the keyword, the current token, and all tokens.
     pub syntax: Option<Box<Syntax>>,
     /// Messages before the error itself.
     pub preceding: Vec<String>,
@@ -66,7 +66,7 @@ pub struct CrmError {
 pub struct Syntax {
     /// Keyword of the object, or `role` or `action` inside resource sets.
     pub context: Option<String>,
-    /// The token at which the parser stands.
+    /// The current token.
     pub near: Option<String>,
     /// All tokens, joined by blanks.
     pub parsing: String,

@@ -1,15 +1,16 @@
 //! The configuration language of the `crm` shell, parsed and printed.
 //!
 //! A text is read into [`Statement`]s ([`parse`]); a [`Configuration`] is a working copy of a CIB to which statements
-//! and commands are applied, with generated ids, constraints that follow their resources, and the messages of the
-//! released program; [`show`] prints a CIB in the language again. Objects that the language cannot express are printed
-//! as `xml`.
+//! and commands are applied, with generated ids, constraints that follow their resources, and the messages of crmsh;
+//! [`show`] prints a CIB in the language again. Objects that the language cannot express are printed as `xml`.
 //!
 //! ```
 //! use cib_core::crmsh;
 //! use cib_core::xml::Document;
 //!
-//! let mut cib = Document::parse("<cib validate-with='pacemaker-3.9'><configuration><resources/></configuration></cib>")?;
+//! let mut cib = Document::parse(
+//!     "<cib validate-with='pacemaker-3.9'><configuration><resources/></configuration></cib>",
+//! )?;
 //! crmsh::configure(&mut cib, "primitive p1 Dummy op monitor interval=10s\nclone c1 p1")?;
 //! assert_eq!(crmsh::show(&cib), "primitive p1 Dummy \\\n\top monitor interval=10s\nclone c1 p1\n");
 //! # Ok::<(), Box<dyn std::error::Error>>(())
@@ -35,7 +36,6 @@ pub use dialect::{AgentAction, AgentMetaData, AgentParameter, Agents, Dialect, N
 pub use keyword::Keyword;
 pub use message::{CrmError, Level, Message, Syntax};
 pub use parse::{Origin, Parsed, Statement};
-#[doc(hidden)]
 pub use pasted::pasted_character;
 pub use running::Running;
 pub use text::{Line, Token, logical_lines};
@@ -46,7 +46,7 @@ use crate::xml::Document;
 /// Reads all statements of a text.
 ///
 /// # Errors
-/// The first error, with its place.
+/// The first error, with its position.
 pub fn parse(text: &str) -> Result<Vec<Statement>, CrmError> {
     let mut parsed = parse_with(text, &Dialect::default());
     if parsed.errors.is_empty() { Ok(parsed.statements) } else { Err(parsed.errors.swap_remove(0)) }
@@ -74,8 +74,8 @@ pub fn configure(cib: &mut Document, text: &str) -> Result<Vec<Message>, Configu
     let mut copy = Configuration::new(cib);
     copy.take_messages();
     let done = copy.load(text, Method::Update);
-    // The released shell creates a group without its missing members, and warns. Here nobody would read the warning
-    // before the document is used.
+    // crmsh creates a group without its missing members, and warns. Here nobody would read the warning before the
+    // document is used.
     let done = done && !copy.is_incomplete();
     if done {
         copy.renew_options();

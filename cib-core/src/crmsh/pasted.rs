@@ -1,10 +1,10 @@
 //! Characters that web pages and word processors put into a text, and what they stand for [SH-2.5].
 
-/// Whether a character shows nothing and means nothing after the one `before` it.
+/// Whether a character is invisible and has no effect after the one `before` it.
 ///
 /// These are Unicode's default ignorable code points (`DerivedCoreProperties.txt`). Joiners, marks of direction and
 /// selectors are part of the spelling in Persian, Hindi or emoji, so they stay after a letter or symbol outside ASCII.
-pub(super) fn is_unseen(before: Option<char>, c: char) -> bool {
+pub(super) fn is_invisible(before: Option<char>, c: char) -> bool {
     match c {
         '\u{AD}' | '\u{200B}' | '\u{202A}'..='\u{202E}' | '\u{2060}'..='\u{206F}' | '\u{FEFF}' => true,
         '\u{34F}'
@@ -23,11 +23,11 @@ pub(super) fn is_unseen(before: Option<char>, c: char) -> bool {
     }
 }
 
-/// The characters that a reader sees, with their offsets in bytes.
+/// The visible characters, with their byte offsets.
 pub(super) fn seen(text: &str) -> impl Iterator<Item = (usize, char)> {
     let mut before = None;
     text.char_indices().filter(move |&(_, c)| {
-        let is_seen = !is_unseen(before, c);
+        let is_seen = !is_invisible(before, c);
         if is_seen {
             before = Some(c);
         }
@@ -67,17 +67,17 @@ pub(super) fn is_hyphen(c: char) -> bool {
 
 /// Whether an unquoted character is probably damage that cannot be undone: a lone quote, or a dash that was `-` or
 /// `--`.
-pub(super) fn is_doubtful(word: &str, c: char) -> bool {
+pub(super) fn is_ambiguous(word: &str, c: char) -> bool {
     let is_odd = straight(c) == Some('"') || matches!(c, '\u{2012}'..='\u{2015}');
     is_odd && word.chars().rev().find(|c| c.is_alphanumeric()).is_none_or(|c| c.is_ascii())
 }
 
-/// Names the first character of a value that probably came in by pasting: one that shows nothing, or a typographic
-/// quote around all of it.
+/// Describes the first character of a value that is probably a copy-and-paste artefact: an invisible one, or a
+/// typographic quote around the value.
 #[must_use]
 pub fn pasted_character(value: &str) -> Option<String> {
     let before = std::iter::once(None).chain(value.chars().map(Some));
-    if let Some((_, c)) = before.zip(value.chars()).find(|&(before, c)| is_unseen(before, c)) {
+    if let Some((_, c)) = before.zip(value.chars()).find(|&(before, c)| is_invisible(before, c)) {
         return Some(format!("the invisible character U+{:04X}", u32::from(c)));
     }
     let mut chars = value.chars();
@@ -85,16 +85,16 @@ pub fn pasted_character(value: &str) -> Option<String> {
     (straight(open).is_some() && closes(open, close)).then(|| format!("the typographic quotes {open}{close} around it"))
 }
 
-/// XML without its unseen characters.
-pub(super) fn xml_as_seen(xml: &str) -> String {
+/// XML without its invisible characters.
+pub(super) fn strip_invisible(xml: &str) -> String {
     outside_comments(xml, |text, out| out.extend(seen(text).map(|(_, c)| c)))
 }
 
-/// XML with references for unseen characters, so that they show, and are read again.
-pub(super) fn xml_revealed(xml: &str) -> String {
+/// XML with invisible characters written as references, so that they are visible and survive parsing.
+pub(super) fn escape_invisible(xml: &str) -> String {
     outside_comments(xml, |text, out| {
         for c in text.chars() {
-            if is_unseen(out.chars().next_back(), c) || (!c.is_ascii() && (c.is_control() || c.is_whitespace())) {
+            if is_invisible(out.chars().next_back(), c) || (!c.is_ascii() && (c.is_control() || c.is_whitespace())) {
                 out.push_str(&format!("&#x{:X};", u32::from(c)));
             } else {
                 out.push(c);

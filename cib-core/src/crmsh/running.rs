@@ -8,7 +8,7 @@ use crate::xml::{Document, XmlNode};
 /// The result of an operation that has not ended.
 const PENDING: &str = "193";
 
-/// The places of all resources of a CIB.
+/// The locations of all resources of a CIB.
 #[derive(Clone, Debug, Default)]
 pub struct Running {
     /// Nodes by primitive, and whether it is promoted there.
@@ -97,7 +97,7 @@ fn last_role(cib: &Document, entry: XmlNode) -> Option<bool> {
                 Some(role == Some(true) && operation == "monitor")
             }
             ("stop" | "migrate_to", "0") | ("monitor", "7") => None,
-            // The result of a recurring monitor stays when the resource stops, so it may be of an earlier life.
+            // The result of a recurring monitor stays when the resource stops, so it may predate the last start.
             ("start", _) => role.map(|_| false),
             ("stop" | "promote" | "demote", PENDING) => role.or(Some(false)),
             _ => role,

@@ -1,7 +1,7 @@
 //! Text to logical lines and tokens [SH-2].
 
 use super::message::CrmError;
-use super::pasted::{closes, is_doubtful, is_hyphen, seen, straight, trimmed};
+use super::pasted::{closes, is_ambiguous, is_hyphen, seen, straight, trimmed};
 
 /// A logical line: physical lines joined at trailing backslashes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,10 +27,11 @@ impl Line {
         self.text.starts_with('#')
     }
 
-    /// Where a remark after the text begins, in bytes. Tutorials have them after commands.
+    /// The byte offset of a trailing comment. Tutorials have them after commands.
     #[must_use]
+    #[doc(alias = "comment")]
     pub fn remark(&self) -> Option<usize> {
-        let kept = without_remark(&self.text, &mut None);
+        let kept = without_trailing_comment(&self.text, &mut None);
         (!self.is_comment() && kept.len() < self.text.len()).then_some(kept.len())
     }
 
@@ -79,7 +80,7 @@ impl Line {
                     quoted(c, rest, &mut token.text).ok_or_else(|| fail(at, "No closing quotation"))?;
                 }
                 _ if is_hyphen(c) => token.text.push('-'),
-                _ if is_doubtful(&token.text, c) => {
+                _ if is_ambiguous(&token.text, c) => {
                     let advice = "type it again, or put the text in straight quotes";
                     return Err(fail(at, &format!("Typographic character {c} (U+{:04X}): {advice}", u32::from(c))));
                 }
@@ -133,11 +134,11 @@ pub fn logical_lines(text: &str) -> Vec<Line> {
     join(text, |body, _| body)
 }
 
-/// The logical lines of a configuration as printed in guides: there may be remarks after the text, and a backslash may
-/// be missing before a line that can only belong to the object above.
+/// The logical lines of a configuration as printed in guides: there may be trailing comments after the text, and a
+/// backslash may be missing before a line that can only belong to the object above.
 pub(super) fn file_lines(text: &str) -> Vec<Line> {
     let mut lines: Vec<Line> = Vec::new();
-    for mut line in join(text, without_remark) {
+    for mut line in join(text, without_trailing_comment) {
         let word = line.text.split_ascii_whitespace().next().unwrap_or_default();
         let above = lines.last_mut().filter(|above| !above.is_comment() && is_word_of(word, &INNER_WORDS));
         if let Some(above) = above {
@@ -156,10 +157,10 @@ pub(super) fn file_lines(text: &str) -> Vec<Line> {
 /// Words that begin a part of an object, never an object.
 const INNER_WORDS: [&str; 6] = ["params", "meta", "utilization", "operations", "op", "attributes"];
 
-/// The text before a remark. A remark begins with a word with `#` in front that is not an attribute of a rule
-/// (`#uname eq n1`, `defined #health`) or a pair (`#health=red`). `quote` is the open quotation mark, which may
-/// continue on the next line.
-fn without_remark<'t>(body: &'t str, quote: &mut Option<char>) -> &'t str {
+/// The text before a trailing comment. A trailing comment begins with a word with `#` in front that is not an attribute
+/// of a rule (`#uname eq n1`, `defined #health`) or a pair (`#health=red`). `quote` is the open quotation mark, which
+/// may continue on the next line.
+fn without_trailing_comment<'t>(body: &'t str, quote: &mut Option<char>) -> &'t str {
     // In XML a backslash escapes no quote.
     let is_xml = body.trim_start_matches("xml ").starts_with('<');
     let mut before = None;
@@ -181,14 +182,14 @@ fn without_remark<'t>(body: &'t str, quote: &mut Option<char>) -> &'t str {
                 }
             }
             (None, '"' | '\'') => *quote = Some(c),
-            (None, '#') if apart && is_remark(&body[..at], &body[at..]) => return body[..at].trim_end(),
+            (None, '#') if apart && starts_comment(&body[..at], &body[at..]) => return body[..at].trim_end(),
             _ => {}
         }
     }
     body
 }
 
-fn is_remark(before: &str, from: &str) -> bool {
+fn starts_comment(before: &str, from: &str) -> bool {
     let mut words = from.split_whitespace();
     let pair = words.next().is_some_and(|word| word.contains('='));
     let compared = words.next().is_some_and(|word| {
@@ -206,8 +207,8 @@ fn is_word_of(word: &str, words: &[&str]) -> bool {
     words.iter().any(|known| word.eq_ignore_ascii_case(known))
 }
 
-/// Joins physical lines at trailing backslashes, after `keep` has cut remarks off them; it also gets the open quotation
-/// mark.
+/// Joins physical lines at trailing backslashes, after `keep` has cut trailing comments off them; it also gets the open
+/// quotation mark.
 fn join(text: &str, keep: impl for<'t> Fn(&'t str, &mut Option<char>) -> &'t str) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut open: Option<Line> = None;
@@ -256,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn remarks_stand_behind_the_text_of_a_file() {
+    fn files_may_have_trailing_comments() {
         let text = "# whole\nnode a   # the first\n\
             property x=\"a # b\" \\   # why\n  y=c#d 'e\\\n # f' #g\n\
             location l p rule #uname eq a and defined #kind # here\n\

@@ -148,7 +148,7 @@ pub(crate) fn apply(patch: &Patch, doc: &mut Document) -> Result<Changes, PatchE
 }
 
 /// A creation or move that is done after everything else.
-enum Later {
+enum Deferred {
     Create { parent: XmlNode, change: XmlNode },
     Move { n: XmlNode, change: XmlNode },
 }
@@ -157,9 +157,9 @@ struct Application<'a> {
     doc: &'a mut Document,
     patch: &'a Patch,
     index: Index,
-    /// The last error. The remaining entries are applied nevertheless, as in the released programs.
+    /// The last error. The remaining entries are applied nevertheless, as in Pacemaker.
     error: Option<PatchError>,
-    remembered: Vec<(i32, Later)>,
+    remembered: Vec<(i32, Deferred)>,
     changes: Changes,
 }
 
@@ -189,11 +189,11 @@ impl Application<'_> {
                     if let Some(parent) = self.doc.parent(n) {
                         self.index.forget(self.doc, n);
                         self.doc.relocate(n, parent, None);
-                        self.remembered.push((position, Later::Move { n, change: change.node }));
+                        self.remembered.push((position, Deferred::Move { n, change: change.node }));
                     }
                 }
                 Some(Operation::Create) => {
-                    self.remembered.push((position, Later::Create { parent: n, change: change.node }));
+                    self.remembered.push((position, Deferred::Create { parent: n, change: change.node }));
                 }
                 None => {
                     let word = patch.doc.attr(change.node, "operation").unwrap_or_default();
@@ -204,7 +204,7 @@ impl Application<'_> {
         self.remembered.sort_by_key(|(position, _)| *position);
         let mut places = Places::default();
         for (position, later) in core::mem::take(&mut self.remembered) {
-            self.carry_out(position, later, &mut places);
+            self.apply_deferred(position, later, &mut places);
         }
         if let Some(error) = self.error {
             return Err(error);
@@ -243,10 +243,10 @@ impl Application<'_> {
         }
     }
 
-    fn carry_out(&mut self, position: i32, later: Later, places: &mut Places) {
+    fn apply_deferred(&mut self, position: i32, later: Deferred, places: &mut Places) {
         let source = &self.patch.doc;
         match later {
-            Later::Create { parent, change } => {
+            Deferred::Create { parent, change } => {
                 let Some(element) = source.first_node(change) else {
                     let path = source.attr(change, "path").unwrap_or_default();
                     self.error = Some(PatchError::Incomplete(path.into()));
@@ -258,7 +258,7 @@ impl Application<'_> {
                 self.changes.created.insert(made, ());
                 places.inserted(parent, at, made, before.is_some());
             }
-            Later::Move { n, change } => {
+            Deferred::Move { n, change } => {
                 let Some(parent) = self.doc.parent(n) else { return };
                 let at = usize::try_from(position.max(0)).unwrap_or(0);
                 let place = places.place(self.doc, parent, n);

@@ -133,7 +133,7 @@ impl Changes {
         if self.is_empty() {
             return None;
         }
-        let mut doc = Document::with_room("diff", 24 + 3 * self.created.len());
+        let mut doc = Document::with_element_capacity("diff", 24 + 3 * self.created.len());
         let root = doc.root();
         doc.set_attr(root, "format", "2");
         let version = doc.append(root, "version");

@@ -1,4 +1,4 @@
-//! What a merge could not join.
+//! Merge conflicts.
 
 use core::fmt;
 
@@ -19,11 +19,11 @@ pub struct Conflict {
     /// Its XPath in the base, or in our document if both added it: `/site/server[@id='a']/@port`.
     /// For an invalid CIB, the XPath that the invalid element would have.
     pub path: String,
-    /// What it was.
+    /// The base version.
     pub base: Option<String>,
-    /// What we made of it.
+    /// Our version.
     pub ours: Option<String>,
-    /// What they made of it.
+    /// Their version.
     pub theirs: Option<String>,
 }
 

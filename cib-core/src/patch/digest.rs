@@ -59,9 +59,8 @@ fn tracking(doc: &Document) -> SmallVec<[Name; 5]> {
     TRACKING.iter().filter_map(|name| doc.find_name(name)).collect()
 }
 
-/// A number that differs where the [`versioned`] digest does, and takes a fraction of its time. It finds accidents, not
-/// forgeries. Another release or another kind of processor may compute another one, so only equal numbers prove
-/// something.
+/// A fast, non-cryptographic hash of the content that the [`versioned`] digest covers. It may vary between releases and
+/// processor architectures, so a mismatch does not prove that documents differ.
 pub fn fingerprint(doc: &Document) -> u64 {
     let (omit, mut hasher) = (tracking(doc), FxHasher::default());
     for n in core::iter::once(doc.root()).chain(doc.descendant_nodes(doc.root())) {

@@ -15,7 +15,7 @@ use crate::xml::{Document, Limits, XmlNode};
 const FORMAT: &str = "1";
 const OPERATIONS: [Operation; 4] = [Operation::Create, Operation::Modify, Operation::Delete, Operation::Move];
 
-/// What turns one document into another, exactly. [`diff`](crate::diff) makes it.
+/// An exact difference between two documents, created by [`diff`](crate::diff).
 ///
 /// To send or store it, write it with `to_string` and read it with `parse`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,7 +96,7 @@ impl Diff {
         let nodes = in_order(&result);
         for entry in self.doc.children(self.doc.root()) {
             let path = self.doc.attr(entry, "path").unwrap_or_default();
-            self.carry_out(entry, &nodes, &mut result).ok_or_else(|| PatchError::Incomplete(path.into()))?;
+            self.apply_edit(entry, &nodes, &mut result).ok_or_else(|| PatchError::Incomplete(path.into()))?;
         }
         let found = digest::exact(&result);
         if found == stated("to") {
@@ -111,8 +111,8 @@ impl Diff {
         Some(Edit { operation, path: self.doc.attr(entry, "path")? })
     }
 
-    /// Makes one edit; `None` if it makes no sense.
-    fn carry_out(&self, entry: XmlNode, nodes: &[XmlNode], doc: &mut Document) -> Option<()> {
+    /// Applies one edit; `None` if it is invalid.
+    fn apply_edit(&self, entry: XmlNode, nodes: &[XmlNode], doc: &mut Document) -> Option<()> {
         let node = |name| {
             let number: usize = self.doc.attr(entry, name)?.parse().ok()?;
             nodes.get(number).copied().filter(|&n| doc.is_alive(n))

@@ -18,13 +18,13 @@
 //! ```
 
 mod address;
+mod ambiguity;
 mod apply;
 mod changes;
 mod compare;
 pub(crate) mod conflict;
 pub mod digest;
 mod display;
-mod doubt;
 pub(crate) mod exact;
 pub(crate) mod merge;
 mod pairing;
@@ -171,7 +171,7 @@ pub fn diff(old: &Document, new: &Document, ordered: Ordered) -> Option<Patch> {
     let mut changes = Changes::new();
     compare(old, old.root(), new, new.root(), ordered, &mut changes);
     let patch = changes.patch(&versions(old), new)?;
-    let exact = doubt::is_doubtful(old, new, &changes).then(|| Box::new(exact::diff(old, new)));
+    let exact = ambiguity::is_ambiguous(old, new, &changes).then(|| Box::new(exact::diff(old, new)));
     Some(Patch { exact, ..patch })
 }
 

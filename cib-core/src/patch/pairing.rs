@@ -1,4 +1,4 @@
-//! Which child of an element in one document is which in another, with or without ids.
+//! Matches the children of an element between two documents, with or without ids.
 
 use core::hash::{Hash, Hasher};
 
@@ -7,7 +7,7 @@ use rustc_hash::{FxBuildHasher, FxHasher};
 
 use crate::xml::{Document, XmlNode};
 
-/// What tells a node from its siblings: its name, and its attribute `id` or else `name`, with the value.
+/// Identifies a node among its siblings: its element name, and its attribute `id` or else `name`, with the value.
 pub(super) type Key<'a> = (&'a str, Option<(&'static str, &'a str)>);
 
 pub(super) fn key(doc: &Document, n: XmlNode) -> Key<'_> {

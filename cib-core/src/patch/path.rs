@@ -43,7 +43,7 @@ pub(super) struct Step<'a> {
     pub(super) id: Option<&'a str>,
 }
 
-/// The steps of a path. Ids with `/` in them are broken, as in the released programs [CB-9].
+/// The steps of a path. Ids with `/` in them are broken, as in Pacemaker [CB-9].
 pub(super) fn steps(path: &str) -> impl Iterator<Item = Step<'_>> {
     path.split('/').filter(|step| !step.is_empty()).map(|step| {
         match step.split_once("[@id='").and_then(|(name, rest)| Some((name, rest.strip_suffix("']")?))) {

@@ -1,4 +1,4 @@
-//! Chooses the copy that all members take when they come together.
+//! Chooses the copy that all members adopt after a membership change.
 
 use core::cmp::Reverse;
 
@@ -14,8 +14,8 @@ pub(super) struct Choice {
     /// The member with the newest document.
     pub(super) owner: MemberId,
     /// The member whose status is taken: the owner, unless others have had quorum later than the owner.
-    pub(super) keeper: MemberId,
-    /// The authority of the keeper's status.
+    pub(super) status_owner: MemberId,
+    /// The authority of that status: see [`Offer::authority`].
     pub(super) authority: u64,
 }
 
@@ -24,16 +24,18 @@ impl Choice {
     /// authority, then that of the first member.
     ///
     /// The version says nothing about how current a status is. A member that starts has read the newest configuration
-    /// from its disk, but has an empty status [CB-12.5]; and a part without quorum goes on raising its versions while
-    /// the others run the cluster. Resources on a node that no member can ask are known only from the status. So the
-    /// status is the one that changed in the latest membership with quorum; among several, that of the newest version.
-    /// Any two memberships with quorum have a member in common, so their sequence numbers show which was later.
+    /// from its disk, but has an empty status [CB-12.5]; and a partition without quorum goes on raising its versions
+    /// while the others run the cluster. Resources on a node that no member can ask are known only from the status. So
+    /// the status is the one that changed in the latest membership with quorum; among several, that of the newest
+    /// version. Any two memberships with quorum have a member in common, so their sequence numbers show which was
+    /// later.
     pub(super) fn among(offers: &BTreeMap<MemberId, Offer>) -> Option<Choice> {
+        // The member id breaks ties, so that all members make the same choice.
         let first = |&member: &MemberId| Reverse(member);
         let (&owner, newest) = offers.iter().max_by_key(|(m, o)| (o.version, o.authority, first(m)))?;
-        let (&keeper, best) = offers.iter().max_by_key(|(m, o)| (o.authority, o.version, first(m)))?;
-        let keeper = if newest.authority == best.authority { owner } else { keeper };
-        Some(Choice { owner, keeper, authority: best.authority })
+        let (&status_owner, best) = offers.iter().max_by_key(|(m, o)| (o.authority, o.version, first(m)))?;
+        let status_owner = if newest.authority == best.authority { owner } else { status_owner };
+        Some(Choice { owner, status_owner, authority: best.authority })
     }
 }
 
@@ -63,11 +65,11 @@ mod tests {
             (MemberId(member), Offer { round: 1, version, digest: String::new(), authority, applied })
         };
         let choice = Choice::among(&offers.iter().map(offer).collect()).expect("there are offers");
-        (choice.owner.0, choice.keeper.0, choice.authority)
+        (choice.owner.0, choice.status_owner.0, choice.authority)
     }
 
     #[test]
-    fn the_newest_document_with_the_status_that_counts_most() {
+    fn chooses_the_newest_document_and_the_most_authoritative_status() {
         assert_eq!(chosen(&[(1, 5, 0), (2, 6, 0)]), (2, 2, 0), "all have just started");
         assert_eq!(
             chosen(&[(1, 5, 0), (2, 5, 8), (3, 5, 8)]),

@@ -1,4 +1,4 @@
-//! Which cluster a copy belongs to, and what follows when copies of different clusters meet [CB-14.9].
+//! Cluster identity, and the handling of members whose copies belong to different clusters [CB-14.9].
 
 use core::fmt;
 
@@ -72,19 +72,19 @@ pub struct Conflict {
     pub refused: Vec<MemberId>,
 }
 
-/// What a member says about its cluster beside its offer. Older releases say nothing.
+/// The cluster identity that a member sends with its offer. Older releases send none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Claim {
     /// The identity of its copy, or the one that it proposes.
     pub(super) id: ClusterId,
-    pub(super) standing: Standing,
+    pub(super) state: IdentityState,
     /// The number of nodes that it lists; 0 without a list.
     pub(super) nodes: usize,
 }
 
-/// How far a copy is tied to a cluster. The values are those of the wire format.
+/// Whether a copy is bound to a cluster. The values are those of the wire format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Standing {
+pub(super) enum IdentityState {
     /// It has no identity.
     New = 0,
     /// It has none, but a client has changed its configuration since the member started.
@@ -95,19 +95,19 @@ pub(super) enum Standing {
 
 impl Claim {
     pub(super) fn encode(self) -> String {
-        format!("{} {} {}", self.id, self.standing as u8, self.nodes)
+        format!("{} {} {}", self.id, self.state as u8, self.nodes)
     }
 
     pub(super) fn decode(text: &str) -> Option<Claim> {
         let mut words = text.split(' ');
         let id = ClusterId::parse(words.next()?)?;
         let mut number = || words.next()?.parse::<usize>().ok();
-        let standing = *[Standing::New, Standing::Configured, Standing::Identified].get(number()?)?;
-        Some(Claim { id, standing, nodes: number()? })
+        let state = *[IdentityState::New, IdentityState::Configured, IdentityState::Identified].get(number()?)?;
+        Some(Claim { id, state, nodes: number()? })
     }
 
     pub(super) fn identity(self) -> Option<ClusterId> {
-        (self.standing == Standing::Identified).then_some(self.id)
+        (self.state == IdentityState::Identified).then_some(self.id)
     }
 }
 
@@ -135,8 +135,9 @@ pub(super) fn agree(
         side.members.push(member);
         side.newest = side.newest.max((offer.version.admin_epoch, offer.version.epoch));
         side.running |= offer.authority > 0;
-        side.configured |= claim.standing == Standing::Configured;
+        side.configured |= claim.state == IdentityState::Configured;
     }
+    // Versions of different clusters are not comparable. A majority of all nodes wins, then a running cluster.
     let rank = |side: &Side| (side.members.len() * 2 > nodes.max(offers.len()), side.running);
     let is_mixed = claims.len() < offers.len();
     let unidentified = sides.remove(&None);
@@ -161,6 +162,7 @@ pub(super) fn agree(
         return Ok(sides.keys().next().copied().flatten());
     }
     let highest = sides.values().map(rank).max();
+    // Strictly lower: in a tie neither side is refused, since a wrong guess would evict the real cluster.
     let refused = sides.values().filter(|side| Some(rank(side)) < highest).flat_map(|side| side.members.clone());
     let clusters = sides.iter().map(|(&id, side)| (id, side.members.clone())).collect();
     Err(Conflict { clusters, refused: refused.collect() })

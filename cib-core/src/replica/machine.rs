@@ -17,43 +17,43 @@ use self::acknowledge::Unconfirmed;
 use self::cluster::Cluster;
 use self::held::Held;
 use self::minority::Minority;
-use self::pacemaker::Company;
+use self::pacemaker::ProtocolMode;
 use super::choice::{self, Choice};
 use super::identity::Claim;
 use super::message::{Decoded, Message, MessageError, Offer};
 use super::progress::Progress;
 use super::store::{self, Finding, Stored};
 use super::{Cause, Changed, Config, MemberId, Output, Phase, RequestId, Status, View};
-use crate::cib::{Cib, Code, Described, Holder, Operation, Request, Version};
+use crate::cib::{Cib, Code, Holder, Operation, PatchScope, Request, Version};
 use crate::patch::digest::fingerprint;
 use crate::patch::{Ordered, patch_set};
 use crate::schema;
 use crate::xml::Document;
 
-/// Copies are compared [`Config::check_after`] after a change for each so many of their elements ...
-const SMALL: usize = 2000;
-/// ... but at most so many times that.
-const LATEST: usize = 180;
+/// The digest check is delayed by [`Config::check_after`] for each multiple of this number of elements.
+const ELEMENTS_PER_DELAY: usize = 2000;
+/// The upper limit of that multiplier.
+const MAX_DELAY_FACTOR: usize = 180;
 
 /// One member's copy of the cluster information base.
 #[derive(Debug)]
 pub struct Replica {
     config: Config,
-    /// Copied only if it changes while a reader has it.
+    /// Copy-on-write: readers hold snapshots.
     cib: Arc<Cib>,
     /// The copy with the true status, while a tool has overwritten that.
     trusted: Option<Arc<Cib>>,
     protects_status: bool,
-    company: Company,
+    mode: ProtocolMode,
     cluster: Cluster,
     phase: Phase,
     peers: Vec<MemberId>,
     quorate: bool,
-    /// The members are separating: messages delivered now did not reach all of them.
-    parting: bool,
-    /// Rounds of comparison since the last membership change; the same number on all members.
+    /// A transitional configuration is in effect: messages delivered now may not reach all former members.
+    transitional: bool,
+    /// Synchronization rounds since the last membership change; the same number on all members.
     round: u64,
-    /// The sequence of the present membership.
+    /// The sequence of the current membership.
     sequence: u64,
     /// The sequence of the last membership with quorum in which the copy changed; 0 since a start, when the status is
     /// empty.
@@ -65,19 +65,19 @@ pub struct Replica {
     /// The requests that the copy contains.
     applied: Progress,
     next_number: u64,
-    /// Own requests on their way, by number.
+    /// Local requests that await a reply, by number.
     unanswered: BTreeMap<u64, RequestId>,
-    /// Own requests that were sent in this membership and have not come back, by number.
+    /// Local requests that were sent in this membership and have not been delivered yet, by number.
     sent: BTreeMap<u64, Request>,
-    /// Own requests that were applied here, but which others have not yet confirmed to have on disk, by number.
+    /// Local requests that were applied here, but which others have not yet confirmed to have on disk, by number.
     unconfirmed: BTreeMap<u64, Unconfirmed>,
-    /// Members that have said that they cannot store: nobody waits for their disks.
-    unable: Vec<MemberId>,
+    /// Members that have reported a storage failure. Their confirmations are not awaited.
+    storage_failed: Vec<MemberId>,
     /// The number of nodes in the cluster, if every quorum is more than half of them.
     voters: Option<usize>,
     /// Held requests of all members, in order. They are sent again in a membership with quorum whose copies are equal.
     held: Vec<Held>,
-    /// Own requests that wait, unsent, until it is known whether there is quorum.
+    /// Local requests that wait, unsent, until it is known whether there is quorum.
     postponed: Vec<(Option<RequestId>, Request)>,
     minority: Minority,
     outputs: VecDeque<Output>,
@@ -86,7 +86,7 @@ pub struct Replica {
     /// Whether the document must be written.
     unsaved: bool,
     next_backup: u32,
-    /// The number that the last document used.
+    /// The backup number of the last write.
     last_backup: u32,
     check_at: Option<Duration>,
     /// Whether the document follows its schema.
@@ -102,16 +102,17 @@ impl Replica {
         let of_peers = files.iter().any(|file| file.name == store::PEERS);
         let replica = Replica {
             cluster: Cluster::stored_as(label),
+            // The incarnation is the upper half, so that requests after a restart are not dropped as duplicates.
             next_number: (u64::from(config.incarnation) << 32) + 1,
             config,
             cib: Arc::new(cib),
             trusted: None,
             protects_status: false,
-            company: if of_peers { Company::Peer } else { Company::Own },
+            mode: if of_peers { ProtocolMode::Pacemaker } else { ProtocolMode::Native },
             phase: Phase::Alone,
             peers: Vec::new(),
             quorate: false,
-            parting: false,
+            transitional: false,
             round: 0,
             sequence: 0,
             authority: 0,
@@ -122,7 +123,7 @@ impl Replica {
             unanswered: BTreeMap::new(),
             sent: BTreeMap::new(),
             unconfirmed: BTreeMap::new(),
-            unable: Vec::new(),
+            storage_failed: Vec::new(),
             voters: None,
             held: Vec::new(),
             postponed: Vec::new(),
@@ -144,8 +145,8 @@ impl Replica {
         &self.cib
     }
 
-    /// The copy as it is now, for a reader that takes its time. This costs nothing, unless the copy changes before the
-    /// reader is done.
+    /// A copy-on-write snapshot, for long-running readers. The document is cloned only if it changes while the snapshot
+    /// is held.
     pub fn snapshot(&self) -> Arc<Cib> {
         Arc::clone(&self.cib)
     }
@@ -155,14 +156,14 @@ impl Replica {
         self.usable
     }
 
-    /// Whether every change is to come with its patch set, as it does at first. Otherwise a merge that only records
-    /// operations of other nodes comes as [`Output::Recorded`], which costs half as much. Most changes of a large
-    /// cluster are of that kind, and only its coordinator acts on them.
+    /// Sets whether every change is reported with its patch set, which is the default. Otherwise a merge that only
+    /// records operations of other nodes is reported as [`Output::Recorded`], at half the cost. Most changes in a large
+    /// cluster are of that kind, and only the coordinator acts on them.
     pub fn follow_histories(&mut self, follows: bool) {
         self.follows_histories = follows;
     }
 
-    /// Its phase in making the copies equal.
+    /// The synchronization phase.
     pub fn phase(&self) -> Phase {
         self.phase
     }
@@ -203,24 +204,26 @@ impl Replica {
                 self.cluster.stored.clone_from(&self.cluster.label);
                 let label = self.cluster.label.as_ref();
                 let steps = store::write(&self.cib, &self.minority.changes, label, self.next_backup);
-                self.outputs.extend(steps.into_iter().chain(self.company.steps()).map(Output::Persist));
+                self.outputs.extend(steps.into_iter().chain(self.mode.steps()).map(Output::Persist));
                 self.last_backup = self.next_backup;
                 self.next_backup = store::following(self.next_backup);
             }
+            // Replies and confirmations go after the write steps. The driver executes outputs in order, so nothing is
+            // acknowledged before it is durable.
             self.outputs.extend(self.replies.drain(..));
         }
         self.outputs.pop_front()
     }
 
-    /// The last document could not be written. The next one replaces the same backup, so that a full disk costs only
-    /// one.
+    /// Reports a write failure. The next write reuses the backup slot, so that a full disk destroys only one backup.
+    #[doc(alias = "write failure")]
     pub fn handle_unstored(&mut self) {
         self.next_backup = self.last_backup;
     }
 
-    /// How long until [`handle_timeout`](Self::handle_timeout) must be called.
+    /// The time at which [`handle_timeout`](Self::handle_timeout) must be called.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        [self.check_at, self.late_at()].into_iter().flatten().min()
+        [self.check_at, self.confirmation_deadline()].into_iter().flatten().min()
     }
 
     /// Time has passed: the primary sends its digest, and changes that a majority has stored are acknowledged.
@@ -231,36 +234,36 @@ impl Replica {
             self.unsaved |= self.usable && self.cluster.label != self.cluster.stored;
             if self.phase == Phase::Synchronized && self.primary() == Some(self.config.member) && self.peers.len() > 1 {
                 let message = Message::Check { version: self.cib.version(), digest: self.cib.digest() };
-                let fingerprint = (self.cib.table_len() > SMALL).then(|| fingerprint(&self.cib));
+                let fingerprint = (self.cib.table_len() > ELEMENTS_PER_DELAY).then(|| fingerprint(&self.cib));
                 self.outputs.push_back(Output::Broadcast(Decoded { message, fingerprint, claim: None }.encode()));
             }
         }
     }
 
-    /// Tells whether this part of the cluster has quorum. All members must get this at the same place of the ordered
-    /// stream.
+    /// Tells whether this partition has quorum. All members must get this at the same point in the ordered stream.
     pub fn handle_quorum(&mut self, _now: Duration, quorate: bool) {
         self.quorate = quorate;
-        self.parting = false;
+        self.transitional = false;
         self.minority.outdated = true;
         self.answer_held();
         if self.phase == Phase::Synchronized {
-            self.pass_on();
+            self.resend_held();
         }
         self.send_postponed();
     }
 
-    /// The membership has ended for some members. Until the next call of [`handle_quorum`](Self::handle_quorum), its
-    /// remaining messages reach only those who stay together. `quorate` is as there; here it is true only if quorum
-    /// does not matter.
+    /// Reports a transitional configuration. Until the next call of [`handle_quorum`](Self::handle_quorum), the
+    /// remaining messages of the old membership reach only the members that stay together. `quorate` has the same
+    /// meaning as there; here it is true only if quorum does not matter.
     ///
     /// From here on, requests that need quorum are neither applied nor refused, because the sender, or another member
     /// that knew that all have the request, may have applied and acknowledged it. They are held until a membership with
     /// quorum decides. New requests that need quorum wait until it is known whether there is any.
+    #[doc(alias = "transitional configuration")]
     pub fn handle_parting(&mut self, _now: Duration, quorate: bool) {
         self.quorate = quorate;
-        self.parting = true;
-        self.held.iter_mut().for_each(|h| h.passed_on = false);
+        self.transitional = true;
+        self.held.iter_mut().for_each(|h| h.resent = false);
     }
 
     /// A request of a local client. Queries are answered from the local copy at once.
@@ -274,6 +277,7 @@ impl Replica {
             Ok(request) if request.operation.modifies() && !self.may_change(&request) => {
                 self.postpone(Some(id), request);
             }
+            // A write is applied only on delivery, even by its sender, so that all copies see the same order.
             Ok(request) if request.operation.modifies() => {
                 let number = self.next_number;
                 self.next_number += 1;
@@ -298,7 +302,8 @@ impl Replica {
         if self.phase == Phase::Alone && !self.is_beside_pacemaker() {
             return Err(Code::Ecomm);
         }
-        if !self.parting && !self.may_change(&request) {
+        // During a transitional configuration quorum is unknown, so the request is postponed instead of refused.
+        if !self.transitional && !self.may_change(&request) {
             return Err(Code::NoQuorum);
         }
         if request.options.has(crate::cib::CallOptions::TRANSACTION) {
@@ -316,13 +321,14 @@ impl Replica {
             }
             request.schema_max = scratch.attr(scratch.root(), "validate-with").map(str::to_owned);
         }
+        // The sender fills this in, because it is written to the document and must be the same on all members.
         request.origin.get_or_insert_with(|| self.config.node_name.clone());
         Ok(request)
     }
 
     /// Whether a request is allowed, because there is quorum or the request does not need it.
     fn may_change(&self, request: &Request) -> bool {
-        self.has_say() || !self.needs_quorum(request)
+        self.is_authoritative() || !self.needs_quorum(request)
     }
 
     /// Without quorum only the status, and whatever the cluster itself writes, may change.
@@ -332,11 +338,11 @@ impl Replica {
     }
 
     /// Whether changes of the configuration made here may win over those made elsewhere.
-    fn has_say(&self) -> bool {
+    fn is_authoritative(&self) -> bool {
         self.quorate || !self.config.quorum_for_configuration
     }
 
-    /// The number of the present membership.
+    /// The number of the current membership.
     fn view(&self) -> u32 {
         (self.round >> 32) as u32
     }
@@ -345,18 +351,20 @@ impl Replica {
         self.outputs.push_back(Output::Broadcast(message.encode()));
     }
 
-    /// The membership changed, at this place of the ordered stream. `peers` includes this member.
+    /// The membership changed, at this point in the ordered stream. `peers` includes this member.
     ///
     /// On channels that may deliver in a new membership what was sent in an older one, use [`Replica::handle_view`].
     pub fn handle_peers(&mut self, now: Duration, peers: &[MemberId]) {
         self.handle_view(now, View { number: 0, sequence: 1 }, peers);
     }
 
-    /// The same, with the identity of this membership.
+    /// As [`Self::handle_peers`], with the identity of the membership.
     pub fn handle_view(&mut self, now: Duration, view: View, peers: &[MemberId]) {
         self.peers = peers.to_vec();
+        // The first peer is the primary, so all members need the same order.
         self.peers.sort();
         self.peers.dedup();
+        // The view is part of the round, so that late offers and confirmations of another membership never match.
         self.round = u64::from(view.number) << 32;
         self.sequence = view.sequence;
         self.keep_undecided();
@@ -368,8 +376,8 @@ impl Replica {
         self.choice = None;
         self.cluster.claims.clear();
         self.cluster.verdict = None;
-        self.ask_again();
-        self.held.iter_mut().for_each(|h| h.passed_on = false);
+        self.requeue_unconfirmed();
+        self.held.iter_mut().for_each(|h| h.resent = false);
         self.phase = Phase::Exchanging;
         if self.peers == [self.config.member] {
             self.synchronized(now, None);
@@ -381,7 +389,7 @@ impl Replica {
         self.outputs.push_back(Output::Broadcast(offer.encode()));
     }
 
-    /// Handles a message at its place of the ordered stream, including this member's own messages.
+    /// Handles a message at its point in the ordered stream, including this member's own messages.
     ///
     /// An error means that the message was malformed and ignored.
     pub fn handle_message(&mut self, now: Duration, from: MemberId, bytes: &[u8]) -> Result<(), MessageError> {
@@ -400,7 +408,7 @@ impl Replica {
     pub fn handle_decoded(&mut self, now: Duration, from: MemberId, decoded: &Decoded) {
         match decoded.message {
             Message::Request { origin, view, number, ref request } => {
-                self.arrived(now, from, (origin, view, number), Cow::Borrowed(request));
+                self.deliver_request(now, from, (origin, view, number), Cow::Borrowed(request));
             }
             _ => self.take(now, from, decoded.clone()),
         }
@@ -409,13 +417,15 @@ impl Replica {
     fn take(&mut self, now: Duration, from: MemberId, Decoded { message, fingerprint, claim }: Decoded) {
         match message {
             Message::Request { origin, view, number, request } => {
-                self.arrived(now, from, (origin, view, number), Cow::Owned(*request));
+                self.deliver_request(now, from, (origin, view, number), Cow::Owned(*request));
             }
             Message::Stored { round, origin, number } => self.stored(now, from, round, origin, number),
             Message::Offer(offer) => self.offer(now, from, offer, claim),
             Message::Sync { round, document, applied } => self.sync(now, from, round, *document, applied),
             Message::Check { version, digest } => self.check(from, version, &digest, fingerprint),
             Message::Diverged { version, .. } => {
+                // Several members may report the same divergence. The first report ends this phase, so they start only
+                // one round.
                 if self.phase == Phase::Synchronized && self.cib.version() == version {
                     self.outputs.push_back(Output::Diverged { member: from, version });
                     self.round += 1;
@@ -427,7 +437,7 @@ impl Replica {
 
     // --- requests
 
-    fn arrived(
+    fn deliver_request(
         &mut self,
         now: Duration,
         from: MemberId,
@@ -438,7 +448,9 @@ impl Replica {
         match origin {
             // It was sent before the membership changed or quorum was lost, so it goes on waiting.
             Some(origin) if !current || !self.may_change(&request) => self.hold(origin, number, request.into_owned()),
-            None if !current => self.applied.see(from, number),
+            // All members ignore a request of an older view. Its sender has already queued it again or refused it, and
+            // applying it here could overtake that sender's earlier requests.
+            None if !current => self.applied.mark_seen(from, number),
             _ => self.request(now, origin.unwrap_or(from), number, request),
         }
     }
@@ -450,6 +462,7 @@ impl Replica {
         if self.phase == Phase::Synchronized {
             self.apply(now, from, number, &request);
         } else if self.waiting.len() < self.config.max_waiting {
+            // The copy may still be replaced, which would discard the change. It is applied after synchronization.
             self.waiting.push_back((from, number, request.into_owned()));
         } else if from == self.config.member {
             self.reply(number, Err(Code::Ecomm), None);
@@ -458,7 +471,9 @@ impl Replica {
 
     fn apply(&mut self, now: Duration, from: MemberId, number: u64, request: &Request) {
         let allowed = self.may_change(request);
-        if !allowed && self.parting {
+        // A member on the other side of the partition may have applied it already, so it must not be refused. This
+        // comes before `take`, which would make the resent request look like a duplicate.
+        if !allowed && self.transitional {
             return self.hold(from, number, request.clone());
         }
         if !self.applied.take(from, number) {
@@ -472,17 +487,19 @@ impl Replica {
             return;
         }
         let before = self.cib.version();
-        let holder = if self.has_say() { Holder::Member } else { Holder::Minority };
+        // Without quorum the epoch must not rise: the highest version wins a merge, and this copy would then overwrite
+        // changes that the majority has acknowledged.
+        let holder = if self.is_authoritative() { Holder::Member } else { Holder::Minority };
         let attributes = self.before_tentative(from, number);
-        let earlier = self.before_tool(request);
-        let is_passed_over = !self.follows_histories
+        let earlier = self.snapshot_before_tool(request);
+        let skips_patch = !self.follows_histories
             && earlier.is_none()
             && self.trusted.is_none()
             && request.operation == Operation::Modify
             && !request.final_versions;
-        let described =
-            if is_passed_over { Described::NotHistoriesBeside(self.config.member.0) } else { Described::Everything };
-        let outcome = match Arc::make_mut(&mut self.cib).perform_described(request, holder, described) {
+        let scope =
+            if skips_patch { PatchScope::ExceptOtherHistories(self.config.member.0) } else { PatchScope::Everything };
+        let outcome = match Arc::make_mut(&mut self.cib).perform_with_scope(request, holder, scope) {
             Ok(outcome) => outcome,
             Err(panic) => {
                 let why = panic.message;
@@ -490,7 +507,7 @@ impl Replica {
                 return self.acknowledge(now, from, number, request, Err(Code::Error), None);
             }
         };
-        let output = if outcome.result.is_ok() { self.follow(earlier, request) } else { Output::Changed };
+        let output = if outcome.result.is_ok() { self.update_trusted(earlier, request) } else { Output::Changed };
         if let Some(before) = attributes {
             self.note_tentative(before);
         }
@@ -500,19 +517,20 @@ impl Replica {
             let rose = (before.admin_epoch, before.epoch) != (after.admin_epoch, after.epoch);
             // The status is not stored, so a transaction on it alone would write the same file again.
             let writes =
-                rose || outcome.configuration || (request.operation.writes_through() && !is_of_status(request));
+                rose || outcome.configuration || (request.operation.writes_through() && !is_status_only(request));
             self.unsaved |= writes;
             self.minority.outdated |= writes;
-            self.check_later(now);
+            self.schedule_check(now);
             if outcome.configuration {
                 self.cluster.configured |= self.needs_quorum(request);
-                self.make_room();
+                self.reserve_histories();
             }
-            if self.has_say() {
+            // Only changes with quorum count, so that a minority's status never replaces the majority's.
+            if self.is_authoritative() {
                 self.authority = self.sequence;
             }
         }
-        if is_passed_over && outcome.changed && outcome.patch.is_none() {
+        if skips_patch && outcome.changed && outcome.patch.is_none() {
             self.outputs.push_back(Output::Recorded);
         } else if outcome.changed || outcome.patch.is_some() {
             self.outputs.push_back(output(Changed {
@@ -525,10 +543,10 @@ impl Replica {
         self.acknowledge(now, from, number, request, outcome.result, outcome.output);
     }
 
-    /// The members or the resources have changed.
-    fn make_room(&mut self) {
+    /// Reserves capacity after the members or the resources have changed.
+    fn reserve_histories(&mut self) {
         if let Some(cib) = Arc::get_mut(&mut self.cib) {
-            cib.expect_histories(self.peers.len());
+            cib.reserve_histories(self.peers.len());
         }
     }
 
@@ -539,15 +557,17 @@ impl Replica {
         }
     }
 
-    // --- bringing copies to one state
+    // --- synchronization
 
     fn offer(&mut self, now: Duration, from: MemberId, offer: Offer, claim: Option<Claim>) {
         if self.phase != Phase::Exchanging || offer.round != self.round || !self.peers.contains(&from) {
             return;
         }
-        self.go_beyond(&offer.applied);
+        self.skip_used_numbers(&offer.applied);
         self.offers.insert(from, offer);
         self.cluster.claims.extend(claim.filter(|_| self.cluster.label.is_some()).map(|claim| (from, claim)));
+        // Every offer is needed, since any member may hold the only copy of an acknowledged change. Identities are
+        // compared before versions, or another cluster's higher epoch would overwrite this configuration.
         if self.offers.len() < self.peers.len() || !self.compare_clusters() {
             return;
         }
@@ -555,6 +575,7 @@ impl Replica {
         let Some(choice) = Choice::among(&self.offers) else { return };
         self.authority = choice.authority;
         let best = &self.offers[&choice.owner];
+        // Equal versions are not enough: two partitions can reach the same version with different changes.
         if self.offers.values().all(|o| o.version == best.version && o.digest == best.digest) {
             for offer in self.offers.values() {
                 self.applied.merge(&offer.applied);
@@ -565,35 +586,37 @@ impl Replica {
         self.phase = Phase::Fetching(choice.owner);
         self.choice = Some(choice);
         if choice.owner == self.config.member {
-            self.spread(self.cib.document().clone(), self.applied.clone());
+            self.broadcast_copy(self.cib.document().clone(), self.applied.clone());
         }
     }
 
-    fn spread(&mut self, document: Document, applied: Progress) {
+    fn broadcast_copy(&mut self, document: Document, applied: Progress) {
         self.broadcast(&Message::Sync { round: self.round, document: Box::new(document), applied });
     }
 
     fn sync(&mut self, now: Duration, from: MemberId, round: u64, document: Document, applied: Progress) {
+        // Only the copy chosen in this round may replace ours. A late one could lack acknowledged changes.
         if self.phase != Phase::Fetching(from) || round != self.round {
             return;
         }
         let Some(choice) = self.choice else { return };
-        if from != choice.keeper {
+        if from != choice.status_owner {
             // This member has the newest document, but others a more current status: all take the document with that
             // status.
-            self.phase = Phase::Fetching(choice.keeper);
-            if choice.keeper == self.config.member {
-                self.spread(choice::with_status(document, &self.cib), applied);
+            self.phase = Phase::Fetching(choice.status_owner);
+            if choice.status_owner == self.config.member {
+                self.broadcast_copy(choice::with_status(document, &self.cib), applied);
             }
             return;
         }
         // The copy comes with the list of requests in it. Requests that only another copy contained are lost, and may
         // be sent again.
         self.applied = applied;
-        if from != self.config.member || choice.owner != choice.keeper {
+        // The sender already has this document, unless it combined it from two copies.
+        if from != self.config.member || choice.owner != choice.status_owner {
             self.adopt(from, Cib::from_document(document));
         }
-        self.check_later(now);
+        self.schedule_check(now);
         self.synchronized(now, Some(from));
     }
 
@@ -626,28 +649,31 @@ impl Replica {
         self.take_identity(now);
         self.offers.clear();
         self.choice = None;
-        self.make_room();
+        self.reserve_histories();
         self.outputs.push_back(Output::Synchronized { version: self.cib.version(), owner });
+        // All members get here at the same point of the stream and with the same queue, so the copies stay equal.
         for (origin, number, request) in core::mem::take(&mut self.waiting) {
             self.apply(now, origin, number, &request);
         }
-        self.pass_on();
+        self.resend_held();
     }
 
-    // --- comparison while nothing changes
+    // --- digest checks while idle
 
     /// A digest reads the whole document. So a larger one is compared later, and comparisons take the same share of the
     /// time at every size.
-    fn check_later(&mut self, now: Duration) {
-        let times = (self.cib.table_len() / SMALL).clamp(1, LATEST) as u32;
+    fn schedule_check(&mut self, now: Duration) {
+        let times = (self.cib.table_len() / ELEMENTS_PER_DELAY).clamp(1, MAX_DELAY_FACTOR) as u32;
         self.check_at = Some(now + self.config.check_after.saturating_mul(times));
     }
 
-    fn check(&mut self, from: MemberId, version: Version, theirs: &str, their_print: Option<u64>) {
+    fn check(&mut self, from: MemberId, version: Version, theirs: &str, their_fingerprint: Option<u64>) {
+        // A request may have been delivered since the primary sent its digest. Only equal versions are comparable.
         if self.phase != Phase::Synchronized || from == self.config.member || self.cib.version() != version {
             return;
         }
-        if their_print.is_some_and(|theirs| theirs == fingerprint(&self.cib)) {
+        // Fingerprints may vary between releases, so after a mismatch the digest decides.
+        if their_fingerprint.is_some_and(|theirs| theirs == fingerprint(&self.cib)) {
             return;
         }
         let ours = self.cib.digest();
@@ -658,7 +684,7 @@ impl Replica {
 }
 
 /// Whether a request is a transaction that can change nothing but the status.
-fn is_of_status(request: &Request) -> bool {
+fn is_status_only(request: &Request) -> bool {
     let Some(members) = request.input.as_ref().filter(|_| request.operation == Operation::Commit) else { return false };
     let within = |section: &str| section == "status" || section.starts_with("/cib/status/");
     members.children(members.root()).all(|member| members.attr(member, "cib_section").is_some_and(within))
@@ -708,10 +734,10 @@ mod tests {
             (result("2", "in_ccm='0'", 4), false),
             ("<node_state id='2'><transient_attributes id='2'/></node_state>".to_owned(), false),
         ];
-        for (content, is_passed_over) in steps {
+        for (content, skips_patch) in steps {
             match &change_status(&mut bystander, Operation::Modify, &content)[..] {
-                [Output::Recorded] => assert!(is_passed_over, "{content}"),
-                [Output::Changed(Changed { patch: Some(_), .. })] => assert!(!is_passed_over, "{content}"),
+                [Output::Recorded] => assert!(skips_patch, "{content}"),
+                [Output::Changed(Changed { patch: Some(_), .. })] => assert!(!skips_patch, "{content}"),
                 other => panic!("{content}: {other:?}"),
             }
             let followed = change_status(&mut follower, Operation::Modify, &content);
@@ -724,7 +750,7 @@ mod tests {
     fn large_copies_are_compared_by_fingerprint_and_then_by_digest() {
         let large = |member, last: &str| {
             let mut replica = alone(member);
-            change_status(&mut replica, Operation::Replace, &("<a/>".repeat(SMALL) + last));
+            change_status(&mut replica, Operation::Replace, &("<a/>".repeat(ELEMENTS_PER_DELAY) + last));
             replica.peers = vec![MemberId(1), MemberId(2)];
             replica
         };

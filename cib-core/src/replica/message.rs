@@ -25,14 +25,14 @@ pub enum Message {
     },
     /// The sender has the effect of a request on disk.
     Stored {
-        /// The round of comparison in which the copies became equal.
+        /// The synchronization round in which the copies became equal.
         round: u64,
         /// The member that the request comes from.
         origin: MemberId,
         /// Its number there.
         number: u64,
     },
-    /// The state of a member's copy, in a round of comparison.
+    /// The state of a member's copy, in a synchronization round.
     Offer(Offer),
     /// A member's whole document, which all members take.
     Sync {
@@ -75,14 +75,14 @@ pub struct Offer {
     pub applied: Progress,
 }
 
-/// A message with all that it says, as [`Replica::decode`](super::Replica::decode) reads it.
+/// A message with its optional extensions, as [`Replica::decode`](super::Replica::decode) returns it.
 #[derive(Clone, Debug)]
 pub struct Decoded {
     pub(super) message: Message,
-    /// Beside a [`Message::Check`]: the [fingerprint](crate::patch::digest::fingerprint) of the document. Older
-    /// releases pass over it.
+    /// With a [`Message::Check`]: the [fingerprint](crate::patch::digest::fingerprint) of the document. Older releases
+    /// ignore it.
     pub(super) fingerprint: Option<u64>,
-    /// Beside a [`Message::Offer`]. Older releases ignore it.
+    /// With a [`Message::Offer`]. Older releases ignore it.
     pub(super) claim: Option<Claim>,
 }
 
@@ -246,7 +246,7 @@ fn write_progress(doc: &mut Document, parent: XmlNode, progress: &Progress) {
         if !numbers.missing.is_empty() {
             let run =
                 |(first, last): (u64, u64)| if first == last { first.to_string() } else { format!("{first}-{last}") };
-            let missing: Vec<String> = numbers.lacking().into_iter().map(run).collect();
+            let missing: Vec<String> = numbers.missing_ranges().into_iter().map(run).collect();
             doc.set_attr(n, "missing", &missing.join(" "));
         }
     }
@@ -286,12 +286,12 @@ mod tests {
     use crate::cib::Operation;
 
     #[test]
-    fn messages_come_back() {
+    fn messages_round_trip() {
         let version = Version::new(1, 2, 3);
         let mut applied = Progress::default();
         applied.take(MemberId(1), 7);
         applied.take(MemberId(1), 10);
-        applied.see(MemberId(2), 1);
+        applied.mark_seen(MemberId(2), 1);
         let messages = [
             Message::Request {
                 origin: None,

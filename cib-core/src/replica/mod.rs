@@ -1,5 +1,5 @@
-//! Copies kept equal: every member of a group holds a [`Replica`], fed by one totally ordered stream of messages and
-//! membership changes that all of them see alike.
+//! CIB replication: every member of a group holds a [`Replica`], and all receive the same totally ordered stream of
+//! messages and membership changes.
 //!
 //! What it does:
 //!
@@ -11,7 +11,7 @@
 //! - While nothing changes, it compares digests.
 //! - It tells the driver what to write to disk, so that an acknowledged change survives a crash at any point. If
 //!   changes of the configuration need quorum ([`Config::quorum_for_configuration`]), one is acknowledged only when all
-//!   present members have it on disk, so that every later majority has it. Members that cannot store say so, and are
+//!   current members have it on disk, so that every later majority has it. Members that cannot store say so, and are
 //!   not waited for ([`Replica::handle_unable`]).
 //!
 //! It does no I/O, reads no clock and does not order messages. The driver provides
@@ -22,7 +22,7 @@
 //!   delivers messages of a membership when some members are gone already, the driver calls
 //!   [`handle_parting`](Replica::handle_parting) first: such changes are held, and sent again in the next membership
 //!   with quorum;
-//! - a directory, in which it carries out [`Output::Persist`] steps **in order**: an [`Output::Reply`] or an
+//! - a directory, in which it executes [`Output::Persist`] steps **in order**: an [`Output::Reply`] or an
 //!   [`Output::Broadcast`] that follows them must not be sent before they are done.
 //!
 //! After each `handle_*` call, drain [`poll_output`] until it gives `None`.
@@ -113,25 +113,25 @@ pub struct Config {
     /// A number that is greater each time this member starts (the ring's stored sequence number will do): with it,
     /// requests stay unique across restarts.
     pub incarnation: u32,
-    /// How long after a change digests are compared. 5 s in released clusters. A large document waits that long for
-    /// each 2,000 elements, up to 180 times.
+    /// The delay between a change and the digest check; 5 s in Pacemaker. It is multiplied by the document's size in
+    /// units of 2,000 elements, at most by 180.
     pub check_after: Duration,
     /// How many requests may wait while copies are being made equal. Further ones fail with `ECOMM` on all members
     /// alike.
     pub max_waiting: usize,
     /// The largest size of a message in bytes.
     pub max_message: usize,
-    /// Whether changes of the configuration need quorum. Released clusters accept them without; then a part without
-    /// quorum can outvote the others when they meet again. Default: no.
+    /// Whether configuration changes need quorum. Pacemaker accepts them without, so a partition without quorum can
+    /// overwrite the majority's changes when they merge. Default: `false`.
     pub quorum_for_configuration: bool,
     /// Clients that belong to the cluster itself. Their changes, such as the list of members or the coordinator, never
     /// need quorum. Without quorum they do not raise the epoch, though, so that they cannot win over changes that a
-    /// part with quorum has acknowledged.
+    /// partition with quorum has acknowledged.
     pub own_clients: Vec<String>,
 }
 
 impl Config {
-    /// The usual settings.
+    /// The default settings.
     pub fn new(member: MemberId, node_name: impl Into<String>) -> Config {
         Config {
             member,
@@ -145,36 +145,36 @@ impl Config {
         }
     }
 
-    /// The same with another incarnation.
+    /// Sets the incarnation.
     #[must_use]
     pub fn with_incarnation(self, incarnation: u32) -> Config {
         Config { incarnation, ..self }
     }
 
-    /// The same with the names of clients that belong to the cluster itself.
+    /// Sets the names of the cluster's internal clients.
     #[must_use]
     pub fn with_own_clients(self, names: &[&str]) -> Config {
         Config { own_clients: names.iter().map(|n| (*n).to_owned()).collect(), ..self }
     }
 
-    /// The same with changes of the configuration refused where there is no quorum.
+    /// Refuses configuration changes without quorum.
     #[must_use]
     pub fn with_quorum_for_configuration(self) -> Config {
         Config { quorum_for_configuration: true, ..self }
     }
 }
 
-/// Instructions to the driver, to be carried out in order.
+/// Instructions to the driver, to be executed in order.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
     /// Send to all members, oneself included, in the total order.
     Broadcast(Vec<u8>),
-    /// Beside Pacemaker: send this request to the group of its managers. When it comes back, call
+    /// In a cluster with Pacemaker: send this request to the group of its managers. When it comes back, call
     /// [`Replica::handle_shared`] and [`Replica::answer_shared`].
     Share(Box<Request>),
-    /// One step of writing the document to disk; carried out before anything that follows.
+    /// One step of writing the document to disk; executed before anything that follows.
     Persist(Step),
     /// The copy changed.
     Changed(Changed),
@@ -193,7 +193,7 @@ pub enum Output {
         /// The answer, if there is one.
         output: Option<Document>,
     },
-    /// From here on, all members of the present membership have equal copies.
+    /// From here on, all members of the current membership have equal copies.
     Synchronized {
         /// Its version.
         version: Version,
@@ -202,7 +202,7 @@ pub enum Output {
     },
     /// Another member had a different document of the same version.
     Diverged {
-        /// Who.
+        /// The member that differs.
         member: MemberId,
         /// The version.
         version: Version,
@@ -212,7 +212,7 @@ pub enum Output {
     Conflict(Conflict),
     /// A change that was [accepted without quorum](Replica::handle_tentative) conflicts with another, and is dropped.
     Superseded(Tentative),
-    /// A request hit a bug of this crate. It was refused on all members alike, and changed nothing.
+    /// A request hit a bug in this crate. It was refused on all members alike, and changed nothing.
     Failed {
         /// The member that it came from.
         origin: MemberId,
@@ -250,7 +250,7 @@ pub enum Cause {
     },
     /// Another member's copy was taken.
     Synchronization {
-        /// Whose.
+        /// The member that it came from.
         owner: MemberId,
     },
 }
@@ -277,7 +277,7 @@ pub struct Status<'a> {
     pub phase: Phase,
     /// Version of its copy.
     pub version: Version,
-    /// The present members.
+    /// The current members.
     pub peers: &'a [MemberId],
     /// The member that compares digests: the first of the members.
     pub primary: Option<MemberId>,

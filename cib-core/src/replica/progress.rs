@@ -22,23 +22,24 @@ pub(super) struct Numbers {
 }
 
 impl Numbers {
-    /// Whether the number is known as not applied; false for numbers that nobody has seen yet.
+    /// Whether the request has not been applied. This includes numbers that have not been seen yet.
     fn lacks(&self, number: u64) -> bool {
         number > self.last || self.missing.contains(&number)
     }
 
     /// Raises `last` to `number`. The numbers between are missing, from the beginning of that incarnation on. Requests
     /// that wait for quorum may come long after newer ones.
-    fn reach(&mut self, number: u64) {
+    fn advance_to(&mut self, number: u64) {
+        // Numbers skipped between incarnations are not recorded: they would evict the entries that matter.
         let before = self.last.max(number >> 32 << 32);
-        self.lack(before + 1, number);
+        self.mark_missing(before + 1, number);
         self.last = number;
     }
 
     /// Records a range of missing numbers from another member, both ends included; false if there are too many.
     pub(super) fn add_missing(&mut self, first: u64, last: u64) -> bool {
-        let room = (MAX_MISSING - self.missing.len()) as u64;
-        let fits = last.checked_sub(first).is_some_and(|more| more < room);
+        let capacity = (MAX_MISSING - self.missing.len()) as u64;
+        let fits = last.checked_sub(first).is_some_and(|more| more < capacity);
         if fits {
             self.missing.extend(first..=last);
         }
@@ -46,7 +47,7 @@ impl Numbers {
     }
 
     /// Records a range of missing numbers, both ends included, but only as many of the last ones as are remembered.
-    fn lack(&mut self, first: u64, last: u64) {
+    fn mark_missing(&mut self, first: u64, last: u64) {
         self.missing.extend(first.max(last.saturating_sub(MAX_MISSING as u64 - 1))..=last);
         while self.missing.len() > MAX_MISSING {
             self.missing.pop_first();
@@ -54,7 +55,7 @@ impl Numbers {
     }
 
     /// The missing numbers as ranges, both ends included.
-    pub(super) fn lacking(&self) -> Vec<(u64, u64)> {
+    pub(super) fn missing_ranges(&self) -> Vec<(u64, u64)> {
         let mut runs: Vec<(u64, u64)> = Vec::new();
         for &number in &self.missing {
             match runs.last_mut() {
@@ -69,15 +70,15 @@ impl Numbers {
 impl Progress {
     /// Records that a request is about to be applied; false if it already has been.
     pub(super) fn take(&mut self, member: MemberId, number: u64) -> bool {
-        self.see(member, number);
+        self.mark_seen(member, number);
         self.members.get_mut(&member).is_some_and(|n| n.missing.remove(&number))
     }
 
     /// Records a request that was not applied here.
-    pub(super) fn see(&mut self, member: MemberId, number: u64) {
+    pub(super) fn mark_seen(&mut self, member: MemberId, number: u64) {
         let numbers = self.members.entry(member).or_default();
         if number > numbers.last {
-            numbers.reach(number);
+            numbers.advance_to(number);
         }
     }
 
@@ -99,9 +100,9 @@ impl Progress {
                 self.members.insert(member, theirs.clone());
                 continue;
             };
-            let unknown = |n: &Numbers, number: u64| number > n.last || n.missing.contains(&number);
+            // The copies are equal, so a request that either member has applied must not be applied again.
             let missing =
-                mine.missing.iter().chain(&theirs.missing).copied().filter(|&n| unknown(mine, n) && unknown(theirs, n));
+                mine.missing.iter().chain(&theirs.missing).copied().filter(|&n| mine.lacks(n) && theirs.lacks(n));
             *mine = Numbers { missing: missing.collect(), last: mine.last.max(theirs.last) };
         }
     }
@@ -125,24 +126,28 @@ mod tests {
     fn a_request_is_applied_once_in_any_order() {
         let mut progress = Progress::default();
         assert!(progress.take(A, 5) && !progress.take(A, 5) && progress.take(A, 4) && !progress.take(A, 4));
-        progress.see(A, 6);
+        progress.mark_seen(A, 6);
         assert!(progress.take(A, 8) && progress.lacks(A, 6) && progress.lacks(A, 7) && progress.lacks(A, 9));
         assert!(progress.take(A, 6) && !progress.take(A, 6) && progress.take(A, 7) && !progress.lacks(A, 8));
-        // the next life, of which a younger request is heard of first
-        let life = 1 << 32;
-        assert!(progress.take(A, life + 3) && !progress.lacks(A, 9));
-        assert!(progress.take(A, life + 2) && !progress.take(A, life + 2) && progress.lacks(A, life + 1));
+        // The next incarnation, whose requests arrive out of order.
+        let incarnation = 1 << 32;
+        assert!(progress.take(A, incarnation + 3) && !progress.lacks(A, 9));
+        assert!(
+            progress.take(A, incarnation + 2)
+                && !progress.take(A, incarnation + 2)
+                && progress.lacks(A, incarnation + 1)
+        );
     }
 
     #[test]
-    fn a_long_absence_is_told_in_few_words_and_has_a_bound() {
+    fn missing_numbers_are_bounded_and_encoded_as_ranges() {
         let mut numbers = Numbers::default();
-        numbers.reach(3);
+        numbers.advance_to(3);
         numbers.missing.remove(&2);
-        assert_eq!(numbers.lacking(), [(1, 1), (3, 3)]);
-        numbers.reach(1_000_000);
-        assert_eq!(numbers.lacking(), [(1_000_001 - MAX_MISSING as u64, 1_000_000)]);
-        assert!(!numbers.add_missing(7, 7), "there is no room");
+        assert_eq!(numbers.missing_ranges(), [(1, 1), (3, 3)]);
+        numbers.advance_to(1_000_000);
+        assert_eq!(numbers.missing_ranges(), [(1_000_001 - MAX_MISSING as u64, 1_000_000)]);
+        assert!(!numbers.add_missing(7, 7), "the limit is reached");
         let mut numbers = Numbers::default();
         assert!(
             numbers.add_missing(7, 9)
@@ -150,7 +155,7 @@ mod tests {
                 && !numbers.add_missing(0, u64::MAX)
                 && !numbers.add_missing(9, 7)
         );
-        assert_eq!(numbers.lacking(), [(2, 2), (7, 9)]);
+        assert_eq!(numbers.missing_ranges(), [(2, 2), (7, 9)]);
     }
 
     #[test]
@@ -160,7 +165,7 @@ mod tests {
         one.take(A, 4);
         two.take(A, 1);
         two.take(A, 2);
-        two.see(A, 3);
+        two.mark_seen(A, 3);
         let mut merged = one.clone();
         merged.merge(&two);
         two.merge(&one);

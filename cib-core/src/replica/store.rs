@@ -123,6 +123,8 @@ pub(super) fn write(doc: &Document, tentative: &[Tentative], label: Option<&Labe
     let write = |name: &str, content: String| Step::Write { name: name.into(), content };
     let rename = |from: &str, to: &str| Step::Rename { from: from.into(), to: to.into() };
     vec![
+        // The backup must be durable first. The two renames below are not atomic together: a crash between them leaves
+        // a mismatched signature, and recovery then uses this backup.
         Step::Remove(file.clone()),
         Step::Remove(signature.clone()),
         link(FILE, &file),
@@ -130,12 +132,14 @@ pub(super) fn write(doc: &Document, tentative: &[Tentative], label: Option<&Labe
         write(LAST, following(number).to_string()),
         Step::Sync(LAST.into()),
         Step::SyncDirectory,
+        // Contents are synced before the renames, or a crash could leave a partial file under the final name.
         write(NEW_FILE, content),
         Step::Sync(NEW_FILE.into()),
         write(NEW_SIGNATURE, digest),
         Step::Sync(NEW_SIGNATURE.into()),
         rename(NEW_FILE, FILE),
         rename(NEW_SIGNATURE, SIGNATURE),
+        // Syncing a file does not make its directory entry durable; see fsync(2).
         Step::SyncDirectory,
     ]
 }
@@ -176,7 +180,7 @@ pub(super) fn recover(files: &[Stored]) -> Recovered {
     Recovered { cib: Cib::from_document(doc), label, tentative, findings, next }
 }
 
-/// Why a text cannot be the document of a new cluster.
+/// The error for a text that cannot be the initial document of a cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum Broken {
@@ -231,6 +235,7 @@ fn newest_backup<'a>(files: &'a [Stored], findings: &mut Vec<Finding>) -> Option
     for file in files.iter().filter(|f| f.name.starts_with("cib-") && !f.name.ends_with(".sig")) {
         let Some(doc) = read(files, file, findings) else { continue };
         let version = Version::of(&doc, doc.root(), 0);
+        // The version decides first, because backup numbers wrap around and clocks can go back.
         let key = (version, file.changed, file.name.as_str());
         if best.as_ref().is_none_or(|(v, changed, name, _)| (*v, *changed, *name) < key) {
             best = Some((key.0, key.1, key.2, doc));
@@ -244,6 +249,7 @@ fn newest_backup<'a>(files: &'a [Stored], findings: &mut Vec<Finding>) -> Option
 /// The changes that every start makes to the document.
 fn prepare(doc: &mut Document) {
     let root = doc.root();
+    // A stored status proves nothing about what runs now.
     let status: Vec<_> = doc.children_named(root, "status").collect();
     status.into_iter().for_each(|n| doc.remove(n));
     doc.append(root, "status");

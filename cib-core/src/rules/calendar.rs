@@ -1,24 +1,30 @@
-//! The proleptic Gregorian calendar: leap years, lengths of months, day numbers, ISO weeks.
+//! Extends the calendar of `jiff`, which ends with the year 9999, to Pacemaker's 32-bit years.
+//!
+//! The Gregorian calendar repeats every 400 years, weekdays included, so each year is mapped into the first cycle.
 
-/// Whether `year` has 366 days.
-pub(crate) const fn is_leap(year: i64) -> bool {
-    year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
+use jiff::SignedDuration;
+use jiff::civil::{Date, date};
+
+const CYCLE_YEARS: i64 = 400;
+const CYCLE_DAYS: i64 = 146_097;
+
+/// The year from 1 to 400 that has the same calendar.
+fn equivalent_year(year: i64) -> i16 {
+    (year - 1).rem_euclid(CYCLE_YEARS) as i16 + 1
+}
+
+fn equivalent_date(year: i64, ordinal: i64) -> Date {
+    date(equivalent_year(year), 1, 1).saturating_add(SignedDuration::from_hours((ordinal - 1) * 24))
 }
 
 /// Days in `year`.
-pub(crate) const fn year_length(year: i64) -> i64 {
-    if is_leap(year) { 366 } else { 365 }
+pub(crate) fn year_length(year: i64) -> i64 {
+    equivalent_date(year, 1).days_in_year().into()
 }
 
 /// Days in month 1 to 12 of `year`; 0 for another month.
-pub(crate) const fn month_length(year: i64, month: i64) -> i64 {
-    match month {
-        1 | 3 | 5 | 7 | 8 | 10 | 12 => 31,
-        4 | 6 | 9 | 11 => 30,
-        2 if is_leap(year) => 29,
-        2 => 28,
-        _ => 0,
-    }
+pub(crate) fn month_length(year: i64, month: i64) -> i64 {
+    Date::new(equivalent_year(year), month.try_into().unwrap_or(0), 1).map_or(0, |first| first.days_in_month().into())
 }
 
 /// The day of the year (from 1) of a day of a month.
@@ -28,63 +34,39 @@ pub(crate) fn ordinal(year: i64, month: i64, day: i64) -> i64 {
 
 /// Month (from 1) and day of the month (from 1) of a day of the year. A day beyond the year's end is taken as its last.
 pub(crate) fn month_and_day(year: i64, ordinal: i64) -> (i64, i64) {
-    let mut day = ordinal.clamp(1, year_length(year));
-    for month in 1..12 {
-        let length = month_length(year, month);
-        if day <= length {
-            return (month, day);
-        }
-        day -= length;
-    }
-    (12, day)
+    let date = equivalent_date(year, ordinal.clamp(1, year_length(year)));
+    (date.month().into(), date.day().into())
 }
 
 /// Days from 0001-01-01 to the first day of `year`.
-pub(crate) const fn days_before_year(year: i64) -> i64 {
-    let past = year - 1;
-    past * 365 + past.div_euclid(4) - past.div_euclid(100) + past.div_euclid(400)
+pub(crate) fn days_before_year(year: i64) -> i64 {
+    let in_cycle = equivalent_date(year, 1).duration_since(date(1, 1, 1)).as_hours() / 24;
+    (year - 1).div_euclid(CYCLE_YEARS) * CYCLE_DAYS + in_cycle
 }
 
 /// Year and day of the year of the day that is `number` days after 0001-01-01.
-pub(crate) const fn year_and_ordinal(number: i64) -> (i64, i64) {
-    let mut year = number.div_euclid(146_097) * 400 + number.rem_euclid(146_097) / 366 + 1;
-    while days_before_year(year + 1) <= number {
-        year += 1;
-    }
-    (year, number - days_before_year(year) + 1)
-}
-
-/// ISO week day of a day of the year: Monday is 1, Sunday 7.
-pub(crate) const fn weekday(year: i64, ordinal: i64) -> i64 {
-    // 0001-01-01 was a Monday.
-    (days_before_year(year) + ordinal - 1).rem_euclid(7) + 1
+pub(crate) fn year_and_ordinal(number: i64) -> (i64, i64) {
+    let date = equivalent_date(1, number.rem_euclid(CYCLE_DAYS) + 1);
+    (number.div_euclid(CYCLE_DAYS) * CYCLE_YEARS + i64::from(date.year()), date.day_of_year().into())
 }
 
 /// Weeks in the ISO year `year`: 52 or 53.
-pub(crate) const fn weeks_in_year(year: i64) -> i64 {
-    let first = weekday(year, 1);
-    if first == 4 || (first == 3 && is_leap(year)) { 53 } else { 52 }
+pub(crate) fn weeks_in_year(year: i64) -> i64 {
+    equivalent_date(year, 4).iso_week_date().weeks_in_year().into()
 }
 
-/// ISO year, week and week day of a day of the year.
-pub(crate) const fn iso_week(year: i64, ordinal: i64) -> (i64, i64, i64) {
-    let day = weekday(year, ordinal);
-    let week = (ordinal - day + 10).div_euclid(7);
-    if week < 1 {
-        (year - 1, weeks_in_year(year - 1), day)
-    } else if week > weeks_in_year(year) {
-        (year + 1, 1, day)
-    } else {
-        (year, week, day)
-    }
+/// ISO year, week and weekday (Monday is 1) of a day of the year.
+pub(crate) fn iso_week(year: i64, ordinal: i64) -> (i64, i64, i64) {
+    let iso = equivalent_date(year, ordinal).iso_week_date();
+    let year = year + i64::from(iso.year() - equivalent_year(year));
+    (year, iso.week().into(), iso.weekday().to_monday_one_offset().into())
 }
 
 /// Day number (days after 0001-01-01) of an ISO week date.
-pub(crate) const fn day_of_iso_week(year: i64, week: i64, day: i64) -> i64 {
-    let first = weekday(year, 1);
-    // Week 1 holds the year's first Thursday.
-    let monday = if first <= 4 { 1 - first } else { 8 - first };
-    days_before_year(year) + monday + (week - 1) * 7 + day - 1
+pub(crate) fn day_of_iso_week(year: i64, week: i64, day: i64) -> i64 {
+    // 4 January is always in week 1.
+    let (_, _, weekday) = iso_week(year, 4);
+    days_before_year(year) + 3 + (week - 1) * 7 + day - weekday
 }
 
 #[cfg(test)]
@@ -92,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn day_numbers_go_both_ways() {
+    fn day_numbers_round_trip() {
         for number in (-800_000..4_000_000).step_by(97) {
             let (year, day) = year_and_ordinal(number);
             assert!((1..=year_length(year)).contains(&day));
@@ -103,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn iso_weeks_go_both_ways() {
+    fn iso_weeks_round_trip() {
         for number in 0..800_000 {
             let (year, day) = year_and_ordinal(number);
             let (iso_year, week, weekday) = iso_week(year, day);

@@ -114,8 +114,9 @@ pub enum Severity {
     Error,
 }
 
-/// A remark on the configuration.
+/// A diagnostic about the configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "diagnostic")]
 pub struct Remark {
     /// How serious it is.
     pub severity: Severity,

@@ -1,7 +1,7 @@
 //! Points in time: reading, arithmetic, comparison and printing [IN-4].
 //!
-//! The arithmetic is that of the released programs, which differs from any calendar library's: years are added by
-//! keeping the *day of the year*, and an addition of seconds may stop at second 86400 of a day.
+//! The arithmetic is Pacemaker's, which differs from that of `jiff`: years are added by keeping the *day of the year*,
+//! and an addition of seconds may stop at second 86400 of a day.
 
 use core::cmp::Ordering;
 use core::fmt;

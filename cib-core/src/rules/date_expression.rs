@@ -160,7 +160,7 @@ fn date_spec(doc: &Document, node: XmlNode, now: &DateTime) -> Result<DateVerdic
 /// When to look at the element `date_spec` again: the first moment after `now` at which it begins or ends to match, or
 /// a time before that if it is far away. `None` if it is malformed.
 ///
-/// [`Evaluation::next_change`] leaves these moments out, as the released programs do [IN-6.6].
+/// [`Evaluation::next_change`] omits these times, as Pacemaker does [IN-6.6].
 pub fn next_change_of_spec(doc: &Document, spec: XmlNode, now: &DateTime) -> Option<DateTime> {
     /// How many of its smallest units are looked ahead.
     const AHEAD: i64 = 200;

@@ -11,8 +11,8 @@ use crate::xml::XmlNode;
 
 /// Rules nested deeper than this, also through references, do not pass.
 const MAX_DEPTH: u32 = 128;
-/// The most conditions that one evaluation checks; further ones do not pass. With references, a small document can have
-/// very many.
+/// The maximum number of conditions that one evaluation checks; further ones do not pass. With references, a small
+/// document can have very many.
 const MAX_CONDITIONS: u32 = 100_000;
 
 /// One evaluation under way.

@@ -77,7 +77,8 @@ fn combinations_stop_early() {
 
 fn passes_nested() -> bool {
     passes(
-        r#"<rule id="inner" boolean-op="or"><rsc_expression id="x" class="lsb"/><rsc_expression id="y" class="ocf" type="IPaddr2"/></rule>"#,
+        r#"<rule id="inner" boolean-op="or"><rsc_expression id="x" class="lsb"/>
+            <rsc_expression id="y" class="ocf" type="IPaddr2"/></rule>"#,
     )
 }
 
@@ -135,13 +136,18 @@ fn references_lead_to_one_element_of_the_name() {
 fn sets_of_equal_score_are_taken_last_first() {
     let doc = Document::parse(
         r##"<crm_config>
-             <cluster_property_set id="one"><nvpair id="1" name="a" value="1"/><nvpair id="2" name="a" value="2"/></cluster_property_set>
-             <cluster_property_set id="two"><nvpair id="3" name="a" value="3"/><nvpair id="4" name="b" value="#DEFAULT"/></cluster_property_set>
-             <cluster_property_set id="boot" score="-5"><nvpair id="5" name="c" value="5"/><nvpair id-ref="1"/></cluster_property_set>
+             <cluster_property_set id="one"><nvpair id="1" name="a" value="1"/><nvpair id="2" name="a" value="2"/>
+               </cluster_property_set>
+             <cluster_property_set id="two"><nvpair id="3" name="a" value="3"/>
+               <nvpair id="4" name="b" value="#DEFAULT"/></cluster_property_set>
+             <cluster_property_set id="boot" score="-5"><nvpair id="5" name="c" value="5"/><nvpair id-ref="1"/>
+               </cluster_property_set>
              <cluster_property_set id="late" score="INFINITY">
-               <rule id="r"><date_expression id="d" operation="gt" start="2030-01-01"/></rule><nvpair id="6" name="c" value="6"/>
+               <rule id="r"><date_expression id="d" operation="gt" start="2030-01-01"/></rule>
+                 <nvpair id="6" name="c" value="6"/>
              </cluster_property_set>
-             <cluster_property_set id="high" score="5"><nvpair id="7" name="b" value="7"/><nvpair id="8" name="c" value="8"/></cluster_property_set>
+             <cluster_property_set id="high" score="5"><nvpair id="7" name="b" value="7"/>
+               <nvpair id="8" name="c" value="8"/></cluster_property_set>
            </crm_config>"##,
     )
     .unwrap();
@@ -162,11 +168,15 @@ fn checks_look_at_the_only_date_expression() {
     let doc = Document::parse(
         r#"<cib>
              <rule id="range"><expression id="e" attribute="a" operation="defined"/>
-               <rule id="inner"><date_expression id="d1" operation="in_range" start="2020-01-01" end="2021-01-01"/></rule></rule>
-             <rule id="two"><date_expression id="d2" operation="lt" end="2021-01-01"/><date_expression id="d3" operation="lt" end="2021-01-01"/></rule>
+               <rule id="inner"><date_expression id="d1" operation="in_range" start="2020-01-01" end="2021-01-01"/>
+                 </rule></rule>
+             <rule id="two"><date_expression id="d2" operation="lt" end="2021-01-01"/>
+               <date_expression id="d3" operation="lt" end="2021-01-01"/></rule>
              <rule id="none"><expression id="e2" attribute="a" operation="defined"/></rule>
-             <rule id="months"><date_expression id="d4" operation="date_spec"><date_spec id="s4" months="6"/></date_expression></rule>
-             <rule id="years"><date_expression id="d5" operation="date_spec"><date_spec id="s5" years="2020" months="6"/></date_expression></rule>
+             <rule id="months"><date_expression id="d4" operation="date_spec"><date_spec id="s4" months="6"/>
+               </date_expression></rule>
+             <rule id="years"><date_expression id="d5" operation="date_spec">
+               <date_spec id="s5" years="2020" months="6"/></date_expression></rule>
              <rule id="absent"><date_expression id="d6" start="2020-01-01"/></rule>
              <rule id="bad"><date_expression id="d7" operation="gt" start="foo"/></rule>
            </cib>"#,

@@ -1,6 +1,6 @@
 //! Attribute values: booleans, integers, times, intervals, percentages, versions [IN-3].
 //!
-//! All of these read a prefix of the text, as the released programs do, and report invalid texts.
+//! Like Pacemaker, these parsers read a prefix of the text. They report invalid texts.
 
 use core::cmp::Ordering;
 
@@ -147,7 +147,7 @@ pub fn parse_milliseconds(text: &str) -> Result<i64, TimeError> {
 /// bits.
 ///
 /// # Errors
-/// [`TimeError::Negative`] where the released programs report an invalid value and take 0.
+/// [`TimeError::Negative`] where Pacemaker reports an invalid value and uses 0.
 ///
 /// ```
 /// use cib_core::rules::parse_interval;

@@ -6,7 +6,8 @@
 //!
 //! let mut doc = Document::parse(
 //!     r#"<cib validate-with="pacemaker-3.10" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/>
-//!        <nodes/><resources><master id="m"><primitive id="p" class="ocf" provider="pacemaker" type="Stateful"/></master>
+//!        <nodes/><resources><master id="m"><primitive id="p" class="ocf" provider="pacemaker" type="Stateful"/>
+//!          </master>
 //!        </resources><constraints/></configuration></cib>"#,
 //! )?;
 //! schema::validate(&doc).unwrap();
@@ -23,7 +24,7 @@ mod upgrade;
 mod validator;
 
 pub(crate) use grammar::problems;
-pub(crate) use upgrade::{Fate, fate};
+pub(crate) use upgrade::{Migration, migration};
 pub use upgrade::{Upgrade, UpgradeError, upgrade, upgrade_to};
 pub use validator::{Invalid, Problem, Violation};
 

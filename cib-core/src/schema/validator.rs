@@ -11,7 +11,7 @@ use super::level::Level;
 use super::types::{Type, trim};
 use crate::xml::{Document, Kind, XmlNode};
 
-/// The most violations that are collected.
+/// The maximum number of violations that are collected.
 const MAX: usize = 100;
 
 /// Why a document is not valid.
@@ -222,7 +222,7 @@ impl<'a> Validator<'a> {
         let mut found: SmallVec<[bool; 16]> = SmallVec::from_elem(false, known.len());
         for (name, value) in doc.attrs(n) {
             let Some(i) = known.iter().position(|a| a.name == name) else {
-                // Name space declarations do not count as attributes.
+                // Namespace declarations do not count as attributes.
                 if !name.starts_with("xmlns") {
                     self.report(n, Problem::UnexpectedAttribute(name.into()));
                 }

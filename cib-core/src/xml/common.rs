@@ -8,19 +8,22 @@
 pub(super) const NAMES: [&str; 76] = [
     "id", "name", "value", "type", "class", "provider", "nvpair", "instance_attributes",
     // The root.
-    "cib", "configuration", "status", "admin_epoch", "epoch", "num_updates", "validate-with", "crm_feature_set", "have-quorum", "dc-uuid",
-    "cib-last-written", "update-origin", "update-client", "update-user",
+    "cib", "configuration", "status", "admin_epoch", "epoch", "num_updates", "validate-with", "crm_feature_set",
+    "have-quorum", "dc-uuid", "cib-last-written", "update-origin", "update-client", "update-user",
     // The state of a node.
-    "node_state", "uname", "remote_node", "in_ccm", "crmd", "join", "expected", "crm-debug-origin", "transient_attributes",
+    "node_state", "uname", "remote_node", "in_ccm", "crmd", "join", "expected", "crm-debug-origin",
+    "transient_attributes",
     // Its history.
-    "lrm", "lrm_resources", "lrm_resource", "lrm_rsc_op", "operation_key", "operation", "transition-key", "transition-magic", "exit-reason",
-    "on_node", "call-id", "rc-code", "op-status", "interval", "last-rc-change", "exec-time", "queue-time", "op-digest", "op-force-restart",
-    "op-restart-digest", "op-secure-params", "op-secure-digest",
+    "lrm", "lrm_resources", "lrm_resource", "lrm_rsc_op", "operation_key", "operation", "transition-key",
+    "transition-magic", "exit-reason", "on_node", "call-id", "rc-code", "op-status", "interval", "last-rc-change",
+    "exec-time", "queue-time", "op-digest", "op-force-restart", "op-restart-digest", "op-secure-params",
+    "op-secure-digest",
     // Patch sets.
-    "diff", "format", "version", "source", "target", "change", "path", "position", "change-list", "change-attr", "change-result",
+    "diff", "format", "version", "source", "target", "change", "path", "position", "change-list", "change-attr",
+    "change-result",
     // Requests.
-    "cib_command", "t", "cib_op", "cib_section", "cib_clientname", "cib_delegated_from", "cib_callid", "cib_callopt", "cib_calldata",
-    "cib_transaction", "view", "number",
+    "cib_command", "t", "cib_op", "cib_section", "cib_clientname", "cib_delegated_from", "cib_callid", "cib_callopt",
+    "cib_calldata", "cib_transaction", "view", "number",
 ];
 
 /// Marks a slot without a name.

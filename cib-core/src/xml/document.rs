@@ -88,8 +88,8 @@ impl Document {
         doc
     }
 
-    /// The same with room for about so many elements, so that a small document does not grow step by step.
-    pub(crate) fn with_room(root_name: &str, elements: usize) -> Document {
+    /// As [`Self::new`], with capacity for about this number of elements.
+    pub(crate) fn with_element_capacity(root_name: &str, elements: usize) -> Document {
         let mut doc = Document::empty();
         doc.nodes.reserve(elements);
         doc.attrs.reserve(elements * 5);
@@ -99,8 +99,8 @@ impl Document {
         doc
     }
 
-    /// Makes room for so many nodes, attributes and bytes of values in all.
-    pub(crate) fn make_room(&mut self, nodes: usize, attributes: usize, bytes: usize) {
+    /// Reserves capacity for these totals of nodes, attributes and value bytes.
+    pub(crate) fn reserve(&mut self, nodes: usize, attributes: usize, bytes: usize) {
         self.nodes.reserve(nodes.saturating_sub(self.nodes.len()));
         self.attrs.reserve(attributes.saturating_sub(self.attrs.len()));
         self.text.reserve(bytes.saturating_sub(self.text.len()));

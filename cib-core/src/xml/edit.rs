@@ -259,17 +259,17 @@ impl Document {
     /// Makes `n`, which has no parent, a child.
     pub(super) fn link(&mut self, n: XmlNode, parent: XmlNode, before: Option<XmlNode>) {
         self.record(Undo::Linked(n));
-        self.link_quietly(n, parent, before);
+        self.link_unjournaled(n, parent, before);
     }
 
     /// Takes `n` out of the tree, together with everything below it.
     pub(super) fn unlink(&mut self, n: XmlNode) {
         let Node { parent, next, .. } = *self.node(n);
         self.record(Undo::Unlinked { n, parent: XmlNode(parent), next });
-        self.unlink_quietly(n);
+        self.unlink_unjournaled(n);
     }
 
-    pub(super) fn link_quietly(&mut self, n: XmlNode, parent: XmlNode, before: Option<XmlNode>) {
+    pub(super) fn link_unjournaled(&mut self, n: XmlNode, parent: XmlNode, before: Option<XmlNode>) {
         debug_assert!(self.is_element(parent));
         let (prev, next) = match before {
             Some(b) => {
@@ -291,7 +291,7 @@ impl Document {
         }
     }
 
-    pub(super) fn unlink_quietly(&mut self, n: XmlNode) {
+    pub(super) fn unlink_unjournaled(&mut self, n: XmlNode) {
         let Node { parent, prev, next, .. } = *self.node(n);
         self.nodes[parent as usize].count -= 1;
         match prev {
@@ -399,7 +399,7 @@ impl Document {
             }
             let copy = self.copy_shallow(from, XmlNode(next), &mut known);
             // Only the link of the top is recorded: undoing it removes the whole copy.
-            self.link_quietly(copy, ours, None);
+            self.link_unjournaled(copy, ours, None);
             (theirs, ours) = (next, copy);
         }
     }

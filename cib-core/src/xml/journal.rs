@@ -54,13 +54,13 @@ impl Document {
         while let Some(undo) = journal.pop() {
             match undo {
                 Undo::Linked(n) => {
-                    self.unlink_quietly(n);
+                    self.unlink_unjournaled(n);
                     // Unless it was moved within the tree: then the next entry puts it back.
                     if !matches!(journal.last(), Some(Undo::Unlinked { n: from, .. }) if *from == n) {
                         self.release_now(n);
                     }
                 }
-                Undo::Unlinked { n, parent, next } => self.link_quietly(n, parent, link(next)),
+                Undo::Unlinked { n, parent, next } => self.link_unjournaled(n, parent, link(next)),
                 Undo::Released(_) => {}
                 Undo::Attrs(n, old) => self.restore_attrs(n, &old),
                 Undo::Name(n, old) => self.nodes[n.index()].name = old,

@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_short_way_and_the_long_way_agree() {
+    fn fast_path_and_slow_path_agree() {
         for c in (0..0x800).filter_map(char::from_u32) {
             assert_eq!(is_name(&c.to_string()), is_name_start(c), "{c:?}");
             assert_eq!(is_name(&format!("a{c}")), is_name_char(c), "{c:?}");

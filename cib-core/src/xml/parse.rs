@@ -265,7 +265,7 @@ impl<'a> Parser<'a> {
         }
         let c = resolve(name).ok_or_else(|| (begin, XmlErrorKind::BadReference(name.into())))?;
         let span = self.push(c.encode_utf8(&mut [0; 4]));
-        // A blank that is written as a reference is meant, and is no indentation.
+        // White space that is written as a reference is content, not indentation.
         self.piece(span, false, begin);
         Ok(())
     }

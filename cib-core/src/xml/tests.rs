@@ -123,7 +123,7 @@ fn limits_hold() {
 }
 
 #[test]
-fn lines_and_looks() {
+fn line_numbers_and_lookups() {
     let doc = Document::parse("<a>\n<b id='1'/>\n\n<c\nid='2'><b id='3'/></c>t</a>").unwrap();
     let root = doc.root();
     let lines: Vec<_> = doc.descendants(root).map(|n| (doc.name(n), doc.line(n), doc.id(n).unwrap())).collect();
@@ -206,7 +206,9 @@ proptest! {
     }
 
     #[test]
-    fn any_text_can_be_read_again(names in prop::collection::vec(".{0,4}", 4), value in "[\\PC\\pC]{0,8}", text in "(-|\\PC|\\pC){0,8}") {
+    fn any_text_can_be_read_again(
+        names in prop::collection::vec(".{0,4}", 4), value in "[\\PC\\pC]{0,8}", text in "(-|\\PC|\\pC){0,8}"
+    ) {
         let mut doc = Document::new(&names[0]);
         let root = doc.root();
         let inner = doc.append(root, &names[1]);

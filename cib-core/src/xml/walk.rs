@@ -90,7 +90,7 @@ impl Iterator for Descendants<'_> {
 }
 
 impl Document {
-    /// The node that follows `at` in document order below `top`; `NONE` at the end, for ever.
+    /// The node that follows `at` in document order below `top`; `NONE` at the end, forever.
     pub(super) fn after(&self, at: u32, top: u32) -> u32 {
         if at == NONE {
             return NONE;

@@ -256,6 +256,7 @@ pub(crate) fn escape_text(text: &str, out: &mut String) {
     escape(text, out, |b| matches!(b, b'<' | b'>' | b'&' | 0x01..=0x08 | 0x0B..=0x1F | 0x7F));
 }
 
+/// `quick_xml::escape` cannot write the `&#xHH;` references that Pacemaker's output and digests require.
 fn escape(text: &str, out: &mut String, special: impl Fn(u8) -> bool) {
     const HEX: &[u8; 16] = b"0123456789ABCDEF";
     let mut from = 0;

@@ -53,7 +53,7 @@ fn xml(text: &str) -> Document {
 }
 
 #[test]
-fn a_difference_gives_the_new_document_also_after_travelling_as_text() {
+fn a_serialized_difference_gives_the_new_document() {
     for (old, new, _) in pairs(10_000) {
         let received: Diff = diff(&old, &new).to_string().parse().unwrap();
         let mut copy = xml(&old.to_string());
@@ -65,7 +65,7 @@ fn a_difference_gives_the_new_document_also_after_travelling_as_text() {
 }
 
 #[test]
-fn so_does_a_patch_set_in_the_hands_of_its_maker() {
+fn an_unserialized_patch_set_gives_the_new_document() {
     let comments = (xml("<a><!--x--></a>"), xml("<a b='1'><!--X--></a>"), Random::new(0));
     for (mut old, new, _) in pairs(10_000).chain([comments]) {
         let Some(patch) = patch::diff(&old, &new, Ordered::Yes) else { continue };

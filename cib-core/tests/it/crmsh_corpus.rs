@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use cib_core::crmsh::{AgentAction, AgentMetaData, AgentParameter, Agents, Configuration, Method, Preferences};
 use cib_core::xml::{Document, XmlNode};
 
-/// Cases in which the released program refuses what it does not know yet, and what is right here.
+/// Cases with syntax that is too new for the crmsh of the corpus, and their expected results.
 const LATER: [&str; 1] = ["bundle-podman"];
 
 /// The agents that the cases use.

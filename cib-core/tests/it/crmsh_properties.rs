@@ -158,7 +158,9 @@ proptest! {
     }
 
     #[test]
-    fn a_text_is_applied_over_another_or_changes_nothing(first in statements(), then in statements(), at in 0_usize..4) {
+    fn a_text_is_applied_over_another_or_changes_nothing(
+        first in statements(), then in statements(), at in 0_usize..4
+    ) {
         let mut cib = Document::parse(EMPTY).unwrap();
         configure(&mut cib, &first).unwrap();
         let before = show(&cib);

@@ -65,7 +65,7 @@ fn remarks_keep_their_lines() {
 }
 
 #[test]
-fn stars_are_no_password() {
+fn a_masked_value_is_not_stored_as_a_password() {
     let mut cib = cib("primitive f stonith:fence_x params passwd=secret ip=a");
     let shown = Configuration::new(&cib).show();
     assert!(shown.contains("******") && !shown.contains("secret"));

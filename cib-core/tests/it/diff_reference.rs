@@ -4,9 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
-use crate::support::{Random, wild, wildly_changed};
+use crate::support::{Random, arbitrarily_changed, arbitrary};
 use cib_core::patch::{Ordered, Patch, diff};
 use cib_core::xml::{Document, Kind, Limits, Style, XmlNode};
+use quick_xml::escape::escape;
 
 /// The marks and findings of one comparison.
 struct Reference<'a> {
@@ -30,10 +31,6 @@ fn id(doc: &Document, n: XmlNode) -> Option<&str> {
 fn position(doc: &Document, n: XmlNode, skipped: &BTreeSet<XmlNode>) -> usize {
     let parent = doc.parent(n).expect("a child");
     doc.nodes(parent).take_while(|&s| s != n).filter(|s| !skipped.contains(s)).count()
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
 }
 
 fn path(doc: &Document, n: XmlNode) -> String {
@@ -80,7 +77,7 @@ impl Reference<'_> {
                     // An id may hold a slash: the step is what the path of the parent does not have.
                     let own = path(old, c)[path(old, o).len()..].to_owned();
                     debug_assert!(own.ends_with(step));
-                    let at = escaped(&format!("{}{own}", path(new, n)));
+                    let at = escape(format!("{}{own}", path(new, n)));
                     let _ = write!(self.deletions, "<change operation=\"delete\" path=\"{at}\"");
                     if !old.is_element(c) {
                         let _ = write!(self.deletions, " position=\"{}\"", position(old, c, &self.skipped_old));
@@ -147,15 +144,15 @@ impl Reference<'_> {
         let index = |n| new.parent(n).map_or(0, |parent| new.nodes(parent).take_while(|&s| s != n).count());
         if self.created.contains(&n) {
             let above = new.parent(n).map_or(String::new(), |parent| path(new, parent));
-            let _ = write!(out, "<change operation=\"create\" path=\"{}\" position=\"{}\">", escaped(&above), index(n));
+            let _ = write!(out, "<change operation=\"create\" path=\"{}\" position=\"{}\">", escape(&above), index(n));
             let _ = write!(out, "{}</change>", new.write_node(n, Style::Compact));
             return;
         }
-        let at = escaped(&path(new, n));
+        let at = escape(path(new, n));
         if let Some((set, unset)) = self.attributes.get(&n) {
             let _ = write!(out, "<change operation=\"modify\" path=\"{at}\"><change-list>");
             for (name, value) in new.attrs(n).filter(|(name, _)| set.contains(*name)) {
-                let value = escaped(value);
+                let value = escape(value);
                 let _ = write!(out, "<change-attr name=\"{name}\" operation=\"set\" value=\"{value}\"/>");
             }
             for name in unset {
@@ -163,7 +160,7 @@ impl Reference<'_> {
             }
             let _ = write!(out, "</change-list><change-result><{}", new.name(n));
             for (name, value) in new.attrs(n) {
-                let _ = write!(out, " {name}=\"{}\"", escaped(value));
+                let _ = write!(out, " {name}=\"{}\"", escape(value));
             }
             out.push_str("/></change-result></change>");
         }
@@ -197,7 +194,7 @@ fn reference(old: &Document, new: &Document, ordered: bool) -> Option<String> {
     for (name, doc) in [("source", old), ("target", new)] {
         let _ = write!(out, "<{name}");
         for field in ["admin_epoch", "epoch", "num_updates"] {
-            let _ = write!(out, " {field}=\"{}\"", escaped(doc.attr(doc.root(), field).unwrap_or("1")));
+            let _ = write!(out, " {field}=\"{}\"", escape(doc.attr(doc.root(), field).unwrap_or("1")));
         }
         out.push_str("/>");
     }
@@ -211,8 +208,8 @@ fn the_comparison_does_what_its_rules_say() {
     let (mut patches, mut words) = (0, BTreeMap::<&str, usize>::new());
     for seed in 0..pairs {
         let mut random = Random::new(seed);
-        let old = wild(&mut random);
-        let new = wildly_changed(&old, &mut random);
+        let old = arbitrary(&mut random);
+        let new = arbitrarily_changed(&old, &mut random);
         for (ordered, flag) in [(Ordered::Yes, true), (Ordered::No, false)] {
             let ours = diff(&old, &new, ordered).as_ref().map(Patch::write);
             let rules = reference(&old, &new, flag);

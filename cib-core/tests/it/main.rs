@@ -9,9 +9,9 @@ mod crmsh_properties;
 mod crmsh_texts;
 mod diff_reference;
 mod merge_cibs;
+mod pacemaker_tools;
 mod peer;
 mod random_pairs;
-mod released_programs;
 mod replica;
 mod replica_disk;
 #[cfg(feature = "serde")]

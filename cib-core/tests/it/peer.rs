@@ -5,12 +5,17 @@ use cib_core::xml::Document;
 
 use crate::corpus::Group;
 
-const START: &str = r#"<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" epoch="5" num_updates="3" admin_epoch="0"><configuration>
-  <crm_config><cluster_property_set id="o"><nvpair id="acl" name="enable-acl" value="true"/></cluster_property_set></crm_config>
-  <nodes><node id="1" uname="ash"/></nodes><resources><!--first--><primitive id="a" class="lsb" type="a"/></resources><constraints/>
+const START: &str = r#"<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9"
+  epoch="5" num_updates="3" admin_epoch="0"><configuration>
+  <crm_config><cluster_property_set id="o"><nvpair id="acl" name="enable-acl" value="true"/></cluster_property_set>
+    </crm_config>
+  <nodes><node id="1" uname="ash"/></nodes><resources><!--first--><primitive id="a" class="lsb" type="a"/></resources>
+    <constraints/>
   <acls><acl_target id="fred"><role id="r"/></acl_target>
-    <acl_role id="r"><acl_permission id="p" kind="write" xpath="//nvpair[@name='load']"/></acl_role></acls></configuration>
-  <status><node_state id="1"><nvpair id="s" name="load" value="1"/><nvpair id="t" name="fail" value="INFINITY"/></node_state></status></cib>"#;
+    <acl_role id="r"><acl_permission id="p" kind="write" xpath="//nvpair[@name='load']"/></acl_role></acls>
+      </configuration>
+  <status><node_state id="1"><nvpair id="s" name="load" value="1"/><nvpair id="t" name="fail" value="INFINITY"/>
+    </node_state></status></cib>"#;
 
 fn start() -> Cib {
     Cib::parse(START).unwrap()
@@ -63,10 +68,10 @@ fn an_equal_replacement_is_no_change_unless_siblings_look_alike() {
         assert_eq!((outcome.result, outcome.changed, outcome.configuration), (Ok(()), false, false));
         assert_eq!(cib.version(), start().version());
     }
-    let twins = START
+    let ambiguous = START
         .replace("type=\"a\"/>", "type='a'><meta_attributes id-ref='o'/><meta_attributes id-ref='r'/></primitive>");
-    let mut cib = Cib::parse(&twins).unwrap();
-    cib.try_perform_as_peer(&request(Operation::Replace, "", &twins)).unwrap();
+    let mut cib = Cib::parse(&ambiguous).unwrap();
+    cib.try_perform_as_peer(&request(Operation::Replace, "", &ambiguous)).unwrap();
     assert_eq!(cib.version().to_string(), "0.6.0");
 }
 
@@ -123,7 +128,8 @@ fn patch_sets_of_both_formats() {
     assert_eq!(after(&request(Operation::Patch, "", newer)).0.result, Err(Code::DiffResync));
     let first = "<diff><diff-removed><cib><status><node_state id='1'><nvpair id='s' __crm_diff_marker__='removed:top'/>
         <nvpair id='t' value='INFINITY'/></node_state></status></cib></diff-removed>
-        <diff-added><cib><status><node_state id='1'><nvpair id='t' name='x'/></node_state></status></cib></diff-added></diff>";
+        <diff-added><cib><status><node_state id='1'><nvpair id='t' name='x'/></node_state></status></cib></diff-added>
+          </diff>";
     let (_, cib) = after(&request(Operation::Patch, "", first));
     assert_eq!(text(&cib, "//node_state/*"), r#"<nvpair value="INFINITY" id="t" name="x"/>"#);
 }
@@ -191,12 +197,12 @@ fn requests_keep_to_what_peers_know() {
     assert_eq!(older.version().to_string(), "1.1.2");
 }
 
-/// All that the first node of a real cluster heard in its life, and the digests that it told.
+/// Replays all messages that the first node of a real cluster received, and compares the digests that it reported.
 #[test]
-fn a_recorded_life_has_the_recorded_digests() {
-    let Some(life) = Group::open("pacemaker-talk").and_then(|group| group.read("life.txt")) else { return };
+fn a_replayed_recording_has_the_recorded_digests() {
+    let Some(recording) = Group::open("pacemaker-talk").and_then(|group| group.read("life.txt")) else { return };
     let (mut cib, mut requests, mut digests) = (Cib::empty_as_peer(), 0, 0);
-    let lines: Vec<&str> = life.lines().collect();
+    let lines: Vec<&str> = recording.lines().collect();
     for pair in lines.windows(2).filter(|pair| pair[0].split_whitespace().nth(1) == Some("cib")) {
         let message = Document::parse(pair[1]).unwrap();
         let root = message.root();

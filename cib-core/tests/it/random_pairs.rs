@@ -16,7 +16,7 @@ fn ten_thousand_pairs_agree() {
             continue;
         };
         patches += 1;
-        // As it travels: as text.
+        // Round trip through the wire format.
         let patch = Patch::from_document(Document::parse(&patch.with_digest(&new).write()).expect("XML"));
         let mut result = old.clone();
         patch.apply(&mut result).unwrap_or_else(|e| panic!("seed {seed}: {e}\n{}", patch.write()));

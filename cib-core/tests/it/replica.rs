@@ -11,12 +11,12 @@ use cib_core::xml::Document;
 
 const NOW: Duration = Duration::from_secs(1);
 
-/// A part of the cluster: its members, and what they broadcast and was not yet delivered.
-type Part = (Vec<MemberId>, VecDeque<(MemberId, Vec<u8>)>);
+/// A partition: its members, and their undelivered broadcasts.
+type Partition = (Vec<MemberId>, VecDeque<(MemberId, Vec<u8>)>);
 
 struct Cluster {
     replicas: BTreeMap<MemberId, Replica>,
-    channels: Vec<Part>,
+    channels: Vec<Partition>,
     replies: Vec<(MemberId, RequestId, bool)>,
     now: Duration,
 }
@@ -31,7 +31,7 @@ impl Cluster {
         cluster
     }
 
-    /// Forms new memberships. Messages on their way are delivered first, as the channel promises.
+    /// Forms new memberships. In-flight messages are delivered first, as the channel promises.
     fn partition(&mut self, parts: &[Vec<MemberId>]) {
         self.channels = parts.iter().map(|members| (members.clone(), VecDeque::new())).collect();
         for members in parts {
@@ -193,15 +193,15 @@ fn a_different_copy_of_the_same_version_is_found_and_replaced() {
     cluster.check(0);
 }
 
-/// The sender was cut off after its own delivery; the others had the change on its way.
-struct Torn {
+/// The sender was partitioned away after its own delivery, while the change was in flight to the others.
+struct PartialDelivery {
     cluster: Cluster,
     change: Vec<u8>,
 }
 
-impl Torn {
+impl PartialDelivery {
     /// Three members with quorum; member 1 has applied a change that the others have not delivered.
-    fn new() -> Torn {
+    fn new() -> PartialDelivery {
         let mut cluster = Cluster::new(3);
         for (&m, replica) in &mut cluster.replicas {
             let config = Config::new(m, format!("node{m}")).with_quorum_for_configuration();
@@ -215,7 +215,7 @@ impl Torn {
         cluster.replicas.get_mut(&MemberId(1)).unwrap().handle_message(NOW, from, &change).unwrap();
         cluster.drain();
         assert_eq!(cluster.replies, [], "the others do not have it yet");
-        Torn { cluster, change }
+        PartialDelivery { cluster, change }
     }
 
     /// These members lose the others, and then deliver the change.
@@ -242,7 +242,7 @@ impl Cluster {
         self.drain();
     }
 
-    /// Forms these parts, with or without quorum.
+    /// Forms these partitions, with or without quorum.
     fn meet(&mut self, parts: &[(&[u32], bool)]) {
         let members = |ids: &[u32]| ids.iter().map(|&m| MemberId(m)).collect();
         self.partition(&parts.iter().map(|(ids, _)| members(ids)).collect::<Vec<_>>());
@@ -259,7 +259,7 @@ impl Cluster {
 
 #[test]
 fn a_change_outlives_its_sender() {
-    let mut torn = Torn::new();
+    let mut torn = PartialDelivery::new();
     torn.part(&[2, 3]);
     assert_eq!((torn.cluster.epoch(2), torn.cluster.epoch(3)), (0, 0), "without quorum nothing is decided");
     torn.cluster.meet(&[(&[1], false), (&[2, 3], true)]);
@@ -271,11 +271,11 @@ fn a_change_outlives_its_sender() {
 
 /// A machine has a new disk and a slow clock, so its incarnation is lower than those that the others remember.
 #[test]
-fn a_member_that_forgot_its_lives_is_heard() {
+fn requests_are_applied_after_the_incarnation_goes_back() {
     let mut cluster = Cluster::new(3);
-    let begin = |cluster: &mut Cluster, m: u32, life: u32| {
+    let begin = |cluster: &mut Cluster, m: u32, incarnation: u32| {
         let config =
-            Config::new(MemberId(m), format!("node{m}")).with_quorum_for_configuration().with_incarnation(life);
+            Config::new(MemberId(m), format!("node{m}")).with_quorum_for_configuration().with_incarnation(incarnation);
         cluster.replicas.insert(MemberId(m), Replica::recover(config, &[], NOW).0);
     };
     (1..=3).for_each(|m| begin(&mut cluster, m, 1_700_000_000));
@@ -301,8 +301,8 @@ fn a_member_that_forgot_its_lives_is_heard() {
 }
 
 #[test]
-fn it_outlives_times_without_quorum_too() {
-    let mut torn = Torn::new();
+fn a_held_change_survives_quorum_loss() {
+    let mut torn = PartialDelivery::new();
     torn.part(&[2, 3]);
     torn.cluster.meet(&[(&[1], false), (&[2], false), (&[3], false)]);
     assert_eq!((torn.cluster.epoch(2), torn.cluster.epoch(3)), (0, 0));
@@ -311,8 +311,8 @@ fn it_outlives_times_without_quorum_too() {
 }
 
 #[test]
-fn what_the_others_went_on_without_is_given_up() {
-    let mut torn = Torn::new();
+fn a_held_change_is_dropped_if_the_majority_continued_without_it() {
+    let mut torn = PartialDelivery::new();
     torn.part(&[2]);
     // member 1 crashed before anything was on disk, and member 3 never had the change
     let config = Config::new(MemberId(1), "node1").with_quorum_for_configuration().with_incarnation(1);
@@ -327,7 +327,7 @@ fn what_the_others_went_on_without_is_given_up() {
 
 #[test]
 fn an_own_change_is_answered_when_quorum_is_lost() {
-    let mut torn = Torn::new();
+    let mut torn = PartialDelivery::new();
     torn.cluster.bump(2, 2);
     let (from, change) = torn.cluster.channels[0].1.pop_front().unwrap();
     let replica = torn.cluster.replicas.get_mut(&MemberId(2)).unwrap();
@@ -341,7 +341,7 @@ fn an_own_change_is_answered_when_quorum_is_lost() {
 
 /// Where quorum is kept, nobody notices that a member was lost.
 #[test]
-fn what_is_asked_for_while_members_part_waits_for_the_decision() {
+fn requests_wait_during_a_transitional_configuration() {
     for quorate in [true, false] {
         let mut cluster = Cluster::new(3);
         for (&m, replica) in &mut cluster.replicas {
@@ -349,7 +349,7 @@ fn what_is_asked_for_while_members_part_waits_for_the_decision() {
             *replica = Replica::recover(config, &[], NOW).0;
         }
         cluster.meet(&[(&[1, 2, 3], true)]);
-        // One request is on its way when the membership ends, the other comes a moment later.
+        // One request is in flight when the membership ends, the other comes a moment later.
         cluster.bump(3, 1);
         for m in [2, 3] {
             cluster.replicas.get_mut(&MemberId(m)).unwrap().handle_parting(NOW, false);
@@ -370,7 +370,7 @@ fn a_change_is_acknowledged_when_all_present_members_have_it_on_disk() {
     for (rest, quorate, acknowledged) in
         [([1, 2, 3].as_slice(), true, true), (&[1, 2], true, true), (&[1], false, false)]
     {
-        let Torn { mut cluster, change } = Torn::new();
+        let PartialDelivery { mut cluster, change } = PartialDelivery::new();
         for m in [2, 3] {
             cluster.replicas.get_mut(&MemberId(m)).unwrap().handle_message(NOW, MemberId(1), &change).unwrap();
         }
@@ -393,9 +393,9 @@ fn a_change_is_acknowledged_when_all_present_members_have_it_on_disk() {
 
 /// A member of an earlier release does not say that its disk is full.
 #[test]
-fn what_a_majority_has_on_disk_waits_for_the_others_only_for_a_while() {
+fn a_majority_suffices_after_the_confirmation_timeout() {
     for (voters, acknowledged) in [(Some(3), true), (Some(4), false), (None, false)] {
-        let Torn { mut cluster, change } = Torn::new();
+        let PartialDelivery { mut cluster, change } = PartialDelivery::new();
         cluster.replicas.get_mut(&MemberId(1)).unwrap().set_voters(voters);
         for m in [2, 3] {
             cluster.replicas.get_mut(&MemberId(m)).unwrap().handle_message(NOW, MemberId(1), &change).unwrap();
@@ -413,7 +413,7 @@ fn what_a_majority_has_on_disk_waits_for_the_others_only_for_a_while() {
 
 #[test]
 fn nobody_waits_for_the_disk_of_a_member_that_cannot_store() {
-    let Torn { mut cluster, change } = Torn::new();
+    let PartialDelivery { mut cluster, change } = PartialDelivery::new();
     for m in [2, 3] {
         cluster.replicas.get_mut(&MemberId(m)).unwrap().handle_message(NOW, MemberId(1), &change).unwrap();
     }
@@ -483,7 +483,8 @@ fn own_changes_without_quorum_do_not_outweigh_acknowledged_ones() {
     cluster.meet(&[(&[1, 2], true), (&[3], false)]);
     let option = |name: &str| {
         let text = format!(
-            r#"<crm_config><cluster_property_set id="s"><nvpair id="{name}" name="{name}" value="1"/></cluster_property_set></crm_config>"#
+            r#"<crm_config><cluster_property_set id="s"><nvpair id="{name}" name="{name}" value="1"/>
+                </cluster_property_set></crm_config>"#
         );
         let options = CallOptions::MAY_CREATE;
         Request::new(Operation::Modify).section("crm_config").options(options).input(Document::parse(&text).unwrap())
@@ -514,7 +515,7 @@ fn own_changes_without_quorum_do_not_outweigh_acknowledged_ones() {
     }
 }
 
-/// The requests of a member keep their order, even if the membership changes several times while they are on their way.
+/// The requests of a member keep their order, even if the membership changes several times while they are in flight.
 #[test]
 fn requests_of_one_member_are_never_reordered() {
     for seed in 0..500 {

@@ -34,7 +34,7 @@ struct File {
 }
 
 impl Disk {
-    fn carry_out(&mut self, step: &Step) {
+    fn execute(&mut self, step: &Step) {
         self.clock += 1;
         match step {
             Step::Remove(name) => self.name(vec![(name.clone(), None)]),
@@ -153,7 +153,7 @@ fn on_disk(version: Version) -> (i32, i32) {
 
 /// A member that crashes again and again.
 #[derive(Default)]
-struct Life {
+struct CrashingMember {
     disk: Disk,
     /// What was acknowledged last.
     acknowledged: (i32, i32),
@@ -161,7 +161,7 @@ struct Life {
     contents: BTreeMap<(i32, i32), Vec<String>>,
 }
 
-impl Life {
+impl CrashingMember {
     /// Starts from what is on disk.
     fn recover(&self) -> (Replica, Vec<Finding>) {
         let (mut replica, findings) = Replica::recover(Config::new(MemberId(1), "n"), &self.disk.stored(), NOW);
@@ -174,14 +174,14 @@ impl Life {
         (replica, findings)
     }
 
-    /// Works until the power is about to fail after so many steps of writing.
+    /// Applies requests until the given number of write steps is reached.
     fn work(&mut self, replica: &mut Replica, steps: usize, random: &mut Random) {
         let mut left = steps;
         for next in 0..100 {
             while let Some(output) = replica.poll_output() {
                 match output {
                     Output::Persist(step) => {
-                        self.disk.carry_out(&step);
+                        self.disk.execute(&step);
                         left -= 1;
                         if left == 0 {
                             return;
@@ -210,15 +210,15 @@ fn five_thousand_crash_points_recover() {
             break;
         }
         let mut random = Random::new(seed);
-        let mut life = Life::default();
+        let mut member = CrashingMember::default();
         for _ in 0..12 {
-            let (mut replica, findings) = life.recover();
-            let (found, acknowledged) = (on_disk(replica.cib().version()), life.acknowledged);
+            let (mut replica, findings) = member.recover();
+            let (found, acknowledged) = (on_disk(replica.cib().version()), member.acknowledged);
             assert!(found >= acknowledged, "seed {seed}: {acknowledged:?} was acknowledged, {found:?} is left");
             backups += usize::from(findings.iter().any(|f| matches!(f, Finding::Backup { .. })));
             let steps = 1 + random.below(60);
-            life.work(&mut replica, steps, &mut random);
-            life.disk.lose_power(&mut random);
+            member.work(&mut replica, steps, &mut random);
+            member.disk.lose_power(&mut random);
             crashes += 1;
         }
     }
@@ -231,18 +231,18 @@ fn a_damaged_file_gives_way_to_the_newest_good_one() {
     let (mut recovered, mut empty, mut harmless) = (0, 0, 0);
     for seed in 0..1_000 {
         let mut random = Random::new(seed);
-        let mut life = Life::default();
-        let (mut replica, _) = life.recover();
-        life.work(&mut replica, 200, &mut random);
-        let good = life.disk.stored();
-        life.disk.damage(random.pick(&[FILE, FILE, SIGNATURE]), &mut random);
+        let mut member = CrashingMember::default();
+        let (mut replica, _) = member.recover();
+        member.work(&mut replica, 200, &mut random);
+        let good = member.disk.stored();
+        member.disk.damage(random.pick(&[FILE, FILE, SIGNATURE]), &mut random);
         // Backups are damaged, too, together with the hard links of the same file.
         let next = random.below(8);
         if random.chance(50) {
-            life.disk.damage(&format!("cib-{next}.raw"), &mut random);
+            member.disk.damage(&format!("cib-{next}.raw"), &mut random);
         }
         // The good files: what was signed is as it was signed.
-        let now = life.disk.stored();
+        let now = member.disk.stored();
         let intact = |name: &str| {
             let same = |name: &str| {
                 let content = |files: &[Stored]| files.iter().find(|f| f.name == name).map(|f| f.content.clone());
@@ -257,13 +257,13 @@ fn a_damaged_file_gives_way_to_the_newest_good_one() {
         };
         let backups = (0..100).map(|n| format!("cib-{n}.raw")).filter(|name| intact(name));
         let best = backups.map(|name| alone(&name)).max();
-        let (replica, findings) = life.recover();
+        let (replica, findings) = member.recover();
         let found = on_disk(replica.cib().version());
         let told = |name: &str| findings.iter().any(|f| matches!(f, Finding::Damaged { name: n, .. } if n == name));
         if !told(FILE) {
             // A flipped bit may change nothing but blanks between elements, or the case of the signature's letters.
             assert_eq!(found, alone(FILE), "seed {seed}");
-            assert!(life.contents.contains_key(&found), "seed {seed}: nothing was said");
+            assert!(member.contents.contains_key(&found), "seed {seed}: nothing was said");
             harmless += 1;
         } else if let Some(best) = best {
             assert_eq!(found, best, "seed {seed}: not the newest good one, {findings:?}");

@@ -5,7 +5,8 @@ use cib_core::xml::Document;
 
 fn empty() -> Document {
     Document::parse(
-        r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/><nodes/><resources/>
+        r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/>
+            <nodes/><resources/>
            <constraints/></configuration><status/></cib>"#,
     )
     .unwrap()
@@ -25,7 +26,7 @@ fn sets(cib: &Document) -> Vec<String> {
 }
 
 #[test]
-fn they_stand_apart_from_those_that_always_hold() {
+fn values_with_a_rule_get_a_separate_set() {
     let mut cib = empty();
     let mut copy = Configuration::new(&cib);
     for line in [

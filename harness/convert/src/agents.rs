@@ -86,7 +86,7 @@ pub(super) fn mount_id(directory: &str) -> String {
 }
 
 /// A boolean, as old cluster programs write it.
-pub(super) fn truth(text: &str) -> bool {
+pub(super) fn parse_bool(text: &str) -> bool {
     let text = text.trim().to_ascii_lowercase();
     matches!(&*text, "true" | "on" | "yes" | "y" | "enable" | "enabled") || text.parse::<i64>().is_ok_and(|n| n > 0)
 }

@@ -1,6 +1,7 @@
 //! Reads `corosync.conf` of Corosync 1.x with the Pacemaker plugin, and of 2.x [OS-10].
 
-use super::agents::truth;
+use super::agents::parse_bool;
+use super::error::CorosyncError;
 use super::model::{DEPTH, Logging, Losses, Member, Notes, Pairs, Ring, among, pair};
 
 /// Sections that can be ignored, or that are read elsewhere.
@@ -46,7 +47,7 @@ struct Section {
 }
 
 impl Section {
-    /// The value of a key. If there are several, the last one counts.
+    /// The value of a key. If there are several, the last one wins.
     fn get(&self, key: &str) -> Option<&str> {
         self.keys.iter().rev().find(|(name, _)| name == key).map(|(_, value)| &**value)
     }
@@ -68,30 +69,30 @@ fn bare(line: &str) -> &str {
     line[..start.unwrap_or(line.len())].trim()
 }
 
-fn sections(text: &str) -> Result<Section, String> {
+fn sections(text: &str) -> Result<Section, CorosyncError> {
     let mut open = vec![(Section::default(), 0)];
     for (at, line) in text.lines().enumerate() {
         let line = bare(line);
         let number = at + 1;
         if let Some(name) = line.strip_suffix('{') {
             if open.len() > DEPTH {
-                return Err(format!("line {number}: more than {DEPTH} sections within each other"));
+                return Err(CorosyncError::TooDeep { line: number });
             }
             open.push((Section { name: name.trim().to_owned(), ..Section::default() }, number));
         } else if line == "}" {
             let (section, _) = open.pop().unwrap_or_default();
-            let Some((parent, _)) = open.last_mut() else { return Err(format!("line {number}: a '}}' too many")) };
+            let Some((parent, _)) = open.last_mut() else { return Err(CorosyncError::UnmatchedBrace { line: number }) };
             parent.sections.push(section);
         } else if let Some((key, value)) = line.split_once(':') {
-            let (section, _) = open.last_mut().ok_or_else(|| format!("line {number}: a '}}' too many"))?;
+            let (section, _) = open.last_mut().ok_or(CorosyncError::UnmatchedBrace { line: number })?;
             section.keys.push((key.trim().to_owned(), value.trim().to_owned()));
         } else if !line.is_empty() {
-            return Err(format!("line {number}: expected 'KEY: VALUE', 'NAME {{' or '}}'"));
+            return Err(CorosyncError::Malformed { line: number });
         }
     }
     match open.pop() {
         Some((section, 0)) => Ok(section),
-        Some((section, line)) => Err(format!("line {line}: the section {} is not closed", section.name)),
+        Some((section, line)) => Err(CorosyncError::UnclosedSection { line, name: section.name }),
         None => Ok(Section::default()),
     }
 }
@@ -100,7 +101,7 @@ fn sections(text: &str) -> Result<Section, String> {
 ///
 /// # Errors
 /// What is wrong, with its line.
-pub(super) fn ring(text: &str, names: &[String], notes: &mut Notes) -> Result<Ring, String> {
+pub(super) fn ring(text: &str, names: &[String], notes: &mut Notes) -> Result<Ring, CorosyncError> {
     let file = sections(text)?;
     let empty = Section::default();
     let totem = file.named("totem").next().unwrap_or(&empty);
@@ -169,7 +170,7 @@ fn unread(section: &Section, place: &str, ring: &Ring, notes: &mut Notes) {
 }
 
 fn logging(section: &Section) -> Option<Logging> {
-    let is = |name: &str| section.get(name).map(truth);
+    let is = |name: &str| section.get(name).map(parse_bool);
     let logging = Logging {
         syslog: is("to_syslog"),
         facility: section.get("syslog_facility").filter(|facility| *facility != "daemon").map(str::to_owned),
@@ -228,7 +229,7 @@ fn members(file: &Section, interfaces: &[&Section], names: &[String], notes: &mu
         notes.check("nodes", "the files do not name them: write their names, as uname -n says them, into the nodelist");
     } else if !links.is_empty() && links[0].iter().any(|address| !names.contains(address)) {
         // If a name has the wrong address, the wrong node gets fenced.
-        notes.asides.push(
+        notes.remarks.push(
             "names and addresses of the nodes in corosync.conf were paired by their order: look at each".to_owned(),
         );
     }
@@ -260,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn comments_stand_behind_values() {
+    fn values_may_have_trailing_comments() {
         assert_eq!(bare("version: 2 //version number"), "version: 2");
         assert_eq!(bare("  secauth: on\t# yes"), "secauth: on");
         assert_eq!(bare("path: /a//b#c"), "path: /a//b#c");
@@ -316,8 +317,8 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_have_a_line() {
-        let error = |text: &str| ring(text, &[], &mut Notes::default()).expect_err("a mistake");
+    fn errors_have_a_line() {
+        let error = |text: &str| ring(text, &[], &mut Notes::default()).unwrap_err().to_string();
         assert_eq!(error("totem {\nversion: 2\n"), "line 1: the section totem is not closed");
         assert_eq!(error("}\n"), "line 1: a '}' too many");
         assert_eq!(error("totem {\nversion 2\n}\n"), "line 2: expected 'KEY: VALUE', 'NAME {' or '}'");

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use cib_core::xml::Document;
 
+use super::error::Error;
 use super::model::{Cluster, Conversion, MOVE_BACK, Notes, Primitive, pair};
 use super::source::{self, Content};
 use super::{cib, cluster_conf, corosync1, heartbeat, keepalived, write};
@@ -20,7 +21,7 @@ struct Inputs {
     keepalived: Vec<(Option<String>, String, String)>,
     /// Path of an `ldirectord.cf`.
     ldirectord: Option<String>,
-    /// Commands in a text of the crm shell that are no statements: file and line.
+    /// Commands in a text of the crm shell that are not statements: file and line.
     commands: Vec<String>,
     /// Whether `include` finds nothing.
     without_files: bool,
@@ -29,8 +30,8 @@ struct Inputs {
 /// Reads the files and converts them. Adds a note if the shell would not load the result.
 ///
 /// # Errors
-/// A file cannot be read or is no configuration, or the files are not of one cluster.
-pub(super) fn convert(names: &[String]) -> Result<Conversion, String> {
+/// A file cannot be read or is not a configuration, or the files are not of one cluster.
+pub(super) fn convert(names: &[String]) -> Result<Conversion, Error> {
     let mut inputs = Inputs::default();
     for name in names {
         let (node, file) = named(name);
@@ -40,10 +41,10 @@ pub(super) fn convert(names: &[String]) -> Result<Conversion, String> {
 }
 
 /// The same for contents without files.
-pub(super) fn convert_contents(contents: &[&[u8]]) -> Result<Conversion, String> {
+pub(super) fn convert_contents(contents: &[&[u8]]) -> Result<Conversion, Error> {
     let mut inputs = Inputs { without_files: true, ..Inputs::default() };
     for content in contents {
-        inputs.add(None, "input", source::text(content).map_err(|error| error.to_string())?)?;
+        inputs.add(None, "input", source::text(content)?)?;
     }
     inputs.checked()
 }
@@ -59,16 +60,16 @@ fn named(name: &str) -> (Option<&str>, &str) {
 }
 
 /// Keeps a file, unless there is another one of its kind.
-fn keep<T>(slot: &mut Option<T>, new: T, kind: &str, file: &str) -> Result<(), String> {
+fn keep<T>(slot: &mut Option<T>, new: T, kind: &'static str, file: &str) -> Result<(), Error> {
     if slot.replace(new).is_some() {
-        return Err(format!("{file}: this is a second {kind}: give the files of one cluster, and of one of its nodes"));
+        return Err(Error::DuplicateKind(kind).in_file(file));
     }
     Ok(())
 }
 
 impl Inputs {
-    fn add(&mut self, node: Option<&str>, file: &str, text: String) -> Result<(), String> {
-        let content = source::recognise(file, text.clone()).map_err(|error| format!("{file}: {error}"));
+    fn add(&mut self, node: Option<&str>, file: &str, text: String) -> Result<(), Error> {
+        let content = source::recognise(file, text.clone()).map_err(|error| error.in_file(file));
         if let Some(node) = node {
             // All its statements may be in included files.
             return match content {
@@ -77,7 +78,7 @@ impl Inputs {
                     self.keepalived.push((Some(node.to_owned()), file.to_owned(), text));
                     Ok(())
                 }
-                Ok(_) => Err(format!("{file}: NODE=FILE is for files of keepalived, and this is none")),
+                Ok(_) => Err(Error::NotKeepalived.in_file(file)),
             };
         }
         match content? {
@@ -88,7 +89,7 @@ impl Inputs {
             Content::Cib(doc) => keep(&mut self.cib, doc, "configuration of Pacemaker", file),
             Content::Crm(text) => {
                 self.commands.extend(cib::commands(&text).map(|line| format!("{file}:{line}")));
-                let doc = cib::of_text(&text).map_err(|error| format!("{file}: {error}"))?;
+                let doc = cib::of_text(&text).map_err(|error| error.in_file(file))?;
                 keep(&mut self.cib, doc, "configuration of Pacemaker", file)
             }
             Content::Ldirectord => keep(&mut self.ldirectord, file.to_owned(), "ldirectord.cf", file),
@@ -101,17 +102,17 @@ impl Inputs {
     }
 
     /// Converts the files. Adds a note if the shell would not load the result.
-    fn checked(self) -> Result<Conversion, String> {
+    fn checked(self) -> Result<Conversion, Error> {
         let mut conversion = self.convert()?;
         if let Some(resources) = &conversion.resources
             && let Err(error) = cib::of_text(&resources.text)
         {
-            conversion.notes.check("cluster.crm", format!("mend it before you load it: {error}"));
+            conversion.notes.check("cluster.crm", format!("fix it before you load it: {error}"));
         }
         Ok(conversion)
     }
 
-    fn convert(mut self) -> Result<Conversion, String> {
+    fn convert(mut self) -> Result<Conversion, Error> {
         let stacks = [
             ("keepalived", !self.keepalived.is_empty()),
             ("heartbeat", self.ha_cf.is_some() || self.haresources.is_some()),
@@ -120,10 +121,7 @@ impl Inputs {
         ];
         let given: Vec<&str> = stacks.iter().filter(|(_, given)| *given).map(|(name, _)| *name).collect();
         if given.len() > 1 {
-            return Err(format!(
-                "these are files of different clusters ({}): convert each on its own",
-                given.join(", ")
-            ));
+            return Err(Error::MixedStacks(given));
         }
         let cib = self.cib.take();
         let mut conversion = match given.first() {
@@ -152,23 +150,23 @@ impl Inputs {
                 .lost("command", format!("{place}: this is a command, not a statement: run it after loading"));
         }
         if let (Some(file), false) = (&self.ldirectord, given.is_empty()) {
-            conversion.notes.asides.push(format!("{file} stays as it is: it has to be on every node"));
+            conversion.notes.remarks.push(format!("{file} stays as it is: it has to be on every node"));
         }
         Ok(conversion)
     }
 
-    fn keepalived(&self) -> Result<Conversion, String> {
+    fn keepalived(&self) -> Result<Conversion, Error> {
         let mut notes = Notes::default();
         let mut inputs: Vec<keepalived::Input<'_>> = Vec::new();
         for (at, (node, file, text)) in self.keepalived.iter().enumerate() {
             let node = node.clone().unwrap_or_else(|| {
                 notes
-                    .asides
+                    .remarks
                     .push(format!("{file} is taken for the file of node{}: say NODE={file} for its name", at + 1));
                 format!("node{}", at + 1)
             });
             if inputs.iter().any(|other| other.node == node) {
-                return Err(format!("{file}: there is a file of {node} already"));
+                return Err(Error::DuplicateNode(node).in_file(file));
             }
             inputs.push(keepalived::Input { node, file, text });
         }
@@ -176,27 +174,24 @@ impl Inputs {
             if self.without_files { Ok(Vec::new()) } else { source::included(pattern, from) }
         };
         let mut conversion = keepalived::convert(&inputs, &include)?;
-        conversion.notes.asides.extend(notes.asides);
+        conversion.notes.remarks.extend(notes.remarks);
         Ok(conversion)
     }
 
-    fn corosync(&self, cib: Option<&Document>) -> Result<Conversion, String> {
+    fn corosync(&self, cib: Option<&Document>) -> Result<Conversion, Error> {
         let mut conversion = Conversion::default();
         let names = cib.map(cib::nodes).unwrap_or_default();
         let text = self.corosync.as_deref().unwrap_or_default();
-        let ring =
-            corosync1::ring(text, &names, &mut conversion.notes).map_err(|error| format!("corosync.conf: {error}"))?;
+        let ring = corosync1::ring(text, &names, &mut conversion.notes)
+            .map_err(|error| Error::from(error).in_file("corosync.conf"))?;
         conversion.ring = Some(ring);
         Ok(conversion)
     }
 
     /// Converts an `ldirectord.cf` without other files to its resource [OS-9.2].
-    fn director(&self) -> Result<Conversion, String> {
+    fn director(&self) -> Result<Conversion, Error> {
         let Some(file) = &self.ldirectord else {
-            return Err(
-                "there is nothing to convert in these files: give the one with the nodes or the resources, too"
-                    .to_owned(),
-            );
+            return Err(Error::NothingToConvert);
         };
         let mut notes = Notes::default();
         let mut cluster = Cluster::new(MOVE_BACK);
@@ -211,7 +206,7 @@ impl Inputs {
 }
 
 /// Converts the resources of a CIB, with a ring if there is one.
-fn pacemaker(doc: Document, conversion: &mut Conversion) -> Result<(), String> {
+fn pacemaker(doc: Document, conversion: &mut Conversion) -> Result<(), Error> {
     let nodes = cib::nodes(&doc);
     if conversion.ring.is_none() {
         let file = if cib::is_old(&doc) { "ha.cf" } else { "the old corosync.conf, cluster.conf or ha.cf" };
@@ -231,7 +226,7 @@ mod tests {
     use super::*;
     use crate::samples::SAMPLES;
 
-    fn converted(files: &[(&str, String)]) -> Result<Conversion, String> {
+    fn converted(files: &[(&str, String)]) -> Result<Conversion, Error> {
         let mut inputs = Inputs::default();
         for (name, text) in files {
             let (node, file) = named(name);
@@ -241,11 +236,11 @@ mod tests {
     }
 
     /// Damages a text: moves or removes words, or adds some that have a meaning for a reader.
-    fn damaged(text: &str, mut chance: impl FnMut(usize) -> usize) -> String {
+    fn damaged(text: &str, mut random: impl FnMut(usize) -> usize) -> String {
         let mut words: Vec<&str> = text.split_inclusive(|c: char| !c.is_alphanumeric()).collect();
-        for _ in 0..=chance(4) {
-            let (at, from) = (chance(words.len()), chance(words.len()));
-            match chance(4) {
+        for _ in 0..=random(4) {
+            let (at, from) = (random(words.len()), random(words.len()));
+            match random(4) {
                 0 => drop(words.remove(at)),
                 1 => words[at] = words[from],
                 2 => words.insert(at, words[from]),
@@ -265,7 +260,7 @@ mod tests {
                         ":",
                         "\u{e9}",
                     ];
-                    words[at] = odd[chance(odd.len())];
+                    words[at] = odd[random(odd.len())];
                 }
             }
         }
@@ -275,7 +270,7 @@ mod tests {
     #[test]
     fn damaged_files_are_converted_or_refused() {
         let mut state = 0x2545_F491_4F6C_DD1D_u64;
-        let mut chance = |most: usize| {
+        let mut random = |most: usize| {
             state ^= state << 13;
             state ^= state >> 7;
             state ^= state << 17;
@@ -288,8 +283,8 @@ mod tests {
             assert!(done.notes.all.iter().all(|(_, subject, _)| subject != "cluster.crm"), "{:?}", done.notes);
             for _ in 0..40 {
                 let files: Vec<(&str, String)> =
-                    whole.iter().map(|(name, text)| (*name, damaged(text, &mut chance))).collect();
-                refused += usize::from(converted(&files).is_err_and(|error| !error.is_empty()));
+                    whole.iter().map(|(name, text)| (*name, damaged(text, &mut random))).collect();
+                refused += usize::from(converted(&files).is_err_and(|error| !error.to_string().is_empty()));
             }
         }
         assert!(refused > 0);

@@ -1,11 +1,8 @@
 //! `metronome convert`: converts the configuration of older cluster programs [OS-2.1].
 //!
-//! There is a reader for each format, which makes a `model`, and `write` makes texts of that.
+//! Each format has a reader that produces a `model`, which `write` serializes.
 //!
-//! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
-
-// What only other rooms need is public, but hidden, and its comments may name private items.
-#![allow(rustdoc::private_intra_doc_links)]
+//! This crate is part of the `metronome` program. Library users should start with `harness`.
 
 #[cfg(all(doc, not(doctest)))]
 #[path = "../behaviour/rustdoc.rs"]
@@ -15,6 +12,7 @@ mod agents;
 mod cib;
 mod cluster_conf;
 mod corosync1;
+mod error;
 mod heartbeat;
 mod inputs;
 mod keepalived;
@@ -40,28 +38,27 @@ use std::process::ExitCode;
 /// virtual servers ldirectord.cf. Nothing is installed or started, and the old files stay as they are. Without --to it
 /// prints what it would write, with asterisks for passwords.
 ///
-/// A pair of keepalived that only holds an address in front of services that run everywhere is well served by
-/// keepalived: it need not move.
+/// A keepalived pair that only holds an address in front of services that run on every node does not need to be
+/// migrated.
 ///
-/// Exit code 0: converted, and with --try all went as the old files say; 1: something could not be written, or went
-/// otherwise; 2: a file is wrong or missing.
+/// Exit code 0: converted, and with --try the simulation matched the old configuration; 1: a file could not be written,
+/// or the simulation did not match; 2: an input file is invalid or missing.
 #[derive(Parser)]
 #[command(name = "metronome convert", bin_name = "metronome convert")]
-#[doc(hidden)]
 pub struct Args {
     /// The old files, in any order; for keepalived the file of each node as NODE=FILE
     #[arg(required = true, value_name = "FILE")]
     files: Vec<String>,
-    /// The folder for the result; it is made if it is not there
+    /// The output folder; it is created if missing
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
-    /// Start the result in the simulator: each service at home, then each node lost once
+    /// Simulate the result: start each service on its preferred node, then fail each node once
     #[cfg(feature = "rehearsal")]
     #[arg(long = "try")]
-    rehearse: bool,
+    simulate: bool,
 }
 
-/// `convert`: an old configuration becomes a new one.
+/// Runs `metronome convert`.
 pub fn convert(args: &[String]) -> ExitCode {
     let args: Args = match harness_tool::options::read(args) {
         Ok(args) => args,
@@ -74,8 +71,8 @@ pub fn convert(args: &[String]) -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    for aside in &conversion.notes.asides {
-        eprintln!("convert: {aside}");
+    for remark in &conversion.notes.remarks {
+        eprintln!("convert: {remark}");
     }
     let texts = output::texts(&conversion);
     match &args.to {
@@ -84,12 +81,12 @@ pub fn convert(args: &[String]) -> ExitCode {
                 eprintln!("convert: {error}");
                 return ExitCode::FAILURE;
             }
-            output::tell(folder, &texts, &conversion);
+            output::print_summary(folder, &texts, &conversion);
         }
         None => harness_tool::print(&output::shown(&texts)),
     }
     #[cfg(feature = "rehearsal")]
-    if args.rehearse && !rehearsal::run(&conversion) {
+    if args.simulate && !rehearsal::run(&conversion) {
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
@@ -98,8 +95,8 @@ pub fn convert(args: &[String]) -> ExitCode {
 /// Converts the contents of files to what the command prints. `include` finds no files here.
 ///
 /// # Errors
-/// A content is no configuration, or they are not of one cluster.
-#[doc(hidden)]
+/// An input is not a configuration, or the inputs belong to different clusters.
 pub fn convert_contents(contents: &[&[u8]]) -> Result<String, String> {
-    Ok(output::shown(&output::texts(&inputs::convert_contents(contents)?)))
+    let conversion = inputs::convert_contents(contents).map_err(|error| error.to_string())?;
+    Ok(output::shown(&output::texts(&conversion)))
 }

@@ -14,7 +14,7 @@ pub(super) const STAY: &str = "1000";
 /// The score for reaching something outside. It outweighs [`STAY`] for groups of up to nine members [OS-2.3].
 pub(super) const REACH: &str = "10000";
 
-/// The deepest nesting of sections, files or definitions. More is taken for a circle.
+/// The maximum nesting depth of sections, files or definitions. Anything deeper is treated as a cycle.
 pub(super) const DEPTH: usize = 32;
 
 /// A pair of texts.
@@ -140,7 +140,7 @@ pub(super) struct Notes {
     /// All notes, in the order in which they were added: kind, subject and text.
     pub(super) all: Vec<(Kind, String, String)>,
     /// Further remarks, which become comments: settings that had no effect although they look intended, and guesses.
-    pub(super) asides: Vec<String>,
+    pub(super) remarks: Vec<String>,
     /// The names of all other settings that are not in the result, by where they stood. Values are not kept, because
     /// they may be secret.
     pub(super) skipped: BTreeMap<String, BTreeSet<String>>,
@@ -180,10 +180,10 @@ impl Notes {
     }
 
     /// Adds a remark, once.
-    pub(super) fn aside(&mut self, text: impl Into<String>) {
+    pub(super) fn remark(&mut self, text: impl Into<String>) {
         let text = text.into().replace(char::is_control, " ");
-        if !self.asides.contains(&text) {
-            self.asides.push(text);
+        if !self.remarks.contains(&text) {
+            self.remarks.push(text);
         }
     }
 

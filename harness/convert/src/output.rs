@@ -3,6 +3,7 @@
 use std::io::Write as _;
 use std::path::Path;
 
+use super::error::Error;
 use super::model::Conversion;
 use super::write;
 
@@ -33,8 +34,8 @@ pub(super) fn texts(conversion: &Conversion) -> Vec<Text> {
     for unit in missing_units(conversion) {
         notes.push_str(&format!("check unit: {unit} is not known to systemd on this node\n"));
     }
-    for aside in &conversion.notes.asides {
-        notes.push_str(&format!("# {aside}\n"));
+    for remark in &conversion.notes.remarks {
+        notes.push_str(&format!("# {remark}\n"));
     }
     for (place, names) in &conversion.notes.skipped {
         let names = names.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
@@ -72,8 +73,8 @@ fn missing_units(conversion: &Conversion) -> Vec<String> {
 ///
 /// # Errors
 /// The folder holds other files of these names, or the system refused; the message says which file.
-pub(super) fn store(folder: &Path, texts: &[Text], inputs: &[String]) -> Result<(), String> {
-    std::fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+pub(super) fn store(folder: &Path, texts: &[Text], inputs: &[String]) -> Result<(), Error> {
+    std::fs::create_dir_all(folder).map_err(|error| Error::from(error).in_file(folder))?;
     let real = |path: &Path| std::fs::canonicalize(path).ok();
     let is_ours = std::fs::read_to_string(folder.join("notes.txt")).is_ok_and(|notes| notes.starts_with(MARK));
     for Text { name, .. } in texts {
@@ -87,10 +88,7 @@ pub(super) fn store(folder: &Path, texts: &[Text], inputs: &[String]) -> Result<
             real(Path::new(file)).is_some_and(|file| Some(file) == real(&path))
         };
         if path.exists() && (!is_ours || inputs.iter().any(is_input)) {
-            return Err(format!(
-                "{} is there already, and is no result of this command: choose another folder",
-                path.display()
-            ));
+            return Err(Error::WouldOverwrite(path));
         }
     }
     for Text { name, text } in texts {
@@ -102,13 +100,13 @@ pub(super) fn store(folder: &Path, texts: &[Text], inputs: &[String]) -> Result<
             (_, None) if path.exists() => std::fs::remove_file(&path),
             (_, None) => Ok(()),
         };
-        done.map_err(|error| format!("{}: {error}", path.display()))?;
+        done.map_err(|error| Error::from(error).in_file(path))?;
     }
     Ok(())
 }
 
 /// Prints which files were written, the notes, and what to do next.
-pub(super) fn tell(folder: &Path, texts: &[Text], conversion: &Conversion) {
+pub(super) fn print_summary(folder: &Path, texts: &[Text], conversion: &Conversion) {
     let names: Vec<&str> = texts.iter().filter(|text| text.text.is_some()).map(|text| text.name).collect();
     let notes = write::without_secrets(&write::notes(&conversion.notes));
     let mut out = format!("Written to {}: {}\n\n{notes}", folder.display(), names.join(", "));

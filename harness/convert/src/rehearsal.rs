@@ -10,10 +10,10 @@ use super::model::{Conversion, Member};
 use harness_sim::scenario::{Condition, Event};
 use harness_sim::{Builder, Simulation};
 
-/// The longest time until a cluster is at rest.
-const PATIENCE: Duration = Duration::from_secs(1800);
+/// How long to wait for the cluster to become stable.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(1800);
 /// How often to check where services run.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A service: a group, or a resource on its own.
 struct Service {
@@ -55,27 +55,32 @@ pub(super) fn run(conversion: &Conversion) -> bool {
     };
     // Corosync declares a node gone after 2.2 times the token timeout.
     let dead = Duration::from_millis(ring.token.unwrap_or(3000).saturating_mul(11) / 5);
-    let columns = play(&mut simulation, &names, &services, dead);
+    let columns = simulate_failures(&mut simulation, &names, &services, dead);
     let mut out = String::from("\nThe result in the simulator:\n\n");
     for line in simulation.timeline() {
         let _ = writeln!(out, "{line}");
     }
     let _ = write!(out, "\n{}", table(&names, &services, &columns));
-    let wrong = wrong(&simulation, &ring.nodes, &services, &columns, &resources.homes);
-    for line in &wrong {
+    let mismatches = mismatches(&simulation, &ring.nodes, &services, &columns, &resources.homes);
+    for line in &mismatches {
         let _ = writeln!(out, "{line}");
     }
-    if wrong.is_empty() {
+    if mismatches.is_empty() {
         out.push_str(
             "Every service that starts by itself was at home, moved when its node was lost, and never ran twice.\n",
         );
     }
     harness_tool::print(&out);
-    wrong.is_empty()
+    mismatches.is_empty()
 }
 
 /// The node of each service, with all nodes up and after each loss.
-fn play(simulation: &mut Simulation, names: &[&str], services: &[Service], dead: Duration) -> Vec<Vec<Option<String>>> {
+fn simulate_failures(
+    simulation: &mut Simulation,
+    names: &[&str],
+    services: &[Service],
+    dead: Duration,
+) -> Vec<Vec<Option<String>>> {
     let place = |simulation: &Simulation, service: &Service, without: Option<&str>| {
         let runs = |node: &&&str| {
             let (resource, node) = (service.resource.clone(), Some((**node).to_owned()));
@@ -88,14 +93,14 @@ fn play(simulation: &mut Simulation, names: &[&str], services: &[Service], dead:
         };
         names.iter().filter(|node| Some(**node) != without).find(runs).map(|node| (*node).to_owned())
     };
-    rest(simulation, Duration::from_secs(60) + dead, &mut |_| {});
+    run_until_stable(simulation, Duration::from_secs(60) + dead, &mut |_| {});
     let mut columns = vec![services.iter().map(|service| place(simulation, service, None)).collect::<Vec<_>>()];
     for lost in names {
         simulation.order_event(Event::Crash((*lost).to_owned()));
         // A fenced node comes back at once and may take its services back. What counts is where they were in the
         // meantime.
         let mut found: Vec<Option<String>> = vec![None; services.len()];
-        rest(simulation, dead * 2 + Duration::from_secs(30), &mut |simulation| {
+        run_until_stable(simulation, dead * 2 + Duration::from_secs(30), &mut |simulation| {
             for (at, service) in services.iter().enumerate() {
                 if let Some(other) = place(simulation, service, Some(lost)) {
                     found[at] = Some(other);
@@ -107,19 +112,20 @@ fn play(simulation: &mut Simulation, names: &[&str], services: &[Service], dead:
         }
         columns.push(found);
         simulation.order_event(Event::Boot((*lost).to_owned()));
-        rest(simulation, Duration::from_secs(60) + dead, &mut |_| {});
+        run_until_stable(simulation, Duration::from_secs(60) + dead, &mut |_| {});
     }
     columns
 }
 
 /// Lets this much time pass, and then more until the cluster is stable.
-fn rest(simulation: &mut Simulation, least: Duration, look: &mut dyn FnMut(&Simulation)) {
+fn run_until_stable(simulation: &mut Simulation, least: Duration, observe: &mut dyn FnMut(&Simulation)) {
     let begin = simulation.now();
     loop {
-        simulation.run_until(simulation.now() + LOOK);
-        look(simulation);
+        simulation.run_until(simulation.now() + POLL_INTERVAL);
+        observe(simulation);
         let passed = simulation.now() - begin;
-        if !simulation.violations().is_empty() || passed > PATIENCE || (passed >= least && simulation.is_stable()) {
+        if !simulation.violations().is_empty() || passed > SETTLE_TIMEOUT || (passed >= least && simulation.is_stable())
+        {
             return;
         }
     }
@@ -192,7 +198,7 @@ fn is_quorate(nodes: &[Member], lost: &Member) -> bool {
 }
 
 /// Everything that was different from the old configuration.
-fn wrong(
+fn mismatches(
     simulation: &Simulation,
     nodes: &[Member],
     services: &[Service],
@@ -203,22 +209,22 @@ fn wrong(
         // The simulation stops there, so later places mean nothing.
         return vec![format!("After {} s: {}", violation.time.as_secs(), violation.text)];
     }
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for (at, service) in services.iter().enumerate().filter(|(_, service)| !service.is_off) {
         let home = homes.iter().find(|(resource, _)| *resource == service.name).map(|(_, node)| &**node);
         match (&columns[0][at], home) {
-            (None, _) => wrong.push(format!("{} does not run, with all nodes up", service.name)),
+            (None, _) => mismatches.push(format!("{} does not run, with all nodes up", service.name)),
             (Some(place), Some(home)) if home != place => {
-                wrong.push(format!("{} runs on {place}, and was at home on {home}", service.name));
+                mismatches.push(format!("{} runs on {place}, and was at home on {home}", service.name));
             }
             _ => {}
         }
         for (lost, column) in nodes.iter().zip(&columns[1..]) {
             let could = nodes.iter().any(|node| node != lost && !service.banned.contains(&node.name));
             if column[at].is_none() && could && is_quorate(nodes, lost) {
-                wrong.push(format!("{} runs nowhere while {} is lost", service.name, lost.name));
+                mismatches.push(format!("{} runs nowhere while {} is lost", service.name, lost.name));
             }
         }
     }
-    wrong
+    mismatches
 }

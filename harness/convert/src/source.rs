@@ -5,6 +5,8 @@ use std::path::Path;
 use cib_core::encoding::{self, EncodingError};
 use cib_core::xml::Document;
 
+use super::error::Error;
+
 /// The kind of a file, with its content.
 #[derive(Debug)]
 pub(super) enum Content {
@@ -100,15 +102,15 @@ const CRM: [&str; 14] = [
 /// Recognises a text by its content, and only if that is not enough by its name.
 ///
 /// # Errors
-/// It is no configuration of a cluster; the message says what it seems to be.
-pub(super) fn recognise(name: &str, text: String) -> Result<Content, String> {
+/// It is not a configuration of a cluster; the message says what it seems to be.
+pub(super) fn recognise(name: &str, text: String) -> Result<Content, Error> {
     if text.trim_start().starts_with('<') && !text.trim_start().starts_with("<%") {
         return document(&text);
     }
     let plain = super::cib::statements(&text);
     let lines: Vec<&str> = text.lines().map(|line| line.split(['#', '!']).next().unwrap_or_default()).collect();
     if lines.iter().any(|line| line.contains("{{") || line.contains("{%") || line.contains("<%")) {
-        return Err("this is a template: fill it in first".to_owned());
+        return Err(Error::Template);
     }
     let words =
         |line: &&str| line.split([' ', '\t', '{', ',']).find(|word| !word.is_empty()).unwrap_or_default().to_owned();
@@ -128,9 +130,7 @@ pub(super) fn recognise(name: &str, text: String) -> Result<Content, String> {
     } else if section("service") && text.contains("pacemaker") {
         Content::Plugin
     } else if (has(&["cluster:"]) || has(&["node:"])) && key("ip_port") {
-        return Err(
-            "this is the configuration of the OCFS2 file system's own cluster, which is no cluster manager".to_owned()
-        );
+        return Err(Error::Ocfs2);
     } else if key("virtual") || key("virtual6") {
         Content::Ldirectord
     } else if HA_CF.iter().filter(|word| has(&[**word])).count() + usize::from(has(&["node"])) > 1 {
@@ -142,14 +142,14 @@ pub(super) fn recognise(name: &str, text: String) -> Result<Content, String> {
     } else if super::heartbeat::is_haresources(&text) || is_named("haresources") {
         Content::Haresources(text)
     } else if firsts.is_empty() {
-        return Err("there is nothing in it".to_owned());
+        return Err(Error::Empty);
     } else {
-        return Err("this is no configuration of keepalived, heartbeat, cman, Corosync or Pacemaker".to_owned());
+        return Err(Error::UnknownFormat);
     })
 }
 
-fn document(text: &str) -> Result<Content, String> {
-    let doc = Document::parse(text).map_err(|error| error.to_string())?;
+fn document(text: &str) -> Result<Content, Error> {
+    let doc = Document::parse(text)?;
     match doc.name(doc.root()) {
         "cluster" if doc.child(doc.root(), "clusternodes").is_some() => Ok(Content::ClusterConf(doc)),
         "cib" => Ok(Content::Cib(doc)),
@@ -160,15 +160,15 @@ fn document(text: &str) -> Result<Content, String> {
             cib.copy(root, &doc, doc.root());
             Ok(Content::Cib(cib))
         }
-        root => Err(format!("this is a document about <{root}>, and no configuration of a cluster")),
+        root => Err(Error::UnknownRoot(root.to_owned())),
     }
 }
 
 /// The files for an `include` of keepalived, relative to the file that it is in.
-pub(super) fn included(pattern: &str, from: &str) -> Result<Vec<(String, String)>, String> {
+pub(super) fn included(pattern: &str, from: &str) -> Result<Vec<(String, String)>, Error> {
     let folder = Path::new(from).parent().unwrap_or(Path::new(""));
     let pattern = folder.join(pattern.trim_matches('"'));
-    let paths = glob::glob(&pattern.to_string_lossy()).map_err(|error| format!("{}: {error}", pattern.display()))?;
+    let paths = glob::glob(&pattern.to_string_lossy()).map_err(|error| Error::from(error).in_file(&pattern))?;
     let mut files = Vec::new();
     for path in paths.filter_map(Result::ok).filter(|path| path.is_file()) {
         let name = path.to_string_lossy().into_owned();
@@ -178,9 +178,9 @@ pub(super) fn included(pattern: &str, from: &str) -> Result<Vec<(String, String)
 }
 
 /// The text of a file by its name.
-pub(super) fn read(name: &str) -> Result<String, String> {
-    let bytes = harness_tool::reading::bytes(name).map_err(|error| format!("{name}: {error}"))?;
-    text(&bytes).map_err(|error| format!("{name}: {error}"))
+pub(super) fn read(name: &str) -> Result<String, Error> {
+    let bytes = harness_tool::reading::bytes(name).map_err(|error| Error::from(error).in_file(name))?;
+    text(&bytes).map_err(|error| Error::from(error).in_file(name))
 }
 
 #[cfg(test)]
@@ -190,12 +190,12 @@ mod tests {
     fn kind(text: &str) -> String {
         match recognise("x", text.to_owned()) {
             Ok(content) => format!("{content:?}").split('(').next().unwrap_or_default().to_owned(),
-            Err(error) => error,
+            Err(error) => error.to_string(),
         }
     }
 
     #[test]
-    fn files_are_known_by_what_they_say() {
+    fn files_are_recognised_by_content() {
         assert_eq!(kind("# c\nnode a b\nbcast eth0\n"), "HaCf");
         assert_eq!(kind("auth 1\n1 crc\n"), "Authkeys");
         assert_eq!(kind("node1 10.0.0.1 httpd\n"), "Haresources");

@@ -1,4 +1,4 @@
-//! Nothing is dropped in silence, and the result does the job of the old configuration.
+//! Tests that no setting is dropped silently, and that the result is equivalent to the old configuration.
 
 /// Asserts that the result for these files has all the parts, and returns it.
 fn says(files: &[&str], parts: &[&str]) -> String {
@@ -91,7 +91,7 @@ fn a_subtree_that_was_restarted_alone_is_named() {
 }
 
 #[test]
-fn a_fenced_node_stays_off_and_a_circle_ends() {
+fn a_fenced_node_stays_off_and_a_cycle_terminates() {
     let text = "<cluster><clusternodes><clusternode name='a'><fence><method><device name='san' \
         action='off'/></method></fence><unfence><device name='san' \
         action='on'/></unfence></clusternode></clusternodes><fencedevices><fencedevice name='san' \

@@ -191,7 +191,7 @@ pub(super) fn without_secrets(text: &str) -> String {
         let name = before[..at].rsplit(|c: char| c.is_whitespace()).next().unwrap_or_default().to_ascii_lowercase();
         let end = end_of_word(after);
         out.push_str(before);
-        // The name of a script that fetches a password is no secret.
+        // The name of a script that fetches a password is not a secret.
         let is_secret = SECRETS.iter().any(|part| name.contains(part)) && !name.ends_with("_script");
         out.push_str(if is_secret && end > 0 { "******" } else { &after[..end] });
         rest = &after[end..];

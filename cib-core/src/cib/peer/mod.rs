@@ -1,8 +1,7 @@
-//! The document among nodes of Pacemaker 2.1.
+//! CIB operations that are compatible with Pacemaker 2.1, for mixed clusters.
 //!
-//! In such a cluster every node carries out every request on its own copy. So a peer has to follow the rules of that
-//! release to the letter, also where later ones know better: otherwise versions and digests part. The rules are in
-//! [CB-18].
+//! In such a cluster every node applies every request to its own copy. A peer must therefore behave exactly like that
+//! release, even where later ones differ, or versions and digests diverge. The rules are in [CB-18].
 //!
 //! ```
 //! use cib_core::cib::{CallOptions, Cib, Operation, Request};
@@ -52,6 +51,7 @@ pub fn digest(doc: &Document, n: XmlNode) -> String {
     digest::versioned_with(doc, n, Some(escape))
 }
 
+/// Pacemaker 2.1 escapes white space in its own way, and its digests depend on these exact bytes.
 fn escape(value: &str, out: &mut String) {
     for c in value.chars() {
         match c {
@@ -85,7 +85,7 @@ impl Cib {
         self.peer_digest.get_or_init(|| digest(&self.doc, self.doc.root())).clone()
     }
 
-    /// Carries out a request that came from the group, as Pacemaker 2.1.5 does.
+    /// Executes a request that came from the group, as Pacemaker 2.1.5 does.
     ///
     /// The outcome tells what has really changed. The version need not have risen with it, and a request that fails may
     /// have changed the status [CB-18]. A merge into the status costs as much as its input is long, unless access
@@ -106,8 +106,8 @@ impl Cib {
     /// Turns a request that is meant for [`perform`](Self::perform) into one that has its effect among peers.
     ///
     /// Plain requests pass at the cost of their input and XPath. A transaction, and whatever else peers would misread,
-    /// is carried out on a copy of this document and becomes a patch set. An upgrade gets the schema that it reaches,
-    /// so it needs no coordinator.
+    /// is executed on a copy of this document and becomes a patch set. An upgrade gets the schema that it reaches, so
+    /// it needs no coordinator.
     ///
     /// # Errors
     /// The result for the client, if the request is not to be sent.

@@ -47,7 +47,7 @@ pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
         index.clear();
     }
     let changed = patch.is_some();
-    // A replacement by something equal is no change.
+    // A replacement by something equal is not a change.
     let configuration = configuration
         && patch.as_ref().is_some_and(|patch| {
             patch.changes().any(|change| {
@@ -78,7 +78,7 @@ fn change(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request
     let done = operations::run(work, request);
     *valid &= !work.editor.beyond_status;
     if let Some(acl) = acl {
-        judge(&mut work.editor, acl);
+        check_permissions(&mut work.editor, acl);
     }
     done?;
     if work.editor.oversized {
@@ -87,7 +87,7 @@ fn change(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request
     if work.editor.denied {
         return Err(Code::Eacces.into());
     }
-    work.add_up(!summed);
+    work.expand_increments(!summed);
     *valid &= !work.editor.beyond_status;
     let root = work.doc().root();
     if is_newer(work.doc().attr(root, "crm_feature_set").unwrap_or_default(), FEATURE_SET) {
@@ -115,7 +115,7 @@ fn change(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request
 }
 
 /// Applies the rules to the changed document, for what was replaced or created. Refused creations are removed.
-fn judge(editor: &mut Editor<'_>, acl: &Acl) {
+fn check_permissions(editor: &mut Editor<'_>, acl: &Acl) {
     let permissions = Permissions::of(acl, editor.doc);
     editor.denied |=
         editor.rewritten.iter().flatten().any(|&n| !permissions.allow(editor.doc, n, Mode::Write, |_| false));

@@ -2,7 +2,7 @@
 
 use crate::cib::INFINITY;
 
-/// The value that attribute `name` gets in place of `value`, if that is a sum.
+/// The new value of attribute `name`, if `value` is an increment.
 pub(super) fn sum(name: &str, value: &str, old: Option<&str>) -> Option<String> {
     let rest = value.strip_prefix(name)?;
     let increment = if rest.starts_with("++") { 1 } else { number(rest.strip_prefix("+=")?) };

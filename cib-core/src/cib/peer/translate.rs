@@ -1,4 +1,4 @@
-//! Requests that are written for this crate's rules, in a form that peers carry out with the same effect.
+//! Translates requests into a form that has the same effect on Pacemaker 2.1.
 
 use super::{FEATURE_SET, HIGHEST_SCHEMA, digest, operations};
 use crate::acl::Acl;
@@ -13,7 +13,7 @@ const NEWER_OPTIONS: CallOptions = CallOptions::TRANSACTION.and(CallOptions::SCO
 
 pub(super) fn translate(cib: &Cib, mut request: Request) -> Result<Request, Code> {
     if request.operation.modifies() {
-        // Peers keep half of a change of the status that they refuse.
+        // Peers do not roll back a status change that they refuse halfway.
         if Acl::for_user(cib, request.user.as_deref(), &request.groups).is_some()
             && result_of(cib, &request).is_err_and(|code| code == Code::Eacces)
         {
@@ -32,14 +32,13 @@ pub(super) fn translate(cib: &Cib, mut request: Request) -> Result<Request, Code
             _ => {}
         }
     }
-    // With any other operation this makes a real manager take the sender for one of release 1.1, and ignore all further
-    // requests.
+    // With any other operation, this makes Pacemaker treat the sender as release 1.1 and ignore all further requests.
     request.final_versions &= request.operation == Operation::Replace;
     request.options = CallOptions::from_bits(request.options.bits() & !NEWER_OPTIONS.bits());
     Ok(request)
 }
 
-/// Whether peers would do something else than what is meant, or crash.
+/// Whether peers would misinterpret the request, or crash.
 fn is_misread(cib: &Cib, request: &Request) -> bool {
     let by_xpath = request.options.has(CallOptions::XPATH);
     match request.operation {
@@ -58,14 +57,15 @@ fn is_misread(cib: &Cib, request: &Request) -> bool {
     }
 }
 
-/// Peers create by merging, which keeps neither comments nor siblings that look alike. The attribute `replace` ends
-/// them.
+/// Peers create by merging, which drops comments and indistinguishable siblings. The attribute `replace` crashes them.
 fn is_more_than_merged(input: &Document) -> bool {
     let mut all = core::iter::once(input.root()).chain(input.descendant_nodes(input.root()));
-    all.any(|n| !input.is_element(n) || input.attr(n, "replace").is_some() || super::work::has_twins(input, n))
+    all.any(|n| {
+        !input.is_element(n) || input.attr(n, "replace").is_some() || super::work::has_ambiguous_children(input, n)
+    })
 }
 
-/// The document that this crate's rules make, but for the version.
+/// The result under this crate's rules, except for the version.
 fn result_of(cib: &Cib, request: &Request) -> Result<Cib, Code> {
     let options = CallOptions::from_bits(request.options.bits() & !CallOptions::DRY_RUN.bits());
     let request = Request { final_versions: true, options: options.and(CallOptions::NO_TRACKING), ..request.clone() };
@@ -73,8 +73,8 @@ fn result_of(cib: &Cib, request: &Request) -> Result<Cib, Code> {
     result.perform(&request, Holder::Member).result.map(|()| result)
 }
 
-/// A patch set without versions, so that it passes changes that are on their way. Where paths cannot name the changes,
-/// the whole document.
+/// A patch set without versions, so that it still applies after other in-flight changes. Falls back to the whole
+/// document if paths cannot express the changes.
 fn as_difference(cib: &Cib, request: Request) -> Result<Request, Code> {
     let wanted = result_of(cib, &request)?.into_document();
     let mut patch =
@@ -98,7 +98,7 @@ fn applied(doc: &Document, patch: &Document) -> Option<Document> {
     Patch::from_document(patch).apply(&mut result).ok().map(|()| result)
 }
 
-/// A whole document claims the cluster's feature set and schema, if its own are newer than peers know.
+/// Lowers the feature set and schema of a whole document to the cluster's, if they are too new for the peers.
 fn fit_document(cib: &Cib, request: &mut Request) -> Result<(), Code> {
     let Some(input) = request.input.as_mut().filter(|input| input.name(input.root()) == "cib") else { return Ok(()) };
     let root = input.root();
@@ -119,7 +119,7 @@ fn fit_document(cib: &Cib, request: &mut Request) -> Result<(), Code> {
     Ok(())
 }
 
-/// A digest of the result by this crate's rules becomes the one that peers compute.
+/// Replaces the digest of the result by the one that peers compute.
 fn fit_digest(cib: &Cib, request: &mut Request) {
     if let Some(patch) = &mut request.input
         && let Some(told) = patch.attr(patch.root(), "digest")

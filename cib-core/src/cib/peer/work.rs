@@ -51,7 +51,7 @@ impl Work<'_> {
         }
     }
 
-    /// Appends an element without content. Only its id counts as a change, and is judged even after a refusal.
+    /// Appends an empty element. Only its id counts as a change, and is checked even after a refusal.
     pub(super) fn append(&mut self, parent: XmlNode, name: &str, id: Option<&str>) -> XmlNode {
         let n = self.editor.append(parent, name);
         if let Some(id) = id {
@@ -81,8 +81,8 @@ impl Work<'_> {
         self.count = self.count.max(Count::Update);
     }
 
-    /// Carries out the sums that had no old value, each from 0: in what has changed, or everywhere.
-    pub(super) fn add_up(&mut self, everywhere: bool) {
+    /// Expands increments that had no old value, starting from 0: in the changed elements, or everywhere.
+    pub(super) fn expand_increments(&mut self, everywhere: bool) {
         let (doc, changes) = (self.doc(), &self.editor.changes);
         let tops = changes.created.keys().copied().chain(everywhere.then(|| doc.root()));
         let new = tops.flat_map(|top| core::iter::once(top).chain(doc.descendants(top)));
@@ -137,7 +137,7 @@ fn is_same(old: &Document, o: XmlNode, new: &Document, n: XmlNode) -> bool {
             old.name(o) == new.name(n)
                 && old.attrs(o).eq(new.attrs(n))
                 && old.node_count(o) == new.node_count(n)
-                && !has_twins(old, o)
+                && !has_ambiguous_children(old, o)
         }
         false => {
             old.kind(o) == new.kind(n) && old.text(o).zip(new.text(n)).is_some_and(|(a, b)| a.eq_ignore_ascii_case(b))
@@ -147,7 +147,7 @@ fn is_same(old: &Document, o: XmlNode, new: &Document, n: XmlNode) -> bool {
 }
 
 /// Whether the name and id of a child, or only its name if it has no id, are those of an earlier one.
-pub(super) fn has_twins(doc: &Document, parent: XmlNode) -> bool {
+pub(super) fn has_ambiguous_children(doc: &Document, parent: XmlNode) -> bool {
     let mut seen = FxHashSet::default();
     doc.node_count(parent) > 1
         && doc.children(parent).any(|child| {

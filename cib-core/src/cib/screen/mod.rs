@@ -1,8 +1,8 @@
 //! Keeps tools from overwriting what the cluster has recorded in the status section.
 //!
-//! The status says which nodes are members and what runs on them. A saved or edited copy proves neither, and for a
-//! lost node nobody can be asked again. So the node that takes a tool's request [screens](Cib::screen) it, and sends
-//! only its effect on the configuration. The result is an ordinary request, which every release carries out alike.
+//! The status says which nodes are members and what runs on them. A saved or edited copy proves neither, and for a lost
+//! node nobody can be asked again. So the node that takes a tool's request [screens](Cib::screen) it, and sends only
+//! its effect on the configuration. The result is an ordinary request, which every release executes alike.
 
 mod status;
 #[cfg(test)]
@@ -31,7 +31,7 @@ const MAINTAINED: [&str; 8] = [
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Screened {
-    /// The request to carry out.
+    /// The request to execute.
     pub request: Request,
     /// Whether changes of the status were left out.
     pub ignored: bool,
@@ -56,7 +56,7 @@ impl Cib {
         if !may_change_status(&request) {
             return unchanged(request);
         }
-        // A copy is left out even if it equals the status: that may change while the request is on its way.
+        // A copy is left out even if it equals the status: that may change while the request is in flight.
         let is_copy = carries_copy(self, &request);
         let after = match self.trial(&request) {
             Ok(after) => after,

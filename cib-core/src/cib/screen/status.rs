@@ -64,7 +64,7 @@ pub(super) fn is_permitted(
         (same_children(old, new, "lrm") || (is_down(before, o) && is_down(after, n)))
             && (sets_attributes || is_down(before, o) || may_set_attributes(old, new, is_managed))
     };
-    // Who removes a lost node from the cluster vouches that it is off.
+    // By removing a lost node from the cluster, the administrator confirms that it is off.
     let is_removed = |o| client == Some("crm_node") || !is_configured(after, (before, o));
     after.children_named(after.root(), "status").count() == 1
         && states(after).all(may_stay)

@@ -93,7 +93,7 @@ fn change_one(
                 outcome.answer(value.to_owned());
                 outcome.done_already()
             }
-            None => outcome.complain(format!("Attribute '{name}' not found for '{id}'")).done_already(),
+            None => outcome.tool_error(format!("Attribute '{name}' not found for '{id}'")).done_already(),
         },
     }
 }

@@ -47,11 +47,11 @@ pub(super) fn constrain(
     if find(cib, id).is_none_or(|node| cib.name(node) == "template") {
         return outcome.no_resource(id);
     }
-    let banned = match (target, place_to_leave(cib, id)) {
+    let banned = match (target, current_node(cib, id)) {
         (Some(node), _) if ban => Some(node.to_owned()),
         (Some(node), present) => present.ok().filter(|present| force && present != node),
         (None, Ok(present)) => Some(present),
-        (None, Err(error)) => return outcome.complain(format!("crm_resource: {error}")),
+        (None, Err(error)) => return outcome.tool_error(format!("crm_resource: {error}")),
     };
     if let Some(node) = target.filter(|_| !ban) {
         Order::prefer(id, node).until(end.as_deref()).give(cib);
@@ -92,14 +92,14 @@ fn lifetime_end(text: &str, now: Option<DateTime>) -> Result<Option<DateTime>, L
 }
 
 /// The node that a resource leaves when it is moved; for a clone, that of its promoted instance.
-fn place_to_leave(cib: &Document, id: &str) -> Result<String, NoSourceNode> {
+fn current_node(cib: &Document, id: &str) -> Result<String, NoSourceNode> {
     let places = Running::new(cib).places(id);
     let active: Vec<&String> = places.iter().map(|(node, _)| node).collect();
     let promoted: Vec<&String> = places.iter().filter(|(_, promoted)| *promoted).map(|(node, _)| node).collect();
     moves::source_node(id, &active, (!promoted.is_empty()).then_some(&promoted)).cloned()
 }
 
-/// `clear`: the constraints of `move` and `ban` go.
+/// `clear`: removes the constraints of `move` and `ban`.
 pub(super) fn clear(cib: &mut Document, arguments: &[&str]) -> Outcome {
     let mut outcome = Outcome::default();
     let [id] = *arguments else { return outcome.error("resource.clear: Expected one resource".to_owned()) };

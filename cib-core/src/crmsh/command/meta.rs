@@ -12,8 +12,8 @@ pub(super) fn is_verb(verb: &str) -> bool {
 }
 
 impl Configuration<'_> {
-    /// A command of the level `resource` that the released shell carries out on the working copy: `start`, `stop`,
-    /// `manage`, `unmanage` and `maintenance`; `None` for others. Names may be patterns and tags.
+    /// A command of the level `resource` that crmsh executes on the working copy: `start`, `stop`, `manage`, `unmanage`
+    /// and `maintenance`; `None` for others. Names may be patterns and tags.
     pub fn resource_command(
         &mut self,
         verb: &str,
@@ -40,10 +40,10 @@ impl Configuration<'_> {
             return Some(outcome.error(format!("resource.{verb}: Expected at least one resource as argument")));
         }
         let names = if verb == "maintenance" { &arguments[..1] } else { arguments };
-        Some(self.set_where_it_counts(names, attribute, value, circumstances, outcome))
+        Some(self.set_effective_meta(names, attribute, value, circumstances, outcome))
     }
 
-    fn set_where_it_counts(
+    fn set_effective_meta(
         &mut self,
         names: &[&str],
         attribute: &str,

@@ -16,12 +16,13 @@ use crate::xml::{Document, XmlNode, check_text};
 /// An output of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(alias = "output")]
 pub enum Said {
     /// A message.
     Message(Message),
     /// The result: lines for standard output.
     Answer(String),
-    /// The error as printed by the tool that the released shell calls: lines for standard error.
+    /// The error as printed by the tool that crmsh calls: lines for standard error.
     Complaint(String),
 }
 
@@ -59,7 +60,7 @@ impl Outcome {
         self.said.push(Said::Answer(text));
     }
 
-    /// Removes what would overrule a pair that was just written, and says so.
+    /// Removes and reports the values that would override a pair that was just written.
     fn enforce(&mut self, cib: &mut Document, pair: XmlNode) {
         settings::enforce(cib, pair).into_iter().for_each(|text| self.inform(text));
     }
@@ -81,14 +82,14 @@ impl Outcome {
         self
     }
 
-    /// Ends it with an error of a tool that the released shell calls.
-    fn complain(mut self, text: String) -> Outcome {
+    /// Ends it with an error of a tool that crmsh calls.
+    fn tool_error(mut self, text: String) -> Outcome {
         self.said.push(Said::Complaint(text));
         self
     }
 
     fn no_resource(self, id: &str) -> Outcome {
-        self.complain(format!("crm_resource: Resource '{id}' not found\nError performing operation: No such object"))
+        self.tool_error(format!("crm_resource: Resource '{id}' not found\nError performing operation: No such object"))
     }
 }
 
@@ -109,14 +110,15 @@ pub enum Children {
 /// The answers to a command's questions.
 pub type Answers<'a> = &'a mut dyn FnMut(&str) -> bool;
 
-/// What a command depends on besides the document and its words.
+/// The context of a command: its inputs besides the document and the arguments.
 #[non_exhaustive]
+#[doc(alias = "context")]
 pub struct Circumstances<'a> {
     /// The present time, for constraints with an end. Without it such constraints are refused.
     pub now: Option<DateTime>,
     /// The node to use if none is named.
     pub here: Option<String>,
-    /// Do also what would otherwise be refused.
+    /// Skip the checks that would refuse the command.
     pub force: bool,
     /// What to do with attributes of a group's members.
     pub children: Children,
@@ -154,8 +156,8 @@ impl Circumstances<'_> {
     }
 }
 
-/// Carries out a command, such as `resource move web n2`, `node standby n1` or `configure group g a b`, on a CIB.
-/// `None` for commands that do not work on a document: cleanup, fencing and the like need a cluster.
+/// Executes a command, such as `resource move web n2`, `node standby n1` or `configure group g a b`, on a CIB. `None`
+/// for commands that do not work on a document: cleanup, fencing and the like need a cluster.
 ///
 /// ```
 /// use cib_core::crmsh::{Circumstances, command, configure};

@@ -104,7 +104,7 @@ fn permanent(cib: &mut Document, verb: &str, arguments: &[&str], tag: &str, suff
 }
 
 fn unknown(name: &str) -> Outcome {
-    Outcome::default().complain(format!("crm_attribute: Could not map name={name} to a UUID"))
+    Outcome::default().tool_error(format!("crm_attribute: Could not map name={name} to a UUID"))
 }
 
 /// The same for an attribute that lasts until the node's next reboot, in the status of a CIB without a cluster.
@@ -123,7 +123,7 @@ fn until_reboot(cib: &mut Document, verb: &str, arguments: &[&str]) -> Outcome {
                 format!("Error setting {name}={value} (section=status, set=status-{id}): No such device or address\n");
         }
         text.push_str("crm_attribute: Error performing operation: No such device or address");
-        return Outcome::default().complain(text);
+        return Outcome::default().tool_error(text);
     };
     let transient = match cib.child(state, "transient_attributes") {
         Some(transient) => transient,
@@ -136,7 +136,7 @@ fn until_reboot(cib: &mut Document, verb: &str, arguments: &[&str]) -> Outcome {
     change(cib, transient, "instance_attributes", &format!("status-{id}"), "status", &request)
 }
 
-/// Carries out a command on an attribute of a set below `owner`.
+/// Executes a command on an attribute of a set below `owner`.
 fn change(cib: &mut Document, owner: XmlNode, tag: &str, set_id: &str, scope: &str, request: &Request<'_>) -> Outcome {
     let mut outcome = Outcome::default();
     let name = request.name;
@@ -159,7 +159,9 @@ fn change(cib: &mut Document, owner: XmlNode, tag: &str, set_id: &str, scope: &s
                 outcome.answer(format!("scope={scope}  name={name} value={value}"));
                 outcome.done_already()
             }
-            None => outcome.complain("crm_attribute: Error performing operation: No such device or address".to_owned()),
+            None => {
+                outcome.tool_error("crm_attribute: Error performing operation: No such device or address".to_owned())
+            }
         },
     }
 }
@@ -217,7 +219,7 @@ fn delete(cib: &mut Document, arguments: &[&str], circumstances: &Circumstances<
     let Some(node) = find(cib, name) else {
         return outcome.error(format!("node {name} not found in the CIB"));
     };
-    // From feature set 3.18 on this is the time since when its controller is there, before that a word [CT-4.7].
+    // Since feature set 3.18 this is the time at which its controller joined; before that, a word [CT-4.7].
     let runs = |crmd: &str| crmd == "online" || crmd.parse::<u64>().is_ok_and(|since| since > 0);
     let active = state(cib, node).and_then(|state| cib.attr(state, "crmd")).is_some_and(runs);
     if active && !circumstances.force {

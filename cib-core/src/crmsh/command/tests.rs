@@ -11,7 +11,8 @@ const STATUS: &str = r#"<status><node_state id="1" uname="n1" crmd="online"><lrm
 
 fn cib() -> Document {
     let text = format!(
-        r#"<cib validate-with="pacemaker-3.9"><configuration><crm_config/><nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes>
+        r#"<cib validate-with="pacemaker-3.9"><configuration><crm_config/><nodes><node id="1" uname="n1"/>
+            <node id="2" uname="n2"/></nodes>
            <resources/><constraints/></configuration>{STATUS}</cib>"#
     );
     let mut cib = Document::parse(&text).unwrap();
@@ -70,7 +71,7 @@ fn a_move_needs_a_target() {
 }
 
 #[test]
-fn meta_attributes_stand_where_they_count() {
+fn meta_attributes_are_set_where_they_take_effect() {
     let mut cib = cib();
     run(&mut cib, "resource stop db").unwrap();
     run(&mut cib, "resource unmanage web").unwrap();
@@ -124,7 +125,7 @@ fn a_forced_move_leaves_the_node_of_the_promoted_instance() {
 }
 
 #[test]
-fn a_lasting_state_of_a_node_ends_the_one_until_reboot() {
+fn a_permanent_node_state_replaces_the_transient_one() {
     for name in settings::OF_NODES {
         let mut cib = cib();
         run(&mut cib, &format!("node status-attr n1 set {name} off")).unwrap();

@@ -1,6 +1,6 @@
 //! Access control: roles, users, targets, groups [SH-4.17].
 
-use super::cursor::{Fault, Parser, leading_id};
+use super::cursor::{ParseError, Parser, leading_id};
 use super::shortcut::shortcut_xpath;
 use crate::xml::XmlNode;
 
@@ -15,7 +15,7 @@ struct Specs {
     attribute: Option<String>,
 }
 
-pub(super) fn role(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn role(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     let root = p.root();
@@ -27,7 +27,7 @@ pub(super) fn role(p: &mut Parser<'_>) -> Result<(), Fault> {
     Ok(())
 }
 
-pub(super) fn user(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn user(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     let root = p.root();
@@ -43,7 +43,7 @@ pub(super) fn user(p: &mut Parser<'_>) -> Result<(), Fault> {
     Ok(())
 }
 
-pub(super) fn target(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn target(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     let root = p.root();
@@ -55,18 +55,18 @@ pub(super) fn target(p: &mut Parser<'_>) -> Result<(), Fault> {
     Ok(())
 }
 
-fn right(p: &mut Parser<'_>) -> Result<&'static str, Fault> {
+fn right(p: &mut Parser<'_>) -> Result<&'static str, ParseError> {
     p.expect("Expected (read|write|deny)", |token| RIGHTS.into_iter().find(|right| token.eq_ignore_ascii_case(right)))
         .map_err(|fault| fault.expecting(&RIGHTS))
 }
 
 /// One or more `acl_permission`s: one for each of xpath, reference, object type.
-fn permission(p: &mut Parser<'_>, root: XmlNode, right: &str) -> Result<(), Fault> {
+fn permission(p: &mut Parser<'_>, root: XmlNode, right: &str) -> Result<(), ParseError> {
     let id = p.take(|token| leading_id(token).map(str::to_owned));
     let description = p.take(|token| super::cursor::option(token, "description").map(str::to_owned));
     let specs = specs(p)?;
     if specs.attribute.is_some() && specs.object_type.is_none() {
-        return Err(Fault::new("attribute is only valid in combination with tag/object-type"));
+        return Err(ParseError::new("attribute is only valid in combination with tag/object-type"));
     }
     let parts: Vec<Vec<(&str, String)>> = [
         specs.xpath.map(|xpath| vec![("xpath", xpath)]),
@@ -96,7 +96,7 @@ fn permission(p: &mut Parser<'_>, root: XmlNode, right: &str) -> Result<(), Faul
 }
 
 /// One element of the first ACL syntax.
-fn old_right(p: &mut Parser<'_>, root: XmlNode, right: &str) -> Result<(), Fault> {
+fn old_right(p: &mut Parser<'_>, root: XmlNode, right: &str) -> Result<(), ParseError> {
     let specs = specs(p)?;
     let node = p.doc.append(root, right);
     let attributes =
@@ -110,7 +110,7 @@ fn old_right(p: &mut Parser<'_>, root: XmlNode, right: &str) -> Result<(), Fault
 }
 
 /// Reads specs up to the first other token, which should be the next right. There may be no specs at all.
-fn specs(p: &mut Parser<'_>) -> Result<Specs, Fault> {
+fn specs(p: &mut Parser<'_>) -> Result<Specs, ParseError> {
     let mut specs = Specs::default();
     while let Some(token) = p.peek().map(str::to_owned) {
         let (word, value) = match token.split_once(':') {
@@ -129,13 +129,15 @@ fn specs(p: &mut Parser<'_>) -> Result<Specs, Fault> {
         if slot.is_none() && shortcut.is_none() {
             break;
         }
-        // The released program reports faults at the place after the word.
+        // crmsh reports errors at the position after the word.
         p.at += 1;
         match (slot, value, shortcut) {
             (Some(slot), Some(value), _) if !value.is_empty() => *slot = Some(value.to_owned()),
             (None, _, Some(Ok(xpath))) => specs.xpath = Some(xpath),
-            (None, _, Some(Err(()))) => return Err(Fault::new(format!("Missing argument to ACL shortcut {word}"))),
-            _ => return Err(Fault::new("Expected <type>:<spec>")),
+            (None, _, Some(Err(()))) => {
+                return Err(ParseError::new(format!("Missing argument to ACL shortcut {word}")));
+            }
+            _ => return Err(ParseError::new("Expected <type>:<spec>")),
         }
     }
     Ok(specs)
@@ -147,7 +149,7 @@ mod tests {
 
     /// Texts as crm 4.4.0 prints them.
     #[test]
-    fn faults_are_told_of_the_place_after_the_word() {
+    fn errors_point_after_the_word() {
         for (text, message) in [
             ("role r read xpath", "Expected <type>:<spec>"),
             ("role r read xpath write ref:A", "Expected <type>:<spec> near <write>"),
@@ -164,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_right_may_say_nothing() {
+    fn a_right_needs_no_specs() {
         for text in
             ["role r read", "role r read read xpath:/cib", "role r write ref:A read", "role r write xpath: read ref:A"]
         {

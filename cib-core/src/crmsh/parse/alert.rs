@@ -1,11 +1,11 @@
 //! Alerts [SH-4.13].
 
-use super::cursor::{Fault, Parser};
+use super::cursor::{ParseError, Parser};
 use crate::xml::XmlNode;
 
 const SETS: [(&str, &str); 2] = [("attributes", "instance_attributes"), ("meta", "meta_attributes")];
 
-pub(super) fn alert(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn alert(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     let path = p.expect("Expected path", |token| Some(token.to_owned()))?;
@@ -21,14 +21,14 @@ pub(super) fn alert(p: &mut Parser<'_>) -> Result<(), Fault> {
             recipients += 1;
             recipient(p, root, &format!("{id}-recipient-{recipients}"))?;
         } else if p.peek().is_some() {
-            return Err(Fault::new("Expected to").expecting(&["attributes", "meta", "select", "to"]));
+            return Err(ParseError::new("Expected to").expecting(&["attributes", "meta", "select", "to"]));
         } else {
             return Ok(());
         }
     }
 }
 
-fn select(p: &mut Parser<'_>, root: XmlNode) -> Result<(), Fault> {
+fn select(p: &mut Parser<'_>, root: XmlNode) -> Result<(), ParseError> {
     let node = p.doc.append(root, "select");
     loop {
         if p.accept("nodes") {
@@ -51,7 +51,7 @@ fn select(p: &mut Parser<'_>, root: XmlNode) -> Result<(), Fault> {
     }
 }
 
-fn recipient(p: &mut Parser<'_>, root: XmlNode, id: &str) -> Result<(), Fault> {
+fn recipient(p: &mut Parser<'_>, root: XmlNode, id: &str) -> Result<(), ParseError> {
     let braced = p.accept("{");
     let value = p.expect("Expected recipient", |token| Some(token.to_owned()))?;
     let node = p.doc.append(root, "recipient");
@@ -60,7 +60,7 @@ fn recipient(p: &mut Parser<'_>, root: XmlNode, id: &str) -> Result<(), Fault> {
     p.description(node);
     p.sets(node, &SETS, if braced { &["}", "to"] } else { &["to"] })?;
     if braced && !p.accept("}") {
-        return Err(Fault::new("Expected }").expecting(&["attributes", "meta", "}"]));
+        return Err(ParseError::new("Expected }").expecting(&["attributes", "meta", "}"]));
     }
     Ok(())
 }

@@ -1,12 +1,12 @@
 //! Locations, colocations, orders, tickets [SH-4.7 to SH-4.11].
 
-use super::cursor::{Fault, Parser, is_resource, option, role_option, score};
+use super::cursor::{ParseError, Parser, is_resource, option, role_option, score};
 use super::resource_set::{Qualifier, resource_sets};
 use super::rule;
 use super::set::{plain_score, score_attribute};
 use crate::crmsh::dialect::KINDS;
 
-pub(super) fn location(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn location(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     location_target(p)?;
@@ -34,7 +34,7 @@ pub(super) fn location(p: &mut Parser<'_>) -> Result<(), Fault> {
 }
 
 /// A pattern between slashes, sets between braces, or a resource.
-fn location_target(p: &mut Parser<'_>) -> Result<(), Fault> {
+fn location_target(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let pattern = |token: &str| {
         let inner = token.strip_prefix('/')?.strip_suffix('/')?;
         (!inner.is_empty()).then(|| inner.to_owned())
@@ -56,7 +56,7 @@ fn location_target(p: &mut Parser<'_>) -> Result<(), Fault> {
     }
     let root = p.root();
     if resource_sets(p, root, &tokens, Qualifier::Role)? == 0 {
-        return Err(Fault::new("Empty resource set"));
+        return Err(ParseError::new("Empty resource set"));
     }
     Ok(())
 }
@@ -68,7 +68,7 @@ fn attribute(token: &str) -> Option<(String, String)> {
     (!name.is_empty() && !value.is_empty()).then(|| (name.to_owned(), value.to_owned()))
 }
 
-pub(super) fn colocation(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn colocation(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     let (name, value) = p.expect("Expected <score>:", |token| score(token).map(score_attribute))?;
@@ -79,11 +79,12 @@ pub(super) fn colocation(p: &mut Parser<'_>) -> Result<(), Fault> {
     resources(p, &["rsc", "with-rsc"], Qualifier::Role)
 }
 
-pub(super) fn order(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn order(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     if let Some(text) = p.take(|token| score(token).map(str::to_owned)) {
-        let kind = order_kind(&text).ok_or_else(|| Fault::new(format!("Invalid kind: {text}")).expecting(&KINDS))?;
+        let kind =
+            order_kind(&text).ok_or_else(|| ParseError::new(format!("Invalid kind: {text}")).expecting(&KINDS))?;
         p.set("kind", kind);
     }
     let symmetrical = |value: &str| match value.to_ascii_lowercase().as_str() {
@@ -108,7 +109,7 @@ fn order_kind(text: &str) -> Option<&'static str> {
     Some(if score == "0" { "Optional" } else { "Mandatory" })
 }
 
-pub(super) fn ticket(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn ticket(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     let ticket = p.expect("Expected <ticket-id>:", |token| score(token).map(str::to_owned))?;
@@ -132,7 +133,7 @@ fn tail_option(p: &mut Parser<'_>, name: &str) -> Option<String> {
 }
 
 /// Reads resources: in the simple form if there are as many tokens as `attributes`, else as sets.
-fn resources(p: &mut Parser<'_>, attributes: &[&str], kind: Qualifier) -> Result<(), Fault> {
+fn resources(p: &mut Parser<'_>, attributes: &[&str], kind: Qualifier) -> Result<(), ParseError> {
     if p.tokens.len() - p.at == attributes.len() {
         for attribute in attributes {
             p.qualified(attribute, kind)?;
@@ -146,7 +147,7 @@ fn resources(p: &mut Parser<'_>, attributes: &[&str], kind: Qualifier) -> Result
     if sets == 0 {
         let item = format!("<rsc>[:<{}>]", kind.word());
         let items = vec![item; attributes.len()].join(" ");
-        return Err(Fault::new(format!("Expected {items} | resource_sets")));
+        return Err(ParseError::new(format!("Expected {items} | resource_sets")));
     }
     Ok(())
 }

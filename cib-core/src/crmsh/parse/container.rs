@@ -1,7 +1,7 @@
 //! Groups, clones, bundles, tags [SH-4.4 to SH-4.6, SH-4.12].
 
 use super::REFERENCE;
-use super::cursor::{Fault, Parser, is_word, is_word_of};
+use super::cursor::{ParseError, Parser, is_word, is_word_of};
 use crate::xml::XmlNode;
 
 const SETS: [(&str, &str); 2] = [("params", "instance_attributes"), ("meta", "meta_attributes")];
@@ -12,7 +12,7 @@ fn reference(p: &mut Parser<'_>, parent: XmlNode, id: &str) {
     p.doc.set_attr(node, "id", id);
 }
 
-fn finish(p: &mut Parser<'_>, members: &[String]) -> Result<(), Fault> {
+fn finish(p: &mut Parser<'_>, members: &[String]) -> Result<(), ParseError> {
     let root = p.root();
     p.description(root);
     p.implicit_set(root, "instance_attributes", &[])?;
@@ -23,31 +23,31 @@ fn finish(p: &mut Parser<'_>, members: &[String]) -> Result<(), Fault> {
     p.require_end().map_err(|fault| fault.expecting(&["params", "meta"]))
 }
 
-pub(super) fn group(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn group(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     let mut members: Vec<String> = Vec::new();
     while p.peek().is_some_and(|token| !token.contains('=') && !is_word_of(token, &["params", "meta"])) {
         let member = p.resource()?;
         if members.contains(&member) {
-            return Err(Fault::new(format!("child {member} listed more than once in group {id}")));
+            return Err(ParseError::new(format!("child {member} listed more than once in group {id}")));
         }
         members.push(member);
     }
     if members.is_empty() {
-        return Err(Fault::new("Expected resource"));
+        return Err(ParseError::new("Expected resource"));
     }
     finish(p, &members)
 }
 
-pub(super) fn clone(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn clone(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     let member = p.resource()?;
     finish(p, &[member])
 }
 
-pub(super) fn tag(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn tag(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let name = |token: &str| {
         let name = token.strip_suffix(':').unwrap_or(token);
         let starts = name.chars().next().is_some_and(|c| c.is_alphabetic() || c == '_');
@@ -66,7 +66,7 @@ pub(super) fn tag(p: &mut Parser<'_>) -> Result<(), Fault> {
     Ok(())
 }
 
-pub(super) fn bundle(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn bundle(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     let root = p.root();
@@ -87,7 +87,7 @@ pub(super) fn bundle(p: &mut Parser<'_>) -> Result<(), Fault> {
 }
 
 /// Attributes of a container element and, after their keyword, of its mappings.
-fn container(p: &mut Parser<'_>, word: &str) -> Result<(), Fault> {
+fn container(p: &mut Parser<'_>, word: &str) -> Result<(), ParseError> {
     let root = p.root();
     let node = match p.doc.child(root, word) {
         Some(node) => node,
@@ -118,7 +118,7 @@ fn container(p: &mut Parser<'_>, word: &str) -> Result<(), Fault> {
 }
 
 /// `primitive NAME`: exactly one bare name.
-fn member(p: &mut Parser<'_>) -> Result<(), Fault> {
+fn member(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let mut names = Vec::new();
     while p.peek().is_some_and(|token| !is_word_of(token, &["meta", "primitive"]) && !is_word_of(token, &CONTAINERS)) {
         names.extend(p.take(|token| Some(token.to_owned())));
@@ -129,6 +129,6 @@ fn member(p: &mut Parser<'_>) -> Result<(), Fault> {
             reference(p, root, name);
             Ok(())
         }
-        _ => Err(Fault::new(format!("Expected primitive reference, got {}", names.join(", ")))),
+        _ => Err(ParseError::new(format!("Expected primitive reference, got {}", names.join(", ")))),
     }
 }

@@ -6,10 +6,10 @@ use crate::crmsh::message::{CrmError, Level, Message, Syntax};
 use crate::crmsh::text::{Line, Token};
 use crate::xml::{Document, Style, XmlNode};
 
-/// The place that an error names.
+/// The position that an error refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Near {
-    /// At the token at which the parser stands.
+    /// At the current token.
     Here,
     /// At this token.
     Token(String),
@@ -19,7 +19,7 @@ enum Near {
 
 /// An error that has no line yet.
 #[derive(Clone, Debug)]
-pub(super) struct Fault {
+pub(super) struct ParseError {
     message: String,
     expected: Vec<&'static str>,
     context: Option<&'static str>,
@@ -29,9 +29,9 @@ pub(super) struct Fault {
     plain: bool,
 }
 
-impl Fault {
-    pub(super) fn new(message: impl Into<String>) -> Fault {
-        Fault {
+impl ParseError {
+    pub(super) fn new(message: impl Into<String>) -> ParseError {
+        ParseError {
             message: message.into(),
             expected: Vec::new(),
             context: None,
@@ -43,35 +43,35 @@ impl Fault {
     }
 
     /// Adds the words that would have been possible here.
-    pub(super) fn expecting(mut self, words: &[&'static str]) -> Fault {
+    pub(super) fn expecting(mut self, words: &[&'static str]) -> ParseError {
         self.expected = words.to_vec();
         self
     }
 
     /// Sets the context, which otherwise is the object's keyword.
-    pub(super) fn in_context(mut self, context: &'static str) -> Fault {
+    pub(super) fn in_context(mut self, context: &'static str) -> ParseError {
         self.context = Some(context);
         self
     }
 
-    pub(super) fn without_context(mut self) -> Fault {
+    pub(super) fn without_context(mut self) -> ParseError {
         self.has_context = false;
         self
     }
 
-    pub(super) fn near(mut self, token: Option<String>) -> Fault {
+    pub(super) fn near(mut self, token: Option<String>) -> ParseError {
         self.near = token.map_or(Near::Nowhere, Near::Token);
         self
     }
 
     /// Adds a message before the error.
-    pub(super) fn after(mut self, message: String) -> Fault {
+    pub(super) fn after(mut self, message: String) -> ParseError {
         self.preceding.push(message);
         self
     }
 
     /// Makes it an error that is not about the grammar: only the message is printed.
-    pub(super) fn plain(mut self) -> Fault {
+    pub(super) fn plain(mut self) -> ParseError {
         self.plain = true;
         self
     }
@@ -104,7 +104,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Turns a fault on this line into an error.
-    pub(super) fn error(&self, line: &Line, word: &str, fault: Fault) -> CrmError {
+    pub(super) fn error(&self, line: &Line, word: &str, fault: ParseError) -> CrmError {
         let offset = self.tokens.get(self.at).map_or(line.text.len(), |token| token.offset);
         let mut error = CrmError::plain(line, offset, fault.message);
         error.expected = fault.expected;
@@ -134,9 +134,9 @@ impl<'a> Parser<'a> {
     }
 
     /// Sets an attribute whose name comes from the text.
-    pub(super) fn set_named(&mut self, node: XmlNode, name: &str, value: &str) -> Result<(), Fault> {
+    pub(super) fn set_named(&mut self, node: XmlNode, name: &str, value: &str) -> Result<(), ParseError> {
         if !is_xml_name(name) {
-            return Err(Fault::new(format!("Invalid attribute name {name}")));
+            return Err(ParseError::new(format!("Invalid attribute name {name}")));
         }
         self.doc.set_attr(node, name, value);
         Ok(())
@@ -150,7 +150,7 @@ impl<'a> Parser<'a> {
         self.messages.push(Message { level: Level::Info, line: self.line, text });
     }
 
-    /// The token at which the parser stands.
+    /// The current token.
     pub(super) fn peek(&self) -> Option<&str> {
         self.tokens.get(self.at).map(|token| token.text.as_str())
     }
@@ -175,15 +175,15 @@ impl<'a> Parser<'a> {
     }
 
     /// As [`Self::take`]; otherwise an error.
-    pub(super) fn expect<T>(&mut self, message: &str, read: impl FnOnce(&str) -> Option<T>) -> Result<T, Fault> {
-        self.take(read).ok_or_else(|| Fault::new(message))
+    pub(super) fn expect<T>(&mut self, message: &str, read: impl FnOnce(&str) -> Option<T>) -> Result<T, ParseError> {
+        self.take(read).ok_or_else(|| ParseError::new(message))
     }
 
-    pub(super) fn identifier(&mut self) -> Result<String, Fault> {
+    pub(super) fn identifier(&mut self) -> Result<String, ParseError> {
         self.expect("Expected identifier", |token| is_identifier(token).then(|| token.to_owned()))
     }
 
-    pub(super) fn resource(&mut self) -> Result<String, Fault> {
+    pub(super) fn resource(&mut self) -> Result<String, ParseError> {
         self.expect("Expected resource", |token| is_resource(token).then(|| token.to_owned()))
     }
 
@@ -194,8 +194,12 @@ impl<'a> Parser<'a> {
         }
     }
 
-    pub(super) fn require_arguments(&self, least: usize) -> Result<(), Fault> {
-        if self.tokens.len() > least { Ok(()) } else { Err(Fault::new(format!("Expected at least {least} arguments"))) }
+    pub(super) fn require_arguments(&self, least: usize) -> Result<(), ParseError> {
+        if self.tokens.len() > least {
+            Ok(())
+        } else {
+            Err(ParseError::new(format!("Expected at least {least} arguments")))
+        }
     }
 
     /// At a prompt, the first argument may also be written `id=NAME`.
@@ -207,26 +211,26 @@ impl<'a> Parser<'a> {
         }
     }
 
-    pub(super) fn require_end(&self) -> Result<(), Fault> {
+    pub(super) fn require_end(&self) -> Result<(), ParseError> {
         if self.at >= self.tokens.len() {
             return Ok(());
         }
         let rest: Vec<&str> = self.tokens[self.at..].iter().map(|token| token.text.as_str()).collect();
-        Err(Fault::new(format!("Unknown arguments: {}", rest.join(" "))))
+        Err(ParseError::new(format!("Unknown arguments: {}", rest.join(" "))))
     }
 
     /// Checks that the object's id is possible in XML.
-    pub(super) fn require_object_id(&self) -> Result<(), Fault> {
+    pub(super) fn require_object_id(&self) -> Result<(), ParseError> {
         let id = self.doc.id(self.doc.root()).unwrap_or_default();
         if is_object_id(id) {
             return Ok(());
         }
         let invalid = format!("{id}: invalid object id");
         if self.origin == Origin::Typed {
-            return Err(Fault::new(invalid).plain());
+            return Err(ParseError::new(invalid).plain());
         }
         let element = self.doc.write_node(self.doc.root(), Style::Pretty);
-        Err(Fault::new(format!("element {element} has no id!")).plain().after(invalid))
+        Err(ParseError::new(format!("element {element} has no id!")).plain().after(invalid))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::cursor::{Fault, Parser};
+use super::cursor::{ParseError, Parser};
 
 /// The target of a level.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,7 +25,7 @@ impl Target {
         token.strip_suffix(':').filter(|node| !node.is_empty()).map(|node| Target::Node(node.to_owned()))
     }
 
-    /// The key under which levels are counted. All values of one attribute share a counter, as in the released program.
+    /// The key under which levels are counted. All values of one attribute share a counter, as in crmsh.
     fn counter(&self) -> String {
         match self {
             Target::Node(name) => format!("node:{name}"),
@@ -35,7 +35,7 @@ impl Target {
     }
 }
 
-pub(super) fn topology(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn topology(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let mut levels: Vec<(Target, String)> = Vec::new();
     let mut devices = Vec::new();
     let mut target = None;

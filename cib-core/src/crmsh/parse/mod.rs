@@ -21,10 +21,10 @@ pub(super) use shortcut::as_shortcut;
 use super::dialect::Dialect;
 use super::keyword::{Keyword, WORDS};
 use super::message::{CrmError, Message};
-use super::pasted::xml_as_seen;
+use super::pasted::strip_invisible;
 use super::text::{Line, Token, file_lines};
 use crate::xml::Document;
-use cursor::{Fault, Parser};
+use cursor::{ParseError, Parser};
 
 /// Element that refers to a resource of a container, until the resource is moved into the container.
 pub(super) const REFERENCE: &str = "crmsh-ref";
@@ -144,7 +144,7 @@ fn raw_tokens(line: &Line) -> Vec<Token> {
     let rest = line.text.trim_start().split_once(char::is_whitespace).map_or("", |(_, rest)| rest.trim_start());
     let mut tokens = vec![Token { text: "xml".to_owned(), offset: 0 }];
     if !rest.is_empty() {
-        tokens.push(Token { text: xml_as_seen(rest.trim_end()), offset: line.text.len() - rest.len() });
+        tokens.push(Token { text: strip_invisible(rest.trim_end()), offset: line.text.len() - rest.len() });
     }
     tokens
 }
@@ -165,7 +165,7 @@ pub(super) fn parse_tokens(
         xml::statement(&mut parser)
     } else {
         match keyword {
-            None => Err(Fault::new("Unknown command").expecting(&WORDS).without_context()),
+            None => Err(ParseError::new("Unknown command").expecting(&WORDS).without_context()),
             Some(keyword) => object(&mut parser, keyword),
         }
     };
@@ -180,8 +180,8 @@ pub(super) fn parse_tokens(
 }
 
 /// Reads the arguments after an object's keyword.
-fn object(p: &mut Parser<'_>, keyword: Keyword) -> Result<Statement, Fault> {
-    p.require_arguments(keyword.least_arguments())?;
+fn object(p: &mut Parser<'_>, keyword: Keyword) -> Result<Statement, ParseError> {
+    p.require_arguments(keyword.min_arguments())?;
     p.at = 1;
     if p.origin == Origin::Typed {
         p.unwrap_typed_id();

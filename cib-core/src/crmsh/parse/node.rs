@@ -1,8 +1,8 @@
 //! Nodes [SH-4.1].
 
-use super::cursor::{Fault, Parser, is_word_of, leading_id};
+use super::cursor::{ParseError, Parser, is_word_of, leading_id};
 
-pub(super) fn node(p: &mut Parser<'_>) -> Result<(), Fault> {
+pub(super) fn node(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.take(|token| leading_id(token).map(str::to_owned));
     if let Some(id) = &id {
         p.set("id", id);

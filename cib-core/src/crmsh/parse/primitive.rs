@@ -1,6 +1,6 @@
 //! Primitives, templates, operations and `monitor` [SH-4.2, SH-4.3, SH-4.16].
 
-use super::cursor::{Fault, IdSpec, Parser, id_spec};
+use super::cursor::{IdSpec, ParseError, Parser, id_spec};
 use super::resource_set::split_qualified;
 use super::set::Pair;
 use crate::crmsh::dialect::op_attribute;
@@ -9,7 +9,7 @@ use crate::xml::XmlNode;
 
 const CLAUSES: [&str; 5] = ["params", "meta", "utilization", "operations", "op"];
 
-pub(super) fn primitive(p: &mut Parser<'_>, keyword: Keyword) -> Result<(), Fault> {
+pub(super) fn primitive(p: &mut Parser<'_>, keyword: Keyword) -> Result<(), ParseError> {
     let id = p.identifier()?;
     p.set("id", &id);
     let template = |token: &str| token.strip_prefix('@').filter(|id| !id.is_empty()).map(str::to_owned);
@@ -17,7 +17,7 @@ pub(super) fn primitive(p: &mut Parser<'_>, keyword: Keyword) -> Result<(), Faul
         (Keyword::Primitive, Some(template)) => p.set("template", &template),
         (_, Some(_)) => {
             p.at -= 1;
-            return Err(Fault::new("Unknown resource type"));
+            return Err(ParseError::new("Unknown resource type"));
         }
         _ => agent(p)?,
     }
@@ -54,7 +54,7 @@ pub(super) fn primitive(p: &mut Parser<'_>, keyword: Keyword) -> Result<(), Faul
 }
 
 /// `[class:[provider:]]name`.
-fn agent(p: &mut Parser<'_>) -> Result<(), Fault> {
+fn agent(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let text = p.peek().unwrap_or_default().to_owned();
     let parts: Vec<&str> = text.split(':').collect();
     let (class, provider, name) = match parts[..] {
@@ -65,7 +65,7 @@ fn agent(p: &mut Parser<'_>) -> Result<(), Fault> {
     };
     if name.is_empty() || class.is_empty() {
         let bad = format!("bad resource type specification {text}");
-        return Err(Fault::new("Unknown resource type").after(bad));
+        return Err(ParseError::new("Unknown resource type").after(bad));
     }
     p.at += 1;
     p.set("class", class);
@@ -100,7 +100,7 @@ fn preferred_provider(mut providers: Vec<String>) -> String {
 }
 
 /// Reads one `op` clause after its keyword.
-fn operation(p: &mut Parser<'_>, operations: XmlNode) -> Result<(), Fault> {
+fn operation(p: &mut Parser<'_>, operations: XmlNode) -> Result<(), ParseError> {
     let name = p.identifier()?;
     let op = p.doc.append(operations, "op");
     p.doc.set_attr(op, "name", &name);
@@ -117,7 +117,7 @@ fn operation(p: &mut Parser<'_>, operations: XmlNode) -> Result<(), Fault> {
                 p.doc.set_attr(op, attribute, pair.value.as_deref().unwrap_or_default());
             }
             Some(attribute) => {
-                return Err(Fault::new(format!(
+                return Err(ParseError::new(format!(
                     "Attribute order error: {attribute} must appear before any instance attribute"
                 )));
             }
@@ -135,13 +135,13 @@ fn operation(p: &mut Parser<'_>, operations: XmlNode) -> Result<(), Fault> {
 }
 
 /// Reads `monitor <rsc>[:<role>] <interval>[:<timeout>]`, and returns the resource.
-pub(super) fn monitor(p: &mut Parser<'_>) -> Result<String, Fault> {
+pub(super) fn monitor(p: &mut Parser<'_>) -> Result<String, ParseError> {
     let (resource, role) = p.expect("Expected value[:value]", split_qualified)?;
     p.set("name", "monitor");
     if let Some(role) = role {
         let role = p.role_name(&role);
         let known = p.dialect.roles().iter().find(|known| known.eq_ignore_ascii_case(&role));
-        let known = known.ok_or_else(|| Fault::new(format!("Invalid role '{role}' for resource '{resource}'")))?;
+        let known = known.ok_or_else(|| ParseError::new(format!("Invalid role '{role}' for resource '{resource}'")))?;
         p.set("role", known);
     }
     let (interval, timeout) = p.expect("Expected value[:value]", split_qualified)?;

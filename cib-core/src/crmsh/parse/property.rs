@@ -1,11 +1,11 @@
 //! Property sets and defaults [SH-4.14].
 
 use super::Origin;
-use super::cursor::{Fault, IdSpec, Parser, id_spec, leading_id};
+use super::cursor::{IdSpec, ParseError, Parser, id_spec, leading_id};
 use super::rule;
 use crate::crmsh::keyword::Keyword;
 
-pub(super) fn property(p: &mut Parser<'_>, keyword: Keyword) -> Result<(), Fault> {
+pub(super) fn property(p: &mut Parser<'_>, keyword: Keyword) -> Result<(), ParseError> {
     let root = p.root();
     if let Some(id) = p.take(|token| leading_id(token).map(str::to_owned)) {
         p.set("id", &id);
@@ -25,7 +25,7 @@ pub(super) fn property(p: &mut Parser<'_>, keyword: Keyword) -> Result<(), Fault
         }
         if let Some(empty) = pairs.iter().find(|pair| pair.value.as_deref() == Some("")) {
             let name = empty.name.as_deref().unwrap_or_default();
-            return Err(Fault::new(format!("Empty value for {name} is not allowed")));
+            return Err(ParseError::new(format!("Empty value for {name} is not allowed")));
         }
     }
     p.append_pairs(root, pairs);

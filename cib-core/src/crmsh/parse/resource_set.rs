@@ -1,6 +1,6 @@
 //! Resources of constraints: two names, or sets [SH-3.8].
 
-use super::cursor::{Fault, Parser};
+use super::cursor::{ParseError, Parser};
 use crate::crmsh::dialect::ACTIONS;
 use crate::rules::parse_boolean;
 use crate::xml::XmlNode;
@@ -32,7 +32,7 @@ impl Parser<'_> {
     }
 
     /// Reads `NAME[:QUALIFIER]` into attributes named after `attribute`.
-    pub(super) fn qualified(&mut self, attribute: &str, kind: Qualifier) -> Result<(), Fault> {
+    pub(super) fn qualified(&mut self, attribute: &str, kind: Qualifier) -> Result<(), ParseError> {
         let (name, text) = self.expect("Expected value[:value]", split_qualified)?;
         self.set(attribute, &name);
         let Some(text) = text else { return Ok(()) };
@@ -41,7 +41,7 @@ impl Parser<'_> {
         } else if text.bytes().all(|byte| byte.is_ascii_digit()) {
             self.set(&format!("{attribute}-instance"), &text);
         } else {
-            return Err(Fault::new(format!("Invalid {} '{text}' for '{name}'", kind.word())));
+            return Err(ParseError::new(format!("Invalid {} '{text}' for '{name}'", kind.word())));
         }
         Ok(())
     }
@@ -73,11 +73,11 @@ pub(super) fn resource_sets(
     parent: XmlNode,
     tokens: &[String],
     kind: Qualifier,
-) -> Result<usize, Fault> {
+) -> Result<usize, ParseError> {
     let before = p.doc.children(parent).count();
     let mut sets = Sets { kind, bracket: None, sequential: true, require_all: true, qualifier: None, open: Vec::new() };
     let fault =
-        |message: String, near: Option<&String>| Fault::new(message).in_context(kind.word()).near(near.cloned());
+        |message: String, near: Option<&String>| ParseError::new(message).in_context(kind.word()).near(near.cloned());
     let tokens: Vec<String> = tokens.iter().flat_map(|token| split_bracket(token)).collect();
     for token in &tokens {
         match token.as_str() {

@@ -1,6 +1,6 @@
 //! Rules and dates [SH-3.5, SH-3.6].
 
-use super::cursor::{Fault, IdSpec, Parser, id_spec, is_word_of, role_option, score};
+use super::cursor::{IdSpec, ParseError, Parser, id_spec, is_word_of, role_option, score};
 use super::set::score_attribute;
 use crate::xml::XmlNode;
 
@@ -10,7 +10,7 @@ const UNITS: [&str; 9] =
     ["hours", "monthdays", "weekdays", "yearsdays", "months", "weeks", "years", "weekyears", "moon"];
 
 /// Reads `rule` clauses into `parent`, and returns their number.
-pub(super) fn rules(p: &mut Parser<'_>, parent: XmlNode) -> Result<usize, Fault> {
+pub(super) fn rules(p: &mut Parser<'_>, parent: XmlNode) -> Result<usize, ParseError> {
     let mut count = 0;
     while p.accept("rule") {
         clause(p, parent)?;
@@ -19,7 +19,7 @@ pub(super) fn rules(p: &mut Parser<'_>, parent: XmlNode) -> Result<usize, Fault>
     Ok(count)
 }
 
-fn clause(p: &mut Parser<'_>, parent: XmlNode) -> Result<(), Fault> {
+fn clause(p: &mut Parser<'_>, parent: XmlNode) -> Result<(), ParseError> {
     let rule = p.doc.append(parent, "rule");
     let spec = p.take(id_spec);
     match &spec {
@@ -42,13 +42,13 @@ fn clause(p: &mut Parser<'_>, parent: XmlNode) -> Result<(), Fault> {
 }
 
 /// Reads simple expressions that are all joined by the same word.
-fn expression(p: &mut Parser<'_>, rule: XmlNode) -> Result<(), Fault> {
+fn expression(p: &mut Parser<'_>, rule: XmlNode) -> Result<(), ParseError> {
     let mut joint: Option<String> = None;
     simple(p, rule)?;
     while let Some(word) = p.take(|token| is_word_of(token, &["and", "or"]).then(|| token.to_owned())) {
         match &joint {
             Some(first) if *first != word => {
-                return Err(Fault::new(format!("Mixing bool ops not allowed: {first} != {word}")));
+                return Err(ParseError::new(format!("Mixing bool ops not allowed: {first} != {word}")));
             }
             Some(_) => {}
             None => {
@@ -63,7 +63,7 @@ fn expression(p: &mut Parser<'_>, rule: XmlNode) -> Result<(), Fault> {
     Ok(())
 }
 
-fn simple(p: &mut Parser<'_>, rule: XmlNode) -> Result<(), Fault> {
+fn simple(p: &mut Parser<'_>, rule: XmlNode) -> Result<(), ParseError> {
     if p.accept("date") {
         return date(p, rule);
     }
@@ -116,7 +116,7 @@ fn sourced_value(token: &str) -> Option<(Option<String>, String)> {
     plain(token).then(|| (None, token.to_owned()))
 }
 
-fn date(p: &mut Parser<'_>, rule: XmlNode) -> Result<(), Fault> {
+fn date(p: &mut Parser<'_>, rule: XmlNode) -> Result<(), ParseError> {
     let words = ["in_range", "gt", "lt", "date_spec", "spec", "in"];
     let operation = p
         .expect("Expected (in_range|gt|lt|date_spec|spec|in)$", |token| {
@@ -133,7 +133,7 @@ fn date(p: &mut Parser<'_>, rule: XmlNode) -> Result<(), Fault> {
         "in" | "in_range" => {
             let pairs = date_pairs(p, &["start", "end"]);
             if pairs.len() < 2 {
-                return Err(Fault::new("Expected at least 2 name-value pairs").expecting(&["start=", "end="]));
+                return Err(ParseError::new("Expected at least 2 name-value pairs").expecting(&["start=", "end="]));
             }
             p.doc.set_attr(node, "operation", "in_range");
             append_date(p, node, "duration", pairs);
@@ -141,7 +141,7 @@ fn date(p: &mut Parser<'_>, rule: XmlNode) -> Result<(), Fault> {
         _ => {
             let pairs = date_pairs(p, &[]);
             if pairs.is_empty() {
-                return Err(Fault::new("Expected at least one name-value pair").expecting(&UNITS));
+                return Err(ParseError::new("Expected at least one name-value pair").expecting(&UNITS));
             }
             p.doc.set_attr(node, "operation", "date_spec");
             append_date(p, node, "date_spec", pairs);

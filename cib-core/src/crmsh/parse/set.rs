@@ -1,6 +1,6 @@
 //! Pairs and attribute sets [SH-3.3, SH-3.4], scores and roles [SH-3.7, SH-3.9].
 
-use super::cursor::{Fault, IdSpec, Parser, SET_WORDS, id_spec, is_word_of, score};
+use super::cursor::{IdSpec, ParseError, Parser, SET_WORDS, id_spec, is_word_of, score};
 use super::rule;
 use crate::xml::XmlNode;
 
@@ -69,7 +69,7 @@ impl Parser<'_> {
     }
 
     /// Reads an attribute set into a new child of `parent`. `also` are further words that end it.
-    pub(super) fn attribute_set(&mut self, parent: XmlNode, tag: &str, also: &[&str]) -> Result<XmlNode, Fault> {
+    pub(super) fn attribute_set(&mut self, parent: XmlNode, tag: &str, also: &[&str]) -> Result<XmlNode, ParseError> {
         let set = self.doc.append(parent, tag);
         match self.take(id_spec) {
             Some(IdSpec::Reference(id)) => {
@@ -89,7 +89,7 @@ impl Parser<'_> {
     }
 
     /// Reads a set whose keyword is left out. An empty set is not created.
-    pub(super) fn implicit_set(&mut self, parent: XmlNode, tag: &str, also: &[&str]) -> Result<(), Fault> {
+    pub(super) fn implicit_set(&mut self, parent: XmlNode, tag: &str, also: &[&str]) -> Result<(), ParseError> {
         let keyword = self.peek().is_none_or(|token| {
             (is_word_of(token, &SET_WORDS) && !token.eq_ignore_ascii_case("rule")) || is_word_of(token, also)
         });
@@ -104,7 +104,7 @@ impl Parser<'_> {
     }
 
     /// Reads sets introduced by their keywords, each a new one.
-    pub(super) fn sets(&mut self, parent: XmlNode, kinds: &[(&str, &str)], also: &[&str]) -> Result<(), Fault> {
+    pub(super) fn sets(&mut self, parent: XmlNode, kinds: &[(&str, &str)], also: &[&str]) -> Result<(), ParseError> {
         'next: loop {
             for (word, tag) in kinds {
                 if self.accept(word) {

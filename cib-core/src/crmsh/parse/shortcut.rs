@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shortcuts_go_both_ways() {
+    fn shortcuts_round_trip() {
         for text in [
             "meta:p1",
             "meta:p1:target-role",

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use super::cursor::{Fault, Parser};
+use super::cursor::{ParseError, Parser};
 use super::{REFERENCE, Statement};
 use crate::crmsh::keyword::Keyword;
 use crate::xml::{Document, XmlNode};
 
-pub(super) fn statement(p: &mut Parser<'_>) -> Result<Statement, Fault> {
+pub(super) fn statement(p: &mut Parser<'_>) -> Result<Statement, ParseError> {
     p.require_arguments(1)?;
     let text = p.tokens[1..].iter().map(|token| token.text.as_str()).collect::<Vec<_>>().join(" ");
     p.at = p.tokens.len();
     let mut element = Document::parse(&text)
-        .map_err(|error| Fault::new(error.to_string()).after(format!("Cannot parse XML data: {text}")))?;
+        .map_err(|error| ParseError::new(error.to_string()).after(format!("Cannot parse XML data: {text}")))?;
     let root = element.root();
     let tag = element.name(root).to_owned();
     // For defaults the text has the element of their section, with the set in it.
@@ -25,10 +25,10 @@ pub(super) fn statement(p: &mut Parser<'_>) -> Result<Statement, Fault> {
     } else {
         Keyword::of_element("meta_attributes", section)
     };
-    let keyword = keyword.ok_or_else(|| Fault::new(format!("Element {tag} not recognized")))?;
+    let keyword = keyword.ok_or_else(|| ParseError::new(format!("Element {tag} not recognized")))?;
     if !section.is_empty() {
         let set = element.child(root, "meta_attributes");
-        let set = set.ok_or_else(|| Fault::new(format!("Element {tag} not recognized")))?;
+        let set = set.ok_or_else(|| ParseError::new(format!("Element {tag} not recognized")))?;
         element = element.fragment(set);
     }
     if keyword.is_container() {

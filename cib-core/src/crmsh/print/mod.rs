@@ -12,10 +12,10 @@ pub(super) use value::{glob, quote};
 
 use std::collections::BTreeSet;
 
-use super::comment::hyphens_together;
+use super::comment::unescape_hyphens;
 use super::keyword::Keyword;
 use super::parse::with_references;
-use super::pasted::xml_revealed;
+use super::pasted::escape_invisible;
 use crate::xml::{Document, Kind, Style, XmlNode};
 
 /// The text in place of a hidden value.
@@ -66,12 +66,12 @@ impl Printer<'_> {
             if !line.trim_start().starts_with('#') {
                 text.push_str("# ");
             }
-            text.push_str(hyphens_together(line).trim_start().trim_end_matches(['\\', ' ', '\t']));
+            text.push_str(unescape_hyphens(line).trim_start().trim_end_matches(['\\', ' ', '\t']));
             text.push('\n');
         }
         if as_xml {
             text.push_str("xml ");
-            let element = xml_revealed(&self.element(keyword, node));
+            let element = escape_invisible(&self.element(keyword, node));
             let element = if self.ascii { with_references(&element) } else { element };
             text.push_str(&element.trim_end().replace('\n', " \\\n"));
         } else {

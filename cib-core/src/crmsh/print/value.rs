@@ -2,6 +2,11 @@
 
 use std::borrow::Cow;
 
+use glob::Pattern;
+
+/// [`Pattern`] recurses once for each `*`. A pattern with more matches nothing, so that it cannot overflow the stack.
+const MAX_WILDCARDS: usize = 256;
+
 /// Whether a value is printed without quotes [SH-8.3].
 pub(super) fn is_bare(value: &str) -> bool {
     !value.is_empty() && value.chars().all(|c| c.is_alphanumeric() || matches!(c, '_' | '.' | '-'))
@@ -12,59 +17,19 @@ pub(in crate::crmsh) fn quote(value: &str) -> Cow<'_, str> {
     if is_bare(value) { value.into() } else { format!("\"{}\"", value.replace('"', "\\\"")).into() }
 }
 
-/// Whether `text` matches a pattern of file names: `*`, `?`, `[…]`.
+/// Whether `text` matches a glob pattern: `*`, `?`, `[…]`.
 pub(in crate::crmsh) fn glob(pattern: &str, text: &str) -> bool {
-    let (pattern, text): (Vec<char>, Vec<char>) = (pattern.chars().collect(), text.chars().collect());
-    let (mut p, mut t) = (0, 0);
-    let mut star: Option<(usize, usize)> = None;
-    while t < text.len() {
-        let step = match pattern.get(p) {
-            Some('*') => {
-                star = Some((p, t));
-                p += 1;
-                continue;
-            }
-            Some('?') => Some(1),
-            Some('[') => class(&pattern[p..], text[t]),
-            Some(c) if *c == text[t] => Some(1),
-            _ => None,
-        };
-        match (step, star) {
-            (Some(length), _) => {
-                p += length;
-                t += 1;
-            }
-            (None, Some((at, from))) => {
-                star = Some((at, from + 1));
-                p = at + 1;
-                t = from + 1;
-            }
-            (None, None) => return false,
-        }
+    // As in a shell, `**` means `*` and an unclosed `[` is a literal. `Pattern` would reject both.
+    let mut pattern = Cow::Borrowed(pattern);
+    while pattern.contains("**") {
+        pattern = pattern.replace("**", "*").into();
     }
-    pattern[p..].iter().all(|c| *c == '*')
-}
-
-/// Length of a bracket expression that matches `c`. An unclosed one is the bracket itself.
-fn class(pattern: &[char], c: char) -> Option<usize> {
-    let negated = matches!(pattern.get(1), Some('!'));
-    let start = 1 + usize::from(negated);
-    let Some(end) = pattern.iter().skip(start + 1).position(|c| *c == ']').map(|at| at + start + 1) else {
-        return (c == '[').then_some(1);
-    };
-    let set = &pattern[start..end];
-    let mut found = false;
-    let mut at = 0;
-    while at < set.len() {
-        if at + 2 < set.len() && set[at + 1] == '-' {
-            found |= (set[at]..=set[at + 2]).contains(&c);
-            at += 3;
-        } else {
-            found |= set[at] == c;
-            at += 1;
-        }
-    }
-    (found != negated).then_some(end + 1)
+    let compiled = Pattern::new(&pattern).or_else(|unclosed| {
+        let mut chars = pattern.chars();
+        let valid: String = chars.by_ref().take(unclosed.pos).collect();
+        Pattern::new(&(valid + &chars.as_str().replace('[', "[[]")))
+    });
+    pattern.matches('*').count() <= MAX_WILDCARDS && compiled.is_ok_and(|compiled| compiled.matches(text))
 }
 
 #[cfg(test)]
@@ -84,5 +49,7 @@ mod tests {
         assert!(glob("passw*", "password") && !glob("passw*", "pass"));
         assert!(glob("*b?d*", "abxbcd") && glob("[a-c]x", "bx") && !glob("[!a-c]x", "bx") && glob("[x", "[x"));
         assert!(glob("ip*", "ip1") && !glob("ip", "ip1") && glob("**", ""));
+        assert!(glob("a***b", "a/.b") && glob("ä[ab][*[", "äb[x["));
+        assert!(!glob(&"*a".repeat(100_000), &"a".repeat(100_000)));
     }
 }

@@ -138,16 +138,16 @@ impl Configuration<'_> {
         let removes = matches!(method, Method::Push | Method::Edit);
         let selected: BTreeSet<XmlNode> = existing.iter().map(|object| object.node).collect();
         let (mut make, mut update) = (Vec::new(), Vec::new());
-        let mut strangers = Vec::new();
+        let mut duplicates = Vec::new();
         for statement in statements {
             match self.existing(&statement) {
                 Some(object) if selected.contains(&object.node) => update.push((statement, object)),
-                Some(_) if removes => strangers.push(statement.id().to_owned()),
+                Some(_) if removes => duplicates.push(statement.id().to_owned()),
                 _ => make.push(statement),
             }
         }
-        if !strangers.is_empty() {
-            self.error(format!("Elements {} already exist", strangers.join(", ")));
+        if !duplicates.is_empty() {
+            self.error(format!("Elements {} already exist", duplicates.join(", ")));
             return Err(Failed);
         }
         let kept: BTreeSet<XmlNode> = update.iter().map(|(_, object)| object.node).collect();

@@ -120,7 +120,7 @@ mod tests {
     use crate::crmsh::{Agents, Method, Preferences, Strictness};
     use crate::xml::Document;
 
-    /// Advises what the released `Stateful` does.
+    /// Advises the same operations as Pacemaker's `Stateful` agent.
     struct Stateful;
 
     impl Agents for Stateful {

@@ -78,7 +78,7 @@ impl Configuration<'_> {
             if self.references(constraint.node).len() == 2 {
                 self.simplify(constraint);
             }
-            if self.is_senseless(constraint, &id) {
+            if self.is_degenerate(constraint, &id) {
                 self.remove_element(constraint);
             } else {
                 self.test_round_trip(constraint);
@@ -142,7 +142,7 @@ impl Configuration<'_> {
     }
 
     /// Whether a constraint has lost its meaning. `container` is the id that may have replaced both of its resources.
-    fn is_senseless(&self, constraint: Object, container: &str) -> bool {
+    fn is_degenerate(&self, constraint: Object, container: &str) -> bool {
         let resources = self.constrained(constraint.node);
         let single = matches!(constraint.keyword, Keyword::Location | Keyword::Ticket);
         if constraint.keyword == Keyword::Location && self.doc.attr(constraint.node, "rsc-pattern").is_some() {
@@ -152,11 +152,17 @@ impl Configuration<'_> {
         same || resources.len() < if single { 1 } else { 2 }
     }
 
-    /// Removes a deleted object from a constraint. In the simple form, `heir` takes the place of a container.
-    pub(super) fn drop_from_constraint(&mut self, constraint: Object, id: &str, heir: Option<&str>, quiet: bool) {
+    /// Removes a deleted object from a constraint. In the simple form, `replacement` takes the place of a container.
+    pub(super) fn drop_from_constraint(
+        &mut self,
+        constraint: Object,
+        id: &str,
+        replacement: Option<&str>,
+        quiet: bool,
+    ) {
         let named = SLOTS.iter().any(|slot| self.doc.attr(constraint.node, slot) == Some(id));
-        if let Some(heir) = heir.filter(|_| named) {
-            self.replace_in_constraint(constraint, id, heir);
+        if let Some(replacement) = replacement.filter(|_| named) {
+            self.replace_in_constraint(constraint, id, replacement);
             self.test_round_trip(constraint);
             return;
         }
@@ -182,7 +188,7 @@ impl Configuration<'_> {
             self.simplify(constraint);
         }
         let label = self.label(constraint);
-        if self.is_senseless(constraint, "") {
+        if self.is_degenerate(constraint, "") {
             if !quiet {
                 self.inform(format!("hanging {label} deleted"));
             }

@@ -14,7 +14,7 @@ use crate::xml::{Document, XmlNode};
 pub(super) struct Failed;
 
 impl Configuration<'_> {
-    /// Carries out one typed statement, such as `primitive p Dummy`.
+    /// Executes one typed statement, such as `primitive p Dummy`.
     ///
     /// Returns whether it succeeded; if not, messages say why.
     pub fn execute(&mut self, text: &str) -> bool {
@@ -41,7 +41,7 @@ impl Configuration<'_> {
         }
     }
 
-    /// Carries out one typed statement that is already split into words.
+    /// Executes one typed statement that is already split into words.
     pub fn execute_words(&mut self, words: &[String]) -> bool {
         let mut line = String::new();
         let mut tokens = Vec::new();
@@ -120,7 +120,7 @@ impl Configuration<'_> {
     pub(super) fn merge_set(&mut self, statement: &Statement) -> Result<Object, Failed> {
         let keyword = statement.keyword;
         let mut statement = statement.clone();
-        if let Some(id) = self.set_apart(&statement) {
+        if let Some(id) = self.separate_set(&statement) {
             let root = statement.element.root();
             statement.element.set_attr(root, "id", &id);
         }
@@ -152,7 +152,7 @@ impl Configuration<'_> {
         let ids = self.complete(&mut statement, Some(object));
         self.taken.extend(ids);
         self.merge_pairs(object.node, &statement.element, statement.element.root());
-        self.make_count(object, &statement.element);
+        self.remove_overrides(object, &statement.element);
         self.add_comments(object.node, &statement.comments);
         self.finish(object);
         Ok(object)
@@ -179,7 +179,7 @@ impl Configuration<'_> {
     /// The set for values that must not go into the usual one. A rule applies to its whole set, so values with other
     /// rules than the present ones need a set of their own. (crmsh 4.4.1 adds them all the same, and the earlier values
     /// are then lost whenever the new rule does not hold.)
-    fn set_apart(&self, statement: &Statement) -> Option<String> {
+    fn separate_set(&self, statement: &Statement) -> Option<String> {
         let (keyword, element) = (statement.keyword, &statement.element);
         let usual = keyword.default_id().filter(|id| element.id(element.root()) == Some(id))?;
         let old = self.find_other(usual).filter(|old| self.doc.child(old.node, "nvpair").is_some())?;

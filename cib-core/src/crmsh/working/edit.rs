@@ -6,7 +6,7 @@ use crate::crmsh::keyword::Keyword;
 use crate::rules::is_true;
 use crate::xml::XmlNode;
 
-/// Why a small change was not made. `Display` gives the text of the released program.
+/// Why a small change was not made. `Display` gives the text of crmsh.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct EditError(pub String);

@@ -250,7 +250,7 @@ impl Configuration<'_> {
         ids
     }
 
-    /// Builds the index anew.
+    /// Rebuilds the index.
     pub(super) fn reindex(&mut self) {
         self.index = Index::default();
         for object in self.objects() {

@@ -11,12 +11,12 @@ mod filter;
 mod hidden;
 mod index;
 mod older;
-mod overruled;
+mod overrides;
 mod protect;
 mod read;
 mod reference;
 mod remove;
-mod trip;
+mod round_trip;
 
 pub use apply::Method;
 pub use check::{Checked, Strictness};
@@ -50,7 +50,7 @@ pub struct Preferences {
     pub obscured: Vec<String>,
     /// Turn old role names into new ones.
     pub new_role_names: bool,
-    /// Replace characters outside ASCII in files by references, as the released program does.
+    /// Replace characters outside ASCII in files by references, as crmsh does.
     pub ascii: bool,
 }
 
@@ -63,7 +63,7 @@ impl Default for Preferences {
 /// The working copy.
 ///
 /// Commands add messages, which [`Configuration::take_messages`] returns. A command that fails leaves the copy as it
-/// was, except where the released program continues (a container whose member does not exist).
+/// was, except where crmsh continues (a container whose member does not exist).
 #[derive(Clone)]
 pub struct Configuration<'a> {
     doc: Document,

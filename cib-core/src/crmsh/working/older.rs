@@ -2,7 +2,7 @@
 
 use super::{Configuration, Object};
 use crate::crmsh::keyword::Keyword;
-use crate::schema::{Fate, fate};
+use crate::schema::{Migration, migration};
 use crate::xml::XmlNode;
 
 impl Configuration<'_> {
@@ -40,9 +40,9 @@ impl Configuration<'_> {
         let has = |wanted: &str| {
             self.doc.children_named(set, "nvpair").any(|pair| self.doc.attr(pair, "name") == Some(wanted))
         };
-        match fate(&name, &value) {
-            Fate::Keep => return false,
-            Fate::Drop => {
+        match migration(&name, &value) {
+            Migration::Keep => return false,
+            Migration::Drop => {
                 let why = match name.as_str() {
                     "cluster-infrastructure" | "expected-quorum-votes" => "the cluster keeps it itself",
                     _ => "there is no such option any more",
@@ -50,12 +50,12 @@ impl Configuration<'_> {
                 self.inform(format!("{name}={value} is left out: {why}"));
                 self.doc.remove(pair);
             }
-            Fate::Rename(new) => {
+            Migration::Rename(new) => {
                 let known = has(&new);
                 self.inform(format!("{name} is called {new} today"));
                 if known { self.doc.remove(pair) } else { self.doc.set_attr(pair, "name", &new) }
             }
-            Fate::Move(section, new, other) => {
+            Migration::Move(section, new, other) => {
                 let keyword = if section == "op_defaults" { Keyword::OpDefaults } else { Keyword::RscDefaults };
                 let value = other.unwrap_or(&value).to_owned();
                 let given = self.objects_of(keyword).any(|defaults| {

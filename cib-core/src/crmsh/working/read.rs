@@ -72,7 +72,7 @@ impl Configuration<'_> {
         self.doc.drop_text();
         self.drop_defaults();
         self.members_last();
-        self.warn_of_strangers();
+        self.warn_of_unknown_elements();
         self.reindex();
         let objects = self.objects();
         for object in &objects {
@@ -132,7 +132,7 @@ impl Configuration<'_> {
         let mut known: Vec<String> = own.filter_map(|n| self.doc.text(n)).map(str::to_owned).collect();
         for text in comments {
             let marked = if text.starts_with('#') { text.clone() } else { format!("# {text}") };
-            let marked = crate::xml::comment(&comment::hyphens_apart(&marked));
+            let marked = crate::xml::comment(&comment::escape_hyphens(&marked));
             if let Some(at) = known.iter().position(|own| *own == marked) {
                 known.swap_remove(at);
                 continue;
@@ -144,19 +144,19 @@ impl Configuration<'_> {
         }
     }
 
-    fn warn_of_strangers(&mut self) {
+    fn warn_of_unknown_elements(&mut self) {
         let Some(configuration) = self.doc.child(self.doc.root(), "configuration") else { return };
-        let mut strangers = Vec::new();
+        let mut unknown = Vec::new();
         for section in self.doc.children(configuration) {
             let name = self.doc.name(section);
             let known = Keyword::all().any(|keyword| keyword.section() == name);
             for node in self.doc.children(section).filter(|_| known) {
                 if Keyword::of_element(self.doc.name(node), name).is_none() {
-                    strangers.push(self.doc.name(node).to_owned());
+                    unknown.push(self.doc.name(node).to_owned());
                 }
             }
         }
-        for name in strangers {
+        for name in unknown {
             self.warn(format!("unrecognized CIB element {name}"));
         }
     }

@@ -93,14 +93,14 @@ impl Configuration<'_> {
         }
         let members: Vec<XmlNode> =
             self.members(object.node).filter(|_| object.keyword.is_container()).map(|m| m.node).collect();
-        let heir = members.first().and_then(|member| self.doc.id(*member)).map(str::to_owned);
+        let replacement = members.first().and_then(|member| self.doc.id(*member)).map(str::to_owned);
         self.release(members);
         let id = self.object_id(object).to_owned();
         self.remove_element(object);
         if object.keyword.is_resource() {
             self.drop_from_tags(&id, quiet);
             for constraint in self.constraints_on(&id) {
-                self.drop_from_constraint(constraint, &id, heir.as_deref(), quiet);
+                self.drop_from_constraint(constraint, &id, replacement.as_deref(), quiet);
             }
         }
     }

@@ -11,7 +11,7 @@ use super::conflict::{Conflict, ConflictKind};
 use crate::schema::{self, Problem};
 use crate::xml::{Document, Style, XmlNode};
 
-/// The most conflicts that are reported.
+/// The maximum number of conflicts that are reported.
 const MAX_CONFLICTS: usize = 100;
 /// How often single objects are reverted before the whole configuration is.
 const MAX_ROUNDS: usize = 8;

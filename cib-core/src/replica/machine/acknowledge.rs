@@ -1,6 +1,6 @@
 //! Decides when a request is answered. If changes of the configuration need quorum, a change is acknowledged only when
-//! all present members have it on disk, so that every possible next majority has it. A member whose disk takes no
-//! writes says so, and is not waited for.
+//! all current members have it on disk, so that every possible next majority has it. A member that cannot write to its
+//! disk reports that, and is not waited for.
 
 use super::{Held, Replica};
 use crate::cib::{Code, Request};
@@ -10,7 +10,7 @@ use core::time::Duration;
 
 /// After this time a change is acknowledged if more than half of all nodes have it on disk: every later majority then
 /// has it, too. A member of an earlier release does not say that it cannot store.
-const PATIENCE: Duration = Duration::from_secs(1);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A change that the others must also have on disk before it is acknowledged.
 #[derive(Debug)]
@@ -21,8 +21,8 @@ pub(super) struct Unconfirmed {
     awaited: Vec<MemberId>,
     /// The others that have it on disk.
     stored: usize,
-    /// When a majority is enough.
-    late: Duration,
+    /// From this time on, a majority is enough.
+    deadline: Duration,
 }
 
 impl Replica {
@@ -36,19 +36,20 @@ impl Replica {
         result: Result<(), Code>,
         output: Option<Document>,
     ) {
-        let by_all = result.is_ok() && self.config.quorum_for_configuration && self.needs_quorum(request);
+        let needs_confirmation = result.is_ok() && self.config.quorum_for_configuration && self.needs_quorum(request);
         if origin != self.config.member {
-            if by_all {
+            if needs_confirmation {
                 let message = Message::Stored { round: self.round, origin, number };
+                // Queued in `replies`, not `outputs`: the confirmation must not leave before the write is durable.
                 self.replies.push(Output::Broadcast(message.encode()));
             }
             return;
         }
-        let awaits = |m: &MemberId| *m != origin && !self.unable.contains(m);
+        let awaits = |m: &MemberId| *m != origin && !self.storage_failed.contains(m);
         let awaited: Vec<MemberId> = self.peers.iter().copied().filter(awaits).collect();
-        if by_all && !awaited.is_empty() && self.unanswered.contains_key(&number) {
-            let (request, late) = (request.clone(), now + PATIENCE);
-            self.unconfirmed.insert(number, Unconfirmed { request, output, awaited, stored: 0, late });
+        if needs_confirmation && !awaited.is_empty() && self.unanswered.contains_key(&number) {
+            let (request, deadline) = (request.clone(), now + CONFIRMATION_TIMEOUT);
+            self.unconfirmed.insert(number, Unconfirmed { request, output, awaited, stored: 0, deadline });
         } else {
             self.reply(number, result, output);
         }
@@ -56,46 +57,50 @@ impl Replica {
 
     /// Another member has a request's effect on disk.
     pub(super) fn stored(&mut self, now: Duration, from: MemberId, round: u64, origin: MemberId, number: u64) {
+        // A confirmation of an earlier round is void: its sender may have adopted a copy without the change since.
         if origin != self.config.member || round != self.round {
             return;
         }
         let Some(unconfirmed) = self.unconfirmed.get_mut(&number) else { return };
         let awaited = unconfirmed.awaited.len();
         unconfirmed.awaited.retain(|&m| m != from);
+        // Counts a member only once, although a resent request is confirmed again.
         unconfirmed.stored += awaited - unconfirmed.awaited.len();
         self.answer_confirmed(now);
     }
 
-    /// Sets the members that cannot store at present, because their disks are full or fail; this one may be among them.
-    /// Changes are acknowledged when all others have them on disk. If nobody can store, they are acknowledged when they
-    /// are made.
-    pub fn handle_unable(&mut self, now: Duration, unable: &[MemberId]) {
-        self.unable = unable.to_vec();
+    /// Sets the members with a storage failure, such as a full disk; this member may be among them. Changes are
+    /// acknowledged when all others have them on disk. If no member can store, they are acknowledged when applied.
+    #[doc(alias = "storage failure")]
+    pub fn handle_unable(&mut self, now: Duration, storage_failed: &[MemberId]) {
+        self.storage_failed = storage_failed.to_vec();
         for unconfirmed in self.unconfirmed.values_mut() {
-            unconfirmed.awaited.retain(|m| !unable.contains(m));
+            // `stored` stays as it is: these members do not count towards a majority.
+            unconfirmed.awaited.retain(|m| !storage_failed.contains(m));
         }
         self.answer_confirmed(now);
     }
 
     /// Sets the number of nodes in the cluster, present or not, if every quorum is more than half of them. When that
     /// many have a change on disk, it is acknowledged after a second although others have not confirmed it. Until this
-    /// is called, all present members must.
+    /// is called, all current members must.
     pub fn set_voters(&mut self, voters: Option<usize>) {
         self.voters = voters;
     }
 
-    /// When to look again whether a majority has what others keep waiting.
-    pub(super) fn late_at(&self) -> Option<Duration> {
-        self.unconfirmed.values().filter(|u| self.is_majority(u)).map(|u| u.late).min()
+    /// The earliest deadline of the changes that a majority has stored.
+    pub(super) fn confirmation_deadline(&self) -> Option<Duration> {
+        self.unconfirmed.values().filter(|u| self.is_majority(u)).map(|u| u.deadline).min()
     }
 
     /// Whether more than half of all nodes, this one included, have a change on disk.
     fn is_majority(&self, unconfirmed: &Unconfirmed) -> bool {
+        // A strict majority of all nodes, not only of the present ones, intersects every later quorum.
         self.voters.is_some_and(|nodes| (unconfirmed.stored + 1) * 2 > nodes)
     }
 
     pub(super) fn answer_confirmed(&mut self, now: Duration) {
-        let enough = |u: &Unconfirmed| u.awaited.is_empty() || (u.late <= now && self.is_majority(u));
+        let enough = |u: &Unconfirmed| u.awaited.is_empty() || (u.deadline <= now && self.is_majority(u));
         let ready = |(&number, u): (&u64, &Unconfirmed)| enough(u).then_some(number);
         for number in self.unconfirmed.iter().filter_map(ready).collect::<Vec<_>>() {
             if let Some(Unconfirmed { output, .. }) = self.unconfirmed.remove(&number) {
@@ -106,10 +111,11 @@ impl Replica {
 
     /// The copies are compared again, and the chosen one may lack changes that were not yet on all disks. These are
     /// sent again.
-    pub(super) fn ask_again(&mut self) {
+    pub(super) fn requeue_unconfirmed(&mut self) {
         let origin = self.config.member;
         for (number, Unconfirmed { request, .. }) in core::mem::take(&mut self.unconfirmed) {
-            self.held.push(Held { origin, number, request, passed_on: false });
+            // The number stays, so the request is not applied twice if the chosen copy contains it.
+            self.held.push(Held { origin, number, request, resent: false });
         }
     }
 }

@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use super::Replica;
-use crate::replica::identity::{self, Claim, Standing};
+use crate::replica::identity::{self, Claim, IdentityState};
 use crate::replica::{ClusterId, Conflict, Label, MemberId, Output};
 
 /// What a replica knows about its cluster.
@@ -30,12 +30,12 @@ impl Cluster {
     }
 
     pub(super) fn claim(&self) -> Option<Claim> {
-        let (id, standing) = match self.label.as_ref()?.id {
-            Some(id) => (id, Standing::Identified),
-            None if self.configured => (ClusterId(self.proposal), Standing::Configured),
-            None => (ClusterId(self.proposal), Standing::New),
+        let (id, state) = match self.label.as_ref()?.id {
+            Some(id) => (id, IdentityState::Identified),
+            None if self.configured => (ClusterId(self.proposal), IdentityState::Configured),
+            None => (ClusterId(self.proposal), IdentityState::New),
         };
-        Some(Claim { id, standing, nodes: self.nodes })
+        Some(Claim { id, state, nodes: self.nodes })
     }
 
     pub(super) fn set_id(&mut self, id: Option<ClusterId>) {
@@ -64,7 +64,7 @@ impl Replica {
         self.cluster.stored.as_ref()
     }
 
-    /// The conflict that keeps the present members from making their copies equal.
+    /// The conflict that keeps the current members from making their copies equal.
     pub fn conflict(&self) -> Option<&Conflict> {
         self.cluster.verdict.as_ref()?.as_ref().err()
     }
@@ -81,7 +81,7 @@ impl Replica {
         if let Some(Ok(Some(id))) = self.cluster.verdict.take() {
             self.cluster.set_id(Some(id));
             if self.cluster.label != self.cluster.stored {
-                self.check_later(now);
+                self.schedule_check(now);
             }
         }
     }

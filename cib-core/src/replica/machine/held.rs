@@ -1,4 +1,4 @@
-//! Requests that were delivered where nobody could decide on them. They wait for a membership with quorum.
+//! Requests whose outcome is undecided. They are held until there is a membership with quorum.
 
 use super::{Output, Replica, RequestId};
 use crate::cib::{Code, Request};
@@ -11,18 +11,18 @@ pub(super) struct Held {
     pub(super) number: u64,
     pub(super) request: Request,
     /// It has been sent again in this membership.
-    pub(super) passed_on: bool,
+    pub(super) resent: bool,
 }
 
 impl Replica {
-    /// Sends an own request, after those that still have to be sent again, so that the requests of one member keep
+    /// Sends a local request, after those that still have to be sent again, so that the requests of one member keep
     /// their order.
     pub(super) fn send(&mut self, number: u64, request: Request) {
         if self.is_beside_pacemaker() {
             return self.share(number, request);
         }
         let origin = self.config.member;
-        if self.held.iter().any(|h| h.origin == origin && !h.passed_on && self.may_change(&h.request)) {
+        if self.held.iter().any(|h| h.origin == origin && !h.resent && self.may_change(&h.request)) {
             return self.hold(origin, number, request);
         }
         let (view, content) = (self.view(), Box::new(request.clone()));
@@ -30,7 +30,7 @@ impl Replica {
         self.sent.insert(number, request);
     }
 
-    /// The membership has changed, and not all present members saw the undecided requests of the last one. Their
+    /// The membership has changed, and not all current members saw the undecided requests of the last one. Their
     /// senders send them again to all members.
     pub(super) fn keep_undecided(&mut self) {
         let me = self.config.member;
@@ -38,14 +38,14 @@ impl Replica {
             if origin == me {
                 self.hold(origin, number, request);
             } else {
-                self.applied.see(origin, number);
+                self.applied.mark_seen(origin, number);
             }
         }
         for (number, request) in core::mem::take(&mut self.sent) {
             if self.may_change(&request) {
                 self.hold(me, number, request);
-            } else if self.parting {
-                // No other member has seen it, so it is as good as new.
+            } else if self.transitional {
+                // No other member has applied it, so it can be submitted as a new request.
                 let id = self.unanswered.remove(&number);
                 self.postpone(id, request);
             } else {
@@ -79,26 +79,28 @@ impl Replica {
 
     /// Keeps a request until a membership with quorum can decide on it.
     pub(super) fn hold(&mut self, origin: MemberId, number: u64, request: Request) {
-        self.applied.see(origin, number);
+        self.applied.mark_seen(origin, number);
         if !self.applied.lacks(origin, number) || self.held.iter().any(|h| (h.origin, h.number) == (origin, number)) {
             return;
         }
         if self.held.len() < self.config.max_waiting {
-            self.held.push(Held { origin, number, request, passed_on: false });
+            self.held.push(Held { origin, number, request, resent: false });
         } else if origin == self.config.member {
             self.reply(number, Err(Code::Ecomm), None);
         }
     }
 
-    /// Sends the held requests, so that all members decide on them at the same place of the order. They stay held until
+    /// Sends the held requests, so that all members decide on them at the same point in the order. They stay held until
     /// they come back.
-    pub(super) fn pass_on(&mut self) {
+    pub(super) fn resend_held(&mut self) {
         let mut held = core::mem::take(&mut self.held);
+        // An applied request is also resent while its client waits: its delivery triggers the confirmations.
         held.retain(|h| self.applied.lacks(h.origin, h.number) || self.is_awaited(h));
+        // Requests are held in any order, but must be applied in the order in which their origin made them.
         held.sort_by_key(|h| (h.origin, h.number));
         for h in held.iter_mut() {
-            if !h.passed_on && self.may_change(&h.request) {
-                h.passed_on = true;
+            if !h.resent && self.may_change(&h.request) {
+                h.resent = true;
                 let (origin, view, request) = (Some(h.origin), self.view(), Box::new(h.request.clone()));
                 self.broadcast(&Message::Request { origin, view, number: h.number, request });
             }
@@ -116,6 +118,7 @@ impl Replica {
     pub(super) fn answer_held(&mut self) {
         let me = self.config.member;
         let stuck = self.held.iter().filter(|h| h.origin == me && !self.may_change(&h.request));
+        // `ECOMM` means that the outcome is unknown. `NoQuorum` would claim that the change was not made.
         for number in stuck.map(|h| h.number).collect::<Vec<_>>() {
             self.reply(number, Err(Code::Ecomm), None);
         }

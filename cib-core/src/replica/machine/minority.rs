@@ -53,6 +53,7 @@ impl Replica {
         let Output::Reply { id, result, .. } = output else { return Some(output) };
         if let Some((change, with_quorum)) = self.minority.replay.take_if(|_| id == REPLAY) {
             match result {
+                // The record is kept until a quorum has stored the change, because a merge can discard it until then.
                 Ok(()) if with_quorum => self.forget_tentative(&change),
                 Ok(()) | Err(Code::Enxio | Code::NoQuorum | Code::Ecomm) => {}
                 Err(_) => self.supersede(change),
@@ -75,6 +76,8 @@ impl Replica {
         if self.is_beside_pacemaker() || self.minority.changes.len() >= self.config.max_waiting {
             return false;
         }
+        // A dry run checks the actual effect: only node attributes can be replayed after a merge, and a higher epoch
+        // could win against the majority's configuration.
         let mut after = (*self.cib).clone();
         let epochs = |cib: &crate::cib::Cib| (cib.version().admin_epoch, cib.version().epoch);
         matches!(request.operation, Operation::Modify | Operation::Delete)
@@ -101,17 +104,19 @@ impl Replica {
 
     /// Writes the next change again: with quorum to commit it, without only if a copy that lacks it was taken.
     pub(super) fn replay_tentative(&mut self) {
-        let is_ready = self.phase == Phase::Synchronized && !self.parting && self.minority.replay.is_none();
+        // Conflicts can be detected only in the agreed copy. Changes are replayed one at a time, because each commit
+        // raises the epoch that the next one's guard tests.
+        let is_ready = self.phase == Phase::Synchronized && !self.transitional && self.minority.replay.is_none();
         if !is_ready || !core::mem::take(&mut self.minority.outdated) || self.is_beside_pacemaker() {
             return;
         }
         for change in self.minority.changes.clone() {
             match change.is_in(&self.cib) {
                 None => self.supersede(change),
-                Some(true) if !self.has_say() => {}
+                Some(true) if !self.is_authoritative() => {}
                 Some(_) => {
                     let request = self.replay_of(&change);
-                    self.minority.replay = Some((change, self.has_say()));
+                    self.minority.replay = Some((change, self.is_authoritative()));
                     return self.submit(REPLAY, request);
                 }
             }
@@ -124,13 +129,14 @@ impl Replica {
         let unchanged = format!("/cib[@admin_epoch={admin_epoch}][@epoch={epoch}]");
         let guard = Request::new(Operation::Modify).xpath(unchanged).input(Document::new("cib"));
         // The epoch must rise even if this copy has the change: another copy of the same epoch may lack it.
-        let bump = self.has_say().then(|| Request::new(Operation::Bump));
+        let bump = self.is_authoritative().then(|| Request::new(Operation::Bump));
         let mut transaction = Document::new("cib_transaction");
         for request in [guard, change.request()].into_iter().chain(bump) {
             let message = request.to_message();
             transaction.copy(transaction.root(), &message, message.root());
         }
-        let client = self.config.own_clients.first().filter(|_| !self.has_say()).map_or(CLIENT, String::as_str);
+        let client =
+            self.config.own_clients.first().filter(|_| !self.is_authoritative()).map_or(CLIENT, String::as_str);
         Request::new(Operation::Commit).input(transaction).from(&self.config.node_name, client)
     }
 

@@ -1,6 +1,6 @@
-//! A copy among those of Pacemaker's managers ([PP-6]).
+//! Replication with Pacemaker's CIB managers ([PP-6]).
 //!
-//! These have no rounds of comparison: each carries out every request as it arrives, and the coordinator has a whole
+//! These have no synchronization rounds: each executes every request as it arrives, and the coordinator has a whole
 //! document sent to those that join or differ. The driver speaks that protocol. The replica keeps the document by their
 //! rules, stores it, and answers its own clients.
 
@@ -14,27 +14,28 @@ use crate::replica::store::{self, Step};
 use crate::replica::{Cause, Changed, MemberId, Output, Phase};
 use crate::xml::Document;
 
-/// Whose protocol a replica follows.
+/// The replication protocol in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Company {
-    /// That of other replicas.
-    Own,
-    /// The same, after it has left Pacemaker's managers since its start.
-    Returned,
+pub(super) enum ProtocolMode {
+    /// Metronome's protocol.
+    Native,
+    /// Metronome's protocol, after using Pacemaker's earlier in this incarnation.
+    LeftPacemaker,
     /// Pacemaker's, but it has no copy of their document yet. Its version stays 0.0.0, so that it never wins a join
     /// ([PP-10.4]).
-    Newcomer,
+    JoiningPacemaker,
     /// Pacemaker's, with a copy of their document.
-    Peer,
+    Pacemaker,
 }
 
-impl Company {
-    /// The steps that follow those of a document. The note comes after the document that it is true of.
+impl ProtocolMode {
+    /// The steps that update the marker file. They follow the write of the document, so that a crash cannot leave a
+    /// marker that describes a document which is not on disk.
     pub(super) fn steps(self) -> Vec<Step> {
         match self {
-            Company::Own | Company::Newcomer => Vec::new(),
-            Company::Returned => vec![Step::Remove(store::PEERS.into())],
-            Company::Peer => {
+            ProtocolMode::Native | ProtocolMode::JoiningPacemaker => Vec::new(),
+            ProtocolMode::LeftPacemaker => vec![Step::Remove(store::PEERS.into())],
+            ProtocolMode::Pacemaker => {
                 let (name, new) = (store::PEERS.to_owned(), format!("{}.new", store::PEERS));
                 let write = Step::Write { name: new.clone(), content: "pacemaker\n".into() };
                 vec![write, Step::Sync(new.clone()), Step::Rename { from: new, to: name }, Step::SyncDirectory]
@@ -47,16 +48,16 @@ impl Replica {
     /// Whether its peers are Pacemaker's managers: after [`Replica::join_pacemaker`], or if the files that it started
     /// with say so.
     pub fn is_beside_pacemaker(&self) -> bool {
-        matches!(self.company, Company::Newcomer | Company::Peer)
+        matches!(self.mode, ProtocolMode::JoiningPacemaker | ProtocolMode::Pacemaker)
     }
 
     /// Whether it holds a copy of their document, however old.
     pub fn has_pacemakers_copy(&self) -> bool {
-        self.company == Company::Peer
+        self.mode == ProtocolMode::Pacemaker
     }
 
     /// Becomes a peer of Pacemaker's managers. Its document is an empty one until [`Replica::handle_copy`], and nothing
-    /// is stored before that. Requests that are on their way fail with `ECOMM`. From here on, requests come out as
+    /// is stored before that. Requests that are in flight fail with `ECOMM`. From here on, requests come out as
     /// [`Output::Share`].
     pub fn join_pacemaker(&mut self) {
         let unanswered = core::mem::take(&mut self.unanswered).into_values();
@@ -69,53 +70,57 @@ impl Replica {
         self.held.clear();
         self.waiting.clear();
         self.unconfirmed.clear();
-        (self.company, self.phase) = (Company::Newcomer, Phase::Exchanging);
+        (self.mode, self.phase) = (ProtocolMode::JoiningPacemaker, Phase::Exchanging);
         (self.cib, self.trusted, self.usable) = (Arc::new(Cib::empty_as_peer()), None, true);
         (self.unsaved, self.check_at, self.authority) = (false, None, 0);
     }
 
     /// Returns to the protocol of replicas, with the document that it has. Call [`Replica::handle_view`] next.
     pub fn leave_pacemaker(&mut self) {
-        (self.company, self.unsaved) = (Company::Returned, true);
+        (self.mode, self.unsaved) = (ProtocolMode::LeftPacemaker, true);
     }
 
-    /// Refuses what Pacemaker's managers cannot carry out, and gives the rest their form.
+    /// Refuses requests that Pacemaker cannot apply, and translates the others.
     pub(super) fn admit_for_pacemaker(&self, mut request: Request) -> Result<Request, Code> {
         request.origin.get_or_insert_with(|| self.config.node_name.clone());
-        if self.company == Company::Newcomer && self.needs_quorum(&request) {
+        if self.mode == ProtocolMode::JoiningPacemaker && self.needs_quorum(&request) {
             return Err(Code::Ecomm);
         }
         self.cib.request_for_peers(request)
     }
 
-    /// Hands out an own request. Its call number is the lower half of its number.
+    /// Emits a local request. Its call id is the lower 32 bits of its number.
     pub(super) fn share(&mut self, number: u64, request: Request) {
         self.outputs.push_back(Output::Share(Box::new(Request { call_id: number as i32, ..request })));
     }
 
-    /// Answers the own request with this call number, which was handed out as [`Output::Share`]: it has come back, or
+    /// Answers the local request with this call number, which was handed out as [`Output::Share`]: it has come back, or
     /// cannot be sent.
     pub fn answer_shared(&mut self, call_id: i32, result: Result<(), Code>) {
         let number = self.unanswered.keys().copied().find(|&number| number as i32 == call_id);
         number.into_iter().for_each(|number| self.reply(number, result, None));
     }
 
-    /// Carries out a request of the managers' group, at its place in their order.
+    /// Executes a request of the managers' group, at its place in their order.
     ///
     /// # Errors
     /// The request has failed, as it has for all of them.
     pub fn handle_shared(&mut self, _now: Duration, origin: MemberId, request: &Request) -> Result<(), Code> {
-        if self.company == Company::Newcomer {
+        // Applying it would raise the empty document's version, which could then win a join.
+        if self.mode == ProtocolMode::JoiningPacemaker {
             return Ok(());
         }
         let (before, operation) = (self.cib.version(), request.operation);
-        let earlier = self.before_tool(request);
+        let earlier = self.snapshot_before_tool(request);
         let outcome = Arc::make_mut(&mut self.cib).try_perform_as_peer(request).map_err(|panic| {
             self.outputs.push_back(Output::Failed { origin, operation, why: panic.message });
             Code::Error
         })?;
-        let output =
-            if outcome.result.is_ok() || outcome.changed { self.follow(earlier, request) } else { Output::Changed };
+        let output = if outcome.result.is_ok() || outcome.changed {
+            self.update_trusted(earlier, request)
+        } else {
+            Output::Changed
+        };
         let version = self.cib.version();
         let rose = (before.admin_epoch, before.epoch) != (version.admin_epoch, version.epoch);
         self.unsaved |= rose || (outcome.changed && outcome.configuration);
@@ -128,10 +133,10 @@ impl Replica {
     }
 
     /// Takes the whole document of a manager as it is ([PP-6.6]), or with `None` keeps its own as the cluster's. A
-    /// document with the digest of its own is no change: managers differ in such things as the time of their last
+    /// document with the digest of its own is not a change: managers differ in such things as the time of their last
     /// write.
     pub fn handle_copy(&mut self, owner: MemberId, document: Option<Document>) {
-        let first = core::mem::replace(&mut self.company, Company::Peer) == Company::Newcomer;
+        let first = core::mem::replace(&mut self.mode, ProtocolMode::Pacemaker) == ProtocolMode::JoiningPacemaker;
         self.unsaved |= first;
         if let Some(fresh) = document.map(Cib::from_document) {
             let is_same = fresh.version() == self.cib.version() && fresh.digest_as_peer() == self.cib.digest_as_peer();

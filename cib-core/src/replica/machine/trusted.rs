@@ -32,6 +32,7 @@ impl Replica {
         let root = patch.root();
         patch.set_attr(root, "format", "2");
         let version = patch.append(root, "version");
+        // The source version makes the patch a compare-and-swap: it cannot erase a result that is recorded meanwhile.
         let source @ [admin_epoch, epoch, updates] = self.cib.version().fields();
         for (name, fields) in [("source", source), ("target", [admin_epoch, epoch, updates.saturating_add(1)])] {
             let element = patch.append(version, name);
@@ -52,7 +53,7 @@ impl Replica {
     }
 
     /// The copy before a request, if that comes from a tool and may change the status.
-    pub(super) fn before_tool(&self, request: &Request) -> Option<Arc<Cib>> {
+    pub(super) fn snapshot_before_tool(&self, request: &Request) -> Option<Arc<Cib>> {
         let client = request.client.as_deref().unwrap_or_default();
         let is_tool = if self.is_beside_pacemaker() {
             PACEMAKER_TOOLS.contains(&client)
@@ -63,7 +64,7 @@ impl Replica {
     }
 
     /// Brings the trusted document up to date after a successful request. Returns the output for its change.
-    pub(super) fn follow(&mut self, before: Option<Arc<Cib>>, request: &Request) -> fn(Changed) -> Output {
+    pub(super) fn update_trusted(&mut self, before: Option<Arc<Cib>>, request: &Request) -> fn(Changed) -> Output {
         let overwritten = before.as_ref().is_some_and(|before| screen::has_overwritten(before, &self.cib, request));
         let is_tool = before.is_some();
         let Some(mut trusted) = self.trusted.take().or(before.filter(|_| overwritten)) else { return Output::Changed };

@@ -7,7 +7,7 @@ mod to_3_0;
 mod to_4_0;
 mod tree;
 
-pub(crate) use properties::{Fate, fate};
+pub(crate) use properties::{Migration, migration};
 use thiserror::Error;
 
 use super::level::*;

@@ -5,7 +5,7 @@ use crate::schema::grammar::REFUSED_INFRASTRUCTURE;
 use crate::xml::{Document, XmlNode};
 
 /// What happens to a property.
-pub(crate) enum Fate {
+pub(crate) enum Migration {
     Keep,
     Drop,
     Rename(String),
@@ -13,9 +13,9 @@ pub(crate) enum Fate {
     Move(&'static str, &'static str, Option<&'static str>),
 }
 
-pub(crate) fn fate(name: &str, value: &str) -> Fate {
+pub(crate) fn migration(name: &str, value: &str) -> Migration {
     match name {
-        "cluster-infrastructure" if REFUSED_INFRASTRUCTURE.contains(&value) => Fate::Drop,
+        "cluster-infrastructure" if REFUSED_INFRASTRUCTURE.contains(&value) => Migration::Drop,
         "cluster_recheck_interval"
         | "dc_deadtime"
         | "election_timeout"
@@ -27,15 +27,15 @@ pub(crate) fn fate(name: &str, value: &str) -> Fate {
         | "stonith_enabled"
         | "stop_orphan_actions"
         | "stop_orphan_resources"
-        | "symmetric_cluster" => Fate::Rename(name.replace('_', "-")),
-        "transition_idle_timeout" => Fate::Rename("cluster-delay".into()),
-        "default-action-timeout" | "default_action_timeout" => Fate::Move("op_defaults", "timeout", None),
+        | "symmetric_cluster" => Migration::Rename(name.replace('_', "-")),
+        "transition_idle_timeout" => Migration::Rename("cluster-delay".into()),
+        "default-action-timeout" | "default_action_timeout" => Migration::Move("op_defaults", "timeout", None),
         "default-resource-stickiness" | "default_resource_stickiness" => {
-            Fate::Move("rsc_defaults", "resource-stickiness", None)
+            Migration::Move("rsc_defaults", "resource-stickiness", None)
         }
-        "is-managed-default" | "is_managed_default" => Fate::Move("rsc_defaults", "is-managed", None),
+        "is-managed-default" | "is_managed_default" => Migration::Move("rsc_defaults", "is-managed", None),
         "default-resource-failure-stickiness" | "default_resource_failure_stickiness" if value == "-INFINITY" => {
-            Fate::Move("rsc_defaults", "migration-threshold", Some("1"))
+            Migration::Move("rsc_defaults", "migration-threshold", Some("1"))
         }
         "default-resource-failure-stickiness"
         | "default_resource_failure_stickiness"
@@ -43,8 +43,8 @@ pub(crate) fn fate(name: &str, value: &str) -> Fate {
         | "default_migration_threshold"
         | "expected-quorum-votes"
         | "notification-agent"
-        | "notification-recipient" => Fate::Drop,
-        _ => Fate::Keep,
+        | "notification-recipient" => Migration::Drop,
+        _ => Migration::Keep,
     }
 }
 
@@ -54,11 +54,11 @@ pub(super) fn transform(doc: &mut Document) {
     for crm_config in children(doc, configuration, &["crm_config"]) {
         for set in children(doc, crm_config, &["cluster_property_set"]) {
             for pair in children(doc, set, &["nvpair"]) {
-                match fate(&attr(doc, pair, "name"), &attr(doc, pair, "value")) {
-                    Fate::Keep => {}
-                    Fate::Drop => doc.remove(pair),
-                    Fate::Rename(name) => doc.set_attr(pair, "name", &name),
-                    Fate::Move(section, name, value) => moves.push((set, pair, section, name, value)),
+                match migration(&attr(doc, pair, "name"), &attr(doc, pair, "value")) {
+                    Migration::Keep => {}
+                    Migration::Drop => doc.remove(pair),
+                    Migration::Rename(name) => doc.set_attr(pair, "name", &name),
+                    Migration::Move(section, name, value) => moves.push((set, pair, section, name, value)),
                 }
             }
         }
@@ -79,7 +79,7 @@ pub(super) fn transform(doc: &mut Document) {
     }
 }
 
-/// Puts a pair into the defaults section. As in the released transformations, its value is lost if its property set has
+/// Puts a pair into the defaults section. As in Pacemaker's transformations, its value is lost if its property set has
 /// a rule, or if the section exists but has no set without a rule.
 fn place(doc: &mut Document, configuration: XmlNode, set: XmlNode, moved: XmlNode, section: &str) {
     let home = if doc.child(set, "rule").is_some() {

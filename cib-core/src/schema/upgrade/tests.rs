@@ -4,7 +4,8 @@ use crate::xml::{Limits, Style};
 
 fn document(schema: &str, configuration: &str) -> Document {
     let text = format!(
-        r#"<cib validate-with="{schema}" admin_epoch="0" epoch="1" num_updates="0"><configuration>{configuration}</configuration></cib>"#
+        r#"<cib validate-with="{schema}" admin_epoch="0" epoch="1" num_updates="0">
+            <configuration>{configuration}</configuration></cib>"#
     );
     Document::parse_with(&text, &Limits::file()).unwrap()
 }
@@ -27,9 +28,13 @@ fn nothing_changes_without_need() {
 
 #[test]
 fn a_chain_goes_through_both_transformations() {
-    let properties = r#"<nvpair id="a" name="stonith_enabled" value="true"/><nvpair id="b" name="crmd-transition-delay" value="1s"/>"#;
+    let properties = concat!(
+        r#"<nvpair id="a" name="stonith_enabled" value="true"/>"#,
+        r#"<nvpair id="b" name="crmd-transition-delay" value="1s"/>"#
+    );
     let text = format!(
-        r#"<crm_config><cluster_property_set id="o">{properties}</cluster_property_set></crm_config><nodes/><resources/><constraints/>"#
+        "<crm_config><cluster_property_set id=\"o\">{properties}</cluster_property_set></crm_config>\
+         <nodes/><resources/><constraints/>"
     );
     let expected =
         text.replace("stonith_enabled", "stonith-enabled").replace("crmd-transition-delay", "transition-delay");
@@ -43,7 +48,8 @@ fn the_value_that_counts_stays() {
     };
     let configuration = |pairs: String| {
         format!(
-            r#"<crm_config><cluster_property_set id="o">{pairs}<nvpair id="x" name="remove-after-stop" value="1"/></cluster_property_set></crm_config><nodes/><resources/><constraints/>"#
+            r#"<crm_config><cluster_property_set id="o">{pairs}<nvpair id="x" name="remove-after-stop" value="1"/>
+                </cluster_property_set></crm_config><nodes/><resources/><constraints/>"#
         )
     };
     let all = [("a", "1"), ("a", "#default"), ("a", "2"), ("a", "3"), ("b", "#default"), ("c", "1"), ("c", "#default")];
@@ -65,23 +71,26 @@ fn errors_say_how_far_it_went() {
 }
 
 #[test]
-fn references_in_circles_end() {
-    let text = r#"<crm_config/><nodes/><resources/><constraints><rsc_location id="l" rsc-pattern="x"><rule id="r" score="1">
-        <rule id="s"><rule id-ref="r"/></rule></rule><rule id="t"><rule id-ref="s"/></rule></rsc_location></constraints>"#;
+fn cyclic_references_terminate() {
+    let text = r#"<crm_config/><nodes/><resources/><constraints><rsc_location id="l" rsc-pattern="x">
+        <rule id="r" score="1">
+        <rule id="s"><rule id-ref="r"/></rule></rule><rule id="t"><rule id-ref="s"/></rule></rsc_location>
+          </constraints>"#;
     let mut doc = document("pacemaker-3.10", text);
     let _ = upgrade(&mut doc);
 }
 
 #[test]
 fn what_moves_from_2_10_and_what_is_lost() {
-    // Found with the released 2.1.5 programs.
+    // Observed with Pacemaker 2.1.5.
     let property = r#"<nvpair id="a" name="default-resource-stickiness" value="5"/>"#;
     let rule = r#"<rule id="r" score="1"><expression id="e" attribute="a" operation="defined"/></rule>"#;
     let document = |set: &str, section: &str| {
         upgraded(
             "pacemaker-2.10",
             &format!(
-                r#"<crm_config><cluster_property_set id="o">{set}</cluster_property_set></crm_config><nodes/><resources/><constraints/>{section}"#
+                r#"<crm_config><cluster_property_set id="o">{set}</cluster_property_set></crm_config><nodes/>
+                    <resources/><constraints/>{section}"#
             ),
         )
     };
@@ -97,15 +106,19 @@ fn what_moves_from_2_10_and_what_is_lost() {
     assert_eq!(document(&format!("{rule}{property}"), ""), rest);
     let resource = |inner: &str| {
         format!(
-            r#"<crm_config/><nodes/><resources><primitive id="A" class="ocf" provider="p" type="D">{inner}</primitive></resources><constraints/>"#
+            "<crm_config/><nodes/><resources><primitive id=\"A\" class=\"ocf\" provider=\"p\" type=\"D\">{inner}\
+             </primitive></resources><constraints/>"
         )
     };
     let meta = r#"<meta_attributes id="m"><nvpair id="m1" name="priority" value="1"/></meta_attributes>"#;
-    let operations = r#"<operations><op id="o1" name="start" interval="0" requires="fencing"/><op id="o2" name="promote" interval="0" requires="quorum"/></operations>"#;
+    let operations = r#"<operations><op id="o1" name="start" interval="0" requires="fencing"/>
+        <op id="o2" name="promote" interval="0" requires="quorum"/></operations>"#;
     assert_eq!(
         upgraded("pacemaker-2.10", &resource(&format!("{meta}{operations}"))),
         resource(&format!(
-            r#"{meta}<operations><op id="o1" name="start" interval="0"/><op id="o2" name="promote" interval="0"/></operations><meta_attributes id="_2TO3_A-meta"><nvpair id="_2TO3_o2-meta-requires" name="requires" value="quorum"/></meta_attributes>"#
+            "{meta}<operations><op id=\"o1\" name=\"start\" interval=\"0\"/>\
+             <op id=\"o2\" name=\"promote\" interval=\"0\"/></operations><meta_attributes id=\"_2TO3_A-meta\">\
+             <nvpair id=\"_2TO3_o2-meta-requires\" name=\"requires\" value=\"quorum\"/></meta_attributes>"
         ))
     );
 }
@@ -128,11 +141,14 @@ fn between<'t>(text: &'t str, from: &str, to: &str) -> &'t str {
 fn a_pair_under_a_new_name_is_defined_once() {
     let meta = |id: &str, n: u8| {
         format!(
-            r#"<primitive id="{id}" class="ocf" provider="p" type="t"><meta_attributes id="{id}-m"><nvpair id="{id}-{n}" name="x" value="1"/><nvpair id-ref="c-a" name="b"/></meta_attributes></primitive>"#
+            r#"<primitive id="{id}" class="ocf" provider="p" type="t"><meta_attributes id="{id}-m">
+                <nvpair id="{id}-{n}" name="x" value="1"/><nvpair id-ref="c-a" name="b"/></meta_attributes>
+                </primitive>"#
         )
     };
     let text = format!(
-        r#"<crm_config><cluster_property_set id="c"><nvpair id="c-a" name="a" value="1"/></cluster_property_set></crm_config><nodes/><resources>{}{}</resources><constraints/>"#,
+        r#"<crm_config><cluster_property_set id="c"><nvpair id="c-a" name="a" value="1"/></cluster_property_set>
+            </crm_config><nodes/><resources>{}{}</resources><constraints/>"#,
         meta("r", 1),
         meta("s", 2)
     );
@@ -148,7 +164,9 @@ fn several_rules_with_a_lifetime_become_constraints_that_share_it() {
     };
     let bad = r#" score="-INFINITY""#;
     let text = format!(
-        r#"<crm_config/><nodes/><resources><primitive id="p" class="ocf" provider="p" type="t"/></resources><constraints><rsc_location id="l" rsc="p">{}{}<lifetime>{}</lifetime></rsc_location><rsc_location id="k" rsc="p">{}{}<lifetime><rule id-ref="t1"/></lifetime></rsc_location></constraints>"#,
+        r#"<crm_config/><nodes/><resources><primitive id="p" class="ocf" provider="p" type="t"/></resources>
+            <constraints><rsc_location id="l" rsc="p">{}{}<lifetime>{}</lifetime></rsc_location>
+            <rsc_location id="k" rsc="p">{}{}<lifetime><rule id-ref="t1"/></lifetime></rsc_location></constraints>"#,
         rule("r1", bad),
         rule("r2", bad),
         rule("t1", ""),

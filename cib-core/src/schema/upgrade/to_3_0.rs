@@ -235,7 +235,7 @@ fn named(doc: &Document, set: XmlNode, name: &str) -> Vec<XmlNode> {
 }
 
 /// Moves instance attributes of an operation that should have been meta attributes. If several sets without a rule have
-/// a name, the last one counts [TD-11.5].
+/// a name, the last one wins [TD-11.5].
 fn instance_to_meta(doc: &mut Document, op: XmlNode) {
     let sets = children(doc, op, &["instance_attributes"]);
     for (at, &set) in sets.iter().enumerate() {

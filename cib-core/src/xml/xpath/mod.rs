@@ -3,7 +3,9 @@
 //! ```
 //! use cib_core::xml::{Document, Found, XPath};
 //!
-//! let doc = Document::parse(r#"<cib><resources><primitive id="A"/><primitive id="B" class="ocf"/></resources></cib>"#)?;
+//! let doc = Document::parse(
+//!     r#"<cib><resources><primitive id="A"/><primitive id="B" class="ocf"/></resources></cib>"#,
+//! )?;
 //! let found = XPath::parse("//primitive[@class='ocf']")?.select(&doc)?;
 //! assert_eq!(found.iter().filter_map(Found::element).map(|n| doc.id(n)).collect::<Vec<_>>(), [Some("B")]);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
@@ -86,7 +88,7 @@ pub enum XPathError {
     TooExpensive(u64),
 }
 
-/// The most steps of an evaluation, enough for any sensible query on the largest documents.
+/// The maximum number of steps of an evaluation, enough for any sensible query on the largest documents.
 const STEPS: u64 = 200_000_000;
 
 impl XPath {

@@ -1,7 +1,8 @@
 use super::*;
 use crate::xml::Limits;
 
-const DOC: &str = r#"<cib epoch="7"><configuration><!--note--><nodes><node id="1" uname="a"/><node id="2" uname="b"/></nodes>
+const DOC: &str = r#"<cib epoch="7"><configuration><!--note--><nodes><node id="1" uname="a"/><node id="2" uname="b"/>
+    </nodes>
 <resources><group id="g"><primitive id="A" n="3"/><primitive id="B" n="10"><op id="o"/></primitive></group>
 <primitive id="C"/></resources></configuration><status/></cib>"#;
 
@@ -72,7 +73,7 @@ fn queries() {
 }
 
 #[test]
-fn errors_tell_the_place() {
+fn errors_have_a_position() {
     let syntax = |column, what: &str| Err(XPathError::Syntax { column, what: what.into() });
     assert_eq!(found("//["), syntax(3, "a step expected"));
     assert_eq!(found("//a["), syntax(5, "an expression expected"));

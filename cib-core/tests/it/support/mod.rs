@@ -136,7 +136,7 @@ pub fn changed(old: &Document, random: &mut Random) -> Document {
 
 /// A document of any shape: siblings without ids or with the same one, many comments, ids with odd characters, versions
 /// that are missing, another root.
-pub fn wild(random: &mut Random) -> Document {
+pub fn arbitrary(random: &mut Random) -> Document {
     let mut doc = Document::new(if random.chance(90) { "cib" } else { "other" });
     let root = doc.root();
     for name in ["admin_epoch", "epoch", "num_updates"] {
@@ -148,13 +148,13 @@ pub fn wild(random: &mut Random) -> Document {
     for _ in 0..random.below(25) {
         let all: Vec<XmlNode> = doc.descendants(root).collect();
         let parent = if all.is_empty() || random.chance(25) { root } else { random.pick(&all) };
-        sprout(&mut doc, parent, random);
+        add_arbitrary_node(&mut doc, parent, random);
     }
     doc
 }
 
 /// Adds any node anywhere below an element.
-fn sprout(doc: &mut Document, parent: XmlNode, random: &mut Random) {
+fn add_arbitrary_node(doc: &mut Document, parent: XmlNode, random: &mut Random) {
     if random.chance(25) {
         let text = random.pick(&["a", "A", "b", " a ", "c<&>"]);
         let n = doc.append_comment(parent, text);
@@ -174,7 +174,7 @@ fn sprout(doc: &mut Document, parent: XmlNode, random: &mut Random) {
 }
 
 /// A document made of another one by changes of any kind.
-pub fn wildly_changed(old: &Document, random: &mut Random) -> Document {
+pub fn arbitrarily_changed(old: &Document, random: &mut Random) -> Document {
     let mut doc = old.clone();
     let root = doc.root();
     for _ in 0..random.below(10) {
@@ -182,7 +182,7 @@ pub fn wildly_changed(old: &Document, random: &mut Random) -> Document {
         let elements: Vec<XmlNode> = below.iter().copied().filter(|&n| doc.is_element(n)).collect();
         let element = if elements.is_empty() || random.chance(10) { root } else { random.pick(&elements) };
         match random.below(9) {
-            0 | 1 => sprout(&mut doc, element, random),
+            0 | 1 => add_arbitrary_node(&mut doc, element, random),
             2 if !below.is_empty() => {
                 let n = random.pick(&below);
                 doc.remove(n);

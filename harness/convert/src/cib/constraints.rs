@@ -128,7 +128,7 @@ fn colocation(doc: &mut Document, colocation: XmlNode, notes: &mut Notes) {
             doc.rename_attr(colocation, old, new);
         }
     }
-    if doc.attr(colocation, "symmetrical").is_some_and(super::truth) {
+    if doc.attr(colocation, "symmetrical").is_some_and(super::parse_bool) {
         notes.lost(
             "symmetrical",
             format!("{}: a colocation works in one direction only", doc.id(colocation).unwrap_or_default()),
@@ -145,7 +145,8 @@ mod tests {
     fn constraints(text: &str) -> (String, Vec<String>) {
         let resources = "<primitive id='a' class='lsb' type='a'/><primitive id='b' class='lsb' type='b'/>";
         let text = format!(
-            "<cib><configuration><resources>{resources}</resources><constraints>{text}</constraints></configuration></cib>"
+            "<cib><configuration><resources>{resources}</resources>\
+             <constraints>{text}</constraints></configuration></cib>"
         );
         converted(Document::parse(&text).expect("a document"))
     }

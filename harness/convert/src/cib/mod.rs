@@ -11,7 +11,8 @@ use std::collections::{HashMap, HashSet};
 use cib_core::crmsh::{Configuration, Level, Method, NoAgents, Preferences};
 use cib_core::xml::{Document, XmlNode};
 
-use super::agents::truth;
+use super::agents::parse_bool;
+use super::error::Error;
 use super::model::{self, Notes, Resources};
 
 /// The schema with everything that old texts may contain.
@@ -23,22 +24,19 @@ const NEW: &str = "pacemaker-3.9";
 ///
 /// # Errors
 /// The statement that cannot be loaded.
-pub(super) fn of_text(text: &str) -> Result<Document, String> {
+pub(super) fn of_text(text: &str) -> Result<Document, Error> {
     let empty = format!(
         "<cib validate-with=\"{OLD}\" epoch=\"1\" num_updates=\"0\" \
-         admin_epoch=\"0\"><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"
+         admin_epoch=\"0\"><configuration><crm_config/><nodes/><resources/><constraints/></configuration>\
+         <status/></cib>"
     );
-    let mut doc = Document::parse(&empty).map_err(|error| error.to_string())?;
+    let mut doc = Document::parse(&empty)?;
     let mut copy = Configuration::new(&doc);
     copy.take_messages();
-    let loaded = copy.load_file(&statements(text), Method::Update).map_err(|error| error.to_string())?;
+    let loaded = copy.load_file(&statements(text), Method::Update).map_err(Box::new)?;
     if !loaded {
         let messages = copy.take_messages().into_iter().filter(|message| message.level == Level::Error);
-        let told = messages.map(|message| match message.line {
-            Some(statement) => format!("statement {statement}: {}", message.text),
-            None => message.text,
-        });
-        return Err(told.collect::<Vec<_>>().join("\n  "));
+        return Err(Error::Statements(messages.collect()));
     }
     copy.commit(&mut doc);
     Ok(doc)
@@ -105,9 +103,9 @@ pub(super) fn is_old(doc: &Document) -> bool {
 ///
 /// # Errors
 /// The document has no configuration.
-pub(super) fn convert(mut doc: Document, count: Option<usize>, notes: &mut Notes) -> Result<Resources, String> {
+pub(super) fn convert(mut doc: Document, count: Option<usize>, notes: &mut Notes) -> Result<Resources, Error> {
     let root = doc.root();
-    let configuration = doc.child(root, "configuration").ok_or("there is no configuration in it")?;
+    let configuration = doc.child(root, "configuration").ok_or(Error::NoConfiguration)?;
     let is_old = is_old(&doc);
     // The messages need the effective values with their ids.
     let names = nodes(&doc);
@@ -129,7 +127,7 @@ pub(super) fn convert(mut doc: Document, count: Option<usize>, notes: &mut Notes
     for id in &lost {
         // This also deletes its constraints.
         if !copy.delete(&[id], true) {
-            return Err(format!("the resource {id} has no agent any more: take it out first"));
+            return Err(Error::NoAgent(id.clone()));
         }
     }
     let text = copy.save();
@@ -237,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_load_is_told() {
+    fn load_failures_are_reported() {
         assert!(of_text("primitive\n").is_err());
         let empty = Document::parse("<cib/>").expect("a document");
         assert!(convert(empty, None, &mut Notes::default()).is_err());

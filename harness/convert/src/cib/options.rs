@@ -3,7 +3,7 @@
 use cib_core::cib::pairs::add;
 use cib_core::xml::{Document, XmlNode};
 
-use super::super::agents::truth;
+use super::super::agents::parse_bool;
 use super::super::model::{self, Notes};
 
 /// Properties that are left out: today's schema refuses them, or the cluster writes them itself.
@@ -31,7 +31,7 @@ pub(super) fn convert(doc: &mut Document, configuration: XmlNode, is_old: bool, 
                 let name = if name == "transition-idle-timeout" { "cluster-delay" } else { &name };
                 doc.set_attr(pair, "name", name);
                 if name == "stonith-enabled" {
-                    fencing = Some(truth(&value));
+                    fencing = Some(parse_bool(&value));
                 }
             } else {
                 doc.remove(pair);
@@ -125,7 +125,7 @@ fn sort(doc: &mut Document, set: XmlNode) {
     }
 }
 
-/// Attributes of nodes are no part of the result, because the new cluster creates its nodes itself. The notes have
+/// Attributes of nodes are not part of the result, because the new cluster creates its nodes itself. The notes have
 /// commands to set them.
 pub(super) fn node_attributes(doc: &mut Document, configuration: XmlNode, notes: &mut Notes) {
     let Some(nodes) = doc.child(configuration, "nodes") else { return };
@@ -134,7 +134,7 @@ pub(super) fn node_attributes(doc: &mut Document, configuration: XmlNode, notes:
         for pair in doc.descendants(node).filter(|pair| doc.name(*pair) == "nvpair") {
             let (attribute, value) =
                 (doc.attr(pair, "name").unwrap_or_default(), doc.attr(pair, "value").unwrap_or_default());
-            let is_usual = matches!(attribute, "standby" | "maintenance") && !truth(value);
+            let is_usual = matches!(attribute, "standby" | "maintenance") && !parse_bool(value);
             if !is_usual {
                 let is_capacity = doc.parent(pair).is_some_and(|set| doc.name(set) == "utilization");
                 let verb = if is_capacity { "utilization" } else { "attribute" };

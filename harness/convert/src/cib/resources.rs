@@ -70,7 +70,7 @@ pub(super) fn convert(doc: &mut Document, configuration: XmlNode, notes: &mut No
                 if (tag == "primitive" || tag == "template") && !agent(doc, resource, notes) {
                     lost.extend(doc.id(resource).map(str::to_owned));
                 }
-                arrange(doc, resource);
+                sort_children(doc, resource);
             }
             "op" => operation(doc, resource),
             // The id is only needed if something refers to it.
@@ -177,7 +177,7 @@ pub(super) fn role(old: &str) -> &str {
 }
 
 /// Puts parameters, meta attributes, utilization and operations in this order.
-fn arrange(doc: &mut Document, resource: XmlNode) {
+fn sort_children(doc: &mut Document, resource: XmlNode) {
     for tag in ["instance_attributes", "meta_attributes", "utilization", "operations"] {
         for part in doc.children_named(resource, tag).collect::<Vec<_>>() {
             doc.relocate(part, resource, None);
@@ -191,7 +191,7 @@ fn operation(doc: &mut Document, op: XmlNode) {
             "prereq" => doc.rename_attr(op, "prereq", "requires"),
             "disabled" => {
                 doc.remove_attr(op, "disabled");
-                doc.set_attr(op, "enabled", if super::truth(&value) { "false" } else { "true" });
+                doc.set_attr(op, "enabled", if super::parse_bool(&value) { "false" } else { "true" });
             }
             "role" => doc.set_attr(op, "role", role(&value)),
             _ if name.contains('_') => doc.rename_attr(op, &name, &name.replace('_', "-")),
@@ -201,7 +201,7 @@ fn operation(doc: &mut Document, op: XmlNode) {
     if doc.attr(op, "interval").is_none() {
         doc.set_attr(op, "interval", "0");
     }
-    // Options of an operation that are no attributes any more become name/value pairs, as the shell writes them.
+    // Options of an operation that are not attributes any more become name/value pairs, as the shell writes them.
     let more = doc.attrs(op).filter(|(name, _)| !OPERATION.contains(name));
     for (name, value) in more.map(|(n, v)| (n.to_owned(), v.to_owned())).collect::<Vec<_>>() {
         doc.remove_attr(op, &name);

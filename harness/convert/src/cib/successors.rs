@@ -2,7 +2,7 @@
 
 use cib_core::xml::{Document, XmlNode};
 
-use super::super::agents::{seconds, truth};
+use super::super::agents::{parse_bool, seconds};
 use super::super::model::{Notes, among};
 
 /// The name/value pairs in a resource's sets of one kind, with their names.
@@ -31,7 +31,9 @@ pub(super) fn ping(doc: &mut Document, resource: XmlNode, notes: &mut Notes) {
     for (pair, name) in params.iter().filter(|(_, name)| among("interval user set section packets options", name)) {
         match doc.attr(*pair, "value") {
             Some(value)
-                if name == "interval" && truth(value.trim_end_matches('s')) && monitors(doc, resource).is_empty() =>
+                if name == "interval"
+                    && parse_bool(value.trim_end_matches('s'))
+                    && monitors(doc, resource).is_empty() =>
             {
                 interval = seconds(value)
             }
@@ -76,7 +78,8 @@ pub(super) fn address(doc: &mut Document, resource: XmlNode, notes: &mut Notes) 
 pub(super) fn drbd(doc: &Document, resource: XmlNode, notes: &mut Notes) {
     if monitors(doc, resource).len() < 2 {
         let id = doc.id(resource).unwrap_or_default();
-        notes.aside(format!("{id}: ocf:linbit:drbd needs a monitor for each role, to know which copy may be promoted"));
+        notes
+            .remark(format!("{id}: ocf:linbit:drbd needs a monitor for each role, to know which copy may be promoted"));
     }
 }
 
@@ -100,7 +103,7 @@ pub(super) fn options(doc: &mut Document, resource: XmlNode, notes: &mut Notes) 
     }
     let operations = doc.children_named(resource, "operations").flat_map(|all| doc.children(all));
     if let Some(needs) = operations.filter_map(|op| doc.attr(op, "prereq").or(doc.attr(op, "requires"))).next() {
-        notes.aside(format!(
+        notes.remark(format!(
             "{id}: prereq or requires has no effect on an operation: set the meta attribute \
             requires={needs} if it matters"
         ));

@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn fencing_by_hand_is_none() {
+    fn manual_fencing_is_not_converted() {
         let method = "<method name='m'><device name='human'/></method>";
         let (text, notes) = cluster(&node("a", method), "<fencedevice name='human' agent='fence_manual'/>");
         assert!(text.contains("stonith-enabled=false") && notes.iter().filter(|n| *n == "check fencing").count() == 1);

@@ -7,7 +7,7 @@ mod unread;
 
 use cib_core::xml::{Document, XmlNode};
 
-use super::agents::truth;
+use super::agents::parse_bool;
 use super::model::{Cluster, Conversion, Logging, MOVE_BACK, Member, Notes, Ring, pair};
 use super::write;
 
@@ -36,13 +36,13 @@ pub(super) fn convert(doc: &Document, has_cib: bool) -> Conversion {
     unread::note(doc, &mut notes);
     let mut resources = None;
     if fencing::is_pacemaker(doc) {
-        if service::are_there(doc) {
+        if service::has_services(doc) {
             notes.lost("rm", "Pacemaker did the fencing, so the services of rgmanager are taken to be left over");
         }
         if !has_cib {
             notes.check("cib", "Pacemaker ran on cman: its configuration is in cib.xml");
         }
-    } else if !has_cib || service::are_there(doc) {
+    } else if !has_cib || service::has_services(doc) {
         let mut cluster = Cluster::new(MOVE_BACK);
         let fenced = fencing::add(doc, &ring, &mut cluster, &mut notes);
         service::add(doc, &ring, &mut cluster, &mut notes);
@@ -109,7 +109,7 @@ fn members(doc: &Document) -> Vec<Member> {
 }
 
 fn logging(doc: &Document, element: XmlNode) -> Option<Logging> {
-    let is = |name: &str| doc.attr(element, name).map(truth);
+    let is = |name: &str| doc.attr(element, name).map(parse_bool);
     let logging = Logging {
         syslog: is("to_syslog"),
         facility: doc.attr(element, "syslog_facility").map(str::to_owned),

@@ -2,7 +2,7 @@
 
 use cib_core::xml::{Document, XmlNode};
 
-use super::super::agents::{self, Address, seconds, truth};
+use super::super::agents::{self, Address, parse_bool, seconds};
 use super::super::model::{Notes, Pairs, Primitive, pair};
 use super::service::definitions;
 
@@ -15,7 +15,7 @@ pub(super) struct Element<'d> {
 
 /// Properties that a resource gets from the elements around it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Surroundings<'d> {
+pub(super) struct Inherited<'d> {
     /// Where the file system is mounted.
     mount: Option<&'d str>,
     fsid: Option<&'d str>,
@@ -54,7 +54,7 @@ impl<'d> Element<'d> {
     }
 
     /// The surroundings of its children.
-    pub(super) fn surroundings(&self, around: &Surroundings<'d>) -> Surroundings<'d> {
+    pub(super) fn inherited(&self, around: &Inherited<'d>) -> Inherited<'d> {
         let mut inside = around.clone();
         if matches!(self.tag(), "fs" | "clusterfs" | "netfs" | "bind-mount") {
             (inside.mount, inside.fsid) = (self.attr("mountpoint"), self.attr("fsid"));
@@ -95,7 +95,7 @@ impl<'d> Element<'d> {
                 }
             }
         }
-        if self.attr("self_fence").is_some_and(truth) {
+        if self.attr("self_fence").is_some_and(parse_bool) {
             match primitive.operations.iter_mut().find(|(operation, _)| operation == "stop") {
                 Some((_, attributes)) => attributes.push(pair("on-fail", "fence")),
                 None => primitive
@@ -107,7 +107,7 @@ impl<'d> Element<'d> {
 }
 
 /// The result for an element.
-pub(super) enum Made {
+pub(super) enum Converted {
     Member(Box<Primitive>),
     /// A DRBD resource: its id and name.
     Drbd(String, String),
@@ -115,13 +115,13 @@ pub(super) enum Made {
 }
 
 /// Converts a resource of a service.
-pub(super) fn make(element: &Element<'_>, around: &Surroundings<'_>, notes: &mut Notes) -> Made {
+pub(super) fn make(element: &Element<'_>, around: &Inherited<'_>, notes: &mut Notes) -> Converted {
     let name = element.name();
     let (id, agent, params) = match element.tag() {
-        "drbd" => return Made::Drbd(name.to_owned(), element.attr("resource").unwrap_or(name).to_owned()),
-        "vm" => return Made::Member(Box::new(virtual_machine(element.doc, element.node, name, notes))),
+        "drbd" => return Converted::Drbd(name.to_owned(), element.attr("resource").unwrap_or(name).to_owned()),
+        "vm" => return Converted::Member(Box::new(virtual_machine(element.doc, element.node, name, notes))),
         // This does nothing by itself. Its clients are converted.
-        "nfsexport" => return Made::Nothing,
+        "nfsexport" => return Converted::Nothing,
         "ip" => address(element),
         "fs" | "clusterfs" | "netfs" | "bind-mount" => {
             (name.to_owned(), "ocf:heartbeat:Filesystem".to_owned(), file_system(element))
@@ -132,7 +132,7 @@ pub(super) fn make(element: &Element<'_>, around: &Surroundings<'_>, notes: &mut
             Some((agent, params)) => (name.to_owned(), format!("ocf:heartbeat:{agent}"), params),
             None => {
                 lost(tag, name, notes);
-                return Made::Nothing;
+                return Converted::Nothing;
             }
         },
     };
@@ -145,7 +145,7 @@ pub(super) fn make(element: &Element<'_>, around: &Surroundings<'_>, notes: &mut
     if around.optional {
         primitive.meta.push(pair("critical", "false"));
     }
-    Made::Member(Box::new(primitive))
+    Converted::Member(Box::new(primitive))
 }
 
 fn address(element: &Element<'_>) -> (String, String, Pairs) {
@@ -171,14 +171,14 @@ fn file_system(element: &Element<'_>) -> Pairs {
     params.push(pair("fstype", fstype));
     let options = if is_bind { Some("bind") } else { element.attr("options") };
     params.extend(options.map(|options| pair("options", options)));
-    if element.attr("force_fsck").is_some_and(truth) {
+    if element.attr("force_fsck").is_some_and(parse_bool) {
         params.push(pair("run_fsck", "force"));
     }
     params
 }
 
 /// Agents for which there is another one today, with other parameters.
-fn other(element: &Element<'_>, tag: &str, around: &Surroundings<'_>) -> Option<(&'static str, Pairs)> {
+fn other(element: &Element<'_>, tag: &str, around: &Inherited<'_>) -> Option<(&'static str, Pairs)> {
     Some(match tag {
         "lvm" => {
             let mut params = element.params(&[("vg_name", "vgname"), ("lv_name", "lvname")]);

@@ -4,12 +4,12 @@ use std::collections::HashMap;
 
 use cib_core::xml::{Document, XmlNode};
 
-use super::super::agents::{seconds, truth};
+use super::super::agents::{parse_bool, seconds};
 use super::super::model::{Cluster, DEPTH, Notes, Pairs, Primitive, Ring, STAY, pair};
-use super::resource::{self, Element, Made, Surroundings};
+use super::resource::{self, Converted, Element, Inherited};
 use super::section;
 
-/// The most resources of a service. References can multiply a few into millions.
+/// The maximum number of resources of a service. References can multiply a few into millions.
 const MEMBERS: usize = 1000;
 
 /// A service that was converted.
@@ -25,7 +25,7 @@ struct Service {
 }
 
 /// Whether there are any services.
-pub(super) fn are_there(doc: &Document) -> bool {
+pub(super) fn has_services(doc: &Document) -> bool {
     section(doc, &["rm"])
         .is_some_and(|rm| doc.children(rm).any(|element| matches!(doc.name(element), "service" | "vm")))
 }
@@ -41,13 +41,13 @@ pub(super) fn add(doc: &Document, ring: &Ring, cluster: &mut Cluster, notes: &mu
             name => notes.lost(name, "unknown element in rm"),
         }
     }
-    let exclusive = |service: &Service| doc.attr(service.element, "exclusive").is_some_and(truth);
+    let exclusive = |service: &Service| doc.attr(service.element, "exclusive").is_some_and(parse_bool);
     for service in services.iter().filter(|service| exclusive(service)) {
         for other in services.iter().filter(|other| other.element != service.element) {
             cluster.colocate(&service.resource, "-inf", &other.resource, "");
         }
         if services.len() > 2 {
-            notes.asides.push(format!(
+            notes.remarks.push(format!(
                 "{} is exclusive: where the other services leave it no node it stops, and so does what depends on it. \
                  If it is to win, turn its colocations around: -inf: OTHER {}",
                 service.name, service.resource
@@ -119,7 +119,7 @@ fn service(doc: &Document, element: XmlNode, ring: &Ring, cluster: &mut Cluster,
         }
         content.members.push(content.cluster.add(machine));
     }
-    content.children(element, None, &Surroundings::default());
+    content.children(element, None, &Inherited::default());
     let Content { members, drbd, shared, .. } = content;
     if doc.attr(element, "recovery") == Some("disable") {
         for member in cluster.primitives.iter_mut().filter(|one| members.contains(&one.id)) {
@@ -129,7 +129,7 @@ fn service(doc: &Document, element: XmlNode, ring: &Ring, cluster: &mut Cluster,
     }
     let resource = cluster.group(&name, members, meta).or_else(|| drbd.first().cloned());
     let Some(resource) = resource else {
-        notes.asides.push(format!("cluster.conf: {kind} {name} has nothing to run, and is left out"));
+        notes.remarks.push(format!("cluster.conf: {kind} {name} has nothing to run, and is left out"));
         return None;
     };
     drbd.iter().filter(|clone| **clone != resource).for_each(|clone| cluster.with_promoted(&resource, clone));
@@ -143,7 +143,7 @@ fn service(doc: &Document, element: XmlNode, ring: &Ring, cluster: &mut Cluster,
 fn meta(doc: &Document, element: XmlNode, name: &str, domain: Option<&Domain>, notes: &mut Notes) -> Pairs {
     let attr = |name: &str| doc.attr(element, name).map(str::trim).filter(|value| !value.is_empty());
     let mut meta = Pairs::new();
-    if attr("autostart").is_some_and(|yes| !truth(yes)) {
+    if attr("autostart").is_some_and(|yes| !parse_bool(yes)) {
         meta.push(pair("target-role", "Stopped"));
         notes.changed("autostart", format!("{name}: once started by hand it is started again after every reboot"));
     }
@@ -193,7 +193,7 @@ struct Content<'d, 'c> {
 
 impl<'d> Content<'d, '_> {
     /// Converts the children of an element and of its definition, in the order in which rgmanager starts them [OS-7.2].
-    fn children(&mut self, parent: XmlNode, definition: Option<XmlNode>, around: &Surroundings<'d>) {
+    fn children(&mut self, parent: XmlNode, definition: Option<XmlNode>, around: &Inherited<'d>) {
         let doc = self.doc;
         let tag = doc.name(parent);
         let own = doc.children(parent).chain(definition.into_iter().flat_map(|definition| doc.children(definition)));
@@ -204,7 +204,7 @@ impl<'d> Content<'d, '_> {
         }
     }
 
-    fn element(&mut self, node: XmlNode, around: &Surroundings<'d>) {
+    fn element(&mut self, node: XmlNode, around: &Inherited<'d>) {
         let Some(element) = Element::find(self.doc, node) else {
             let (tag, name) = (self.doc.name(node), self.doc.attr(node, "ref").unwrap_or_default());
             self.notes.lost(tag, format!("{name} is not defined in resources"));
@@ -216,17 +216,17 @@ impl<'d> Content<'d, '_> {
                 format!("a resource contains itself, or a service has more than {DEPTH} levels or {MEMBERS} resources");
             return self.notes.lost_once(element.tag(), text);
         }
-        let inside = element.surroundings(around);
+        let inside = element.inherited(around);
         self.shared |= element.tag() == "clusterfs";
         match resource::make(&element, &inside, self.notes) {
-            Made::Member(mut primitive) => {
+            Converted::Member(mut primitive) => {
                 element.operations(&mut primitive);
                 self.number_export(&mut primitive);
                 self.compare_mount(&primitive);
                 self.members.push(self.cluster.add(*primitive));
             }
-            Made::Drbd(id, resource) => self.drbd.push(self.cluster.drbd(&id, &resource)),
-            Made::Nothing => {}
+            Converted::Drbd(id, resource) => self.drbd.push(self.cluster.drbd(&id, &resource)),
+            Converted::Nothing => {}
         }
         self.within.push(node);
         self.children(node, element.definition, &inside);
@@ -247,7 +247,7 @@ impl Content<'_, '_> {
                  clone of it for both",
                 other.id
             );
-            self.notes.asides.push(text);
+            self.notes.remarks.push(text);
         }
     }
 
@@ -301,12 +301,12 @@ impl Domain {
         let all = section(doc, &["rm", "failoverdomains"])?;
         let is_it = |domain: &XmlNode| doc.attr(*domain, "name").is_some_and(|other| other.eq_ignore_ascii_case(name));
         let domain = doc.children_named(all, "failoverdomain").find(is_it)?;
-        let is = |name: &str| doc.attr(domain, name).is_some_and(truth);
+        let is = |name: &str| doc.attr(domain, name).is_some_and(parse_bool);
         let mut nodes: Vec<(String, i64)> = Vec::new();
         for entry in doc.children_named(domain, "failoverdomainnode") {
             let named = doc.attr(entry, "name").unwrap_or_default().trim();
             let Some(node) = ring.node(named) else {
-                notes.asides.push(format!("failover domain {name} names {named}, which is no node: it is left out"));
+                notes.remarks.push(format!("failover domain {name} names {named}, which is no node: it is left out"));
                 continue;
             };
             let priority = doc.attr(entry, "priority").and_then(|priority| priority.trim().parse().ok());
@@ -387,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn domains_say_where() {
+    fn failover_domains_become_locations() {
         let domain = |name: &str, rest: &str, nodes: &str| {
             format!("<failoverdomain name='{name}' {rest}>{nodes}</failoverdomain>")
         };

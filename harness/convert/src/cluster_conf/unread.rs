@@ -2,7 +2,7 @@
 
 use cib_core::xml::{Document, XmlNode};
 
-use super::super::agents::truth;
+use super::super::agents::parse_bool;
 use super::super::model::{Losses, Notes, among};
 
 /// Elements, and those of their attributes that are converted or have a note of their own. `name` and `ref` always are.
@@ -62,9 +62,11 @@ pub(super) fn note(doc: &Document, notes: &mut Notes) {
         for (name, value) in doc.attrs(element).filter(|(name, value)| !is_read(name) && !value.is_empty()) {
             notes.unread(&place, name, value, LOSSES);
         }
-        if tag == "ip" && doc.attr(element, "address").is_some() && doc.attr(element, "monitor_link").is_none_or(truth)
+        if tag == "ip"
+            && doc.attr(element, "address").is_some()
+            && doc.attr(element, "monitor_link").is_none_or(parse_bool)
         {
-            notes.aside(
+            notes.remark(
                 "monitor_link: an address does not move when its link fails. Watch links that the ring does \
                 not use with ocf:heartbeat:ethmonitor",
             );

@@ -153,7 +153,7 @@ impl HaCf {
         let hosts = self.pings.iter().chain(self.ping_groups.iter().flat_map(|(_, hosts)| hosts));
         let hosts = hosts.map(String::as_str).collect::<Vec<_>>().join(" ");
         if !hosts.is_empty() {
-            notes.aside(format!("the ping nodes of ha.cf belong in host_list of ocf:pacemaker:ping: {hosts}"));
+            notes.remark(format!("the ping nodes of ha.cf belong in host_list of ocf:pacemaker:ping: {hosts}"));
         }
         if self.stays {
             notes.skip("ha.cf", "auto_failback");

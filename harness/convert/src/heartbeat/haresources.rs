@@ -22,7 +22,7 @@ pub(super) fn lines(text: &str) -> Vec<Line> {
     }
     let line = |line: &str| {
         let mut words = line.split_whitespace().map(str::to_owned);
-        // A backslash before a blank or a comment does not join lines, and is no resource.
+        // A backslash before a blank or a comment does not join lines, and is not a resource.
         Some(Line { node: words.next()?, resources: words.filter(|word| word != "\\").collect() })
     };
     joined.lines().filter_map(line).collect()
@@ -46,15 +46,15 @@ pub(super) fn group(line: &Line, node: &str, cluster: &mut Cluster, notes: &mut 
     let mut drbd = Vec::new();
     for word in &line.resources {
         match resource(word, notes) {
-            Made::Member(primitive) => members.push(cluster.add(*primitive)),
-            Made::Drbd(resource) => drbd.push(cluster.drbd(&format!("drbd-{resource}"), &resource)),
-            Made::Script(name, arguments) => {
+            Converted::Member(primitive) => members.push(cluster.add(*primitive)),
+            Converted::Drbd(resource) => drbd.push(cluster.drbd(&format!("drbd-{resource}"), &resource)),
+            Converted::Script(name, arguments) => {
                 let place = members.last().map_or("first in the group".to_owned(), |last| format!("behind {last}"));
                 let text =
                     format!("own script with {arguments} arguments: write a resource agent for it and put it {place}");
                 notes.lost(&name, text);
             }
-            Made::Nothing => {}
+            Converted::Nothing => {}
         }
     }
     let group = cluster.group(node, members, Pairs::new());
@@ -68,7 +68,7 @@ pub(super) fn group(line: &Line, node: &str, cluster: &mut Cluster, notes: &mut 
 }
 
 /// The result for a word.
-pub(super) enum Made {
+pub(super) enum Converted {
     Member(Box<Primitive>),
     /// A DRBD resource by name.
     Drbd(String),
@@ -79,7 +79,7 @@ pub(super) enum Made {
 }
 
 /// Converts a resource [OS-4.4]. The case of names does not matter.
-pub(super) fn resource(word: &str, notes: &mut Notes) -> Made {
+pub(super) fn resource(word: &str, notes: &mut Notes) -> Converted {
     let (name, rest) = word.split_once("::").unwrap_or((word, ""));
     let arguments: Vec<&str> = if rest.is_empty() { Vec::new() } else { rest.split("::").collect() };
     let mut all = |names: &[&str]| -> Pairs {
@@ -89,7 +89,7 @@ pub(super) fn resource(word: &str, notes: &mut Notes) -> Made {
     };
     let agent = |name: &str, params: Pairs, interval| {
         let agent = format!("ocf:heartbeat:{name}");
-        Made::Member(Box::new(Primitive::new(name, &agent, params, interval)))
+        Converted::Member(Box::new(Primitive::new(name, &agent, params, interval)))
     };
     if word.split('/').next().is_some_and(|ip| ip.parse::<std::net::IpAddr>().is_ok()) {
         return address(word);
@@ -103,11 +103,11 @@ pub(super) fn resource(word: &str, notes: &mut Notes) -> Made {
         "drbddisk" => match arguments.first() {
             Some(resource) => {
                 note_surplus(name, &arguments, 1, notes);
-                Made::Drbd((*resource).to_owned())
+                Converted::Drbd((*resource).to_owned())
             }
             None => {
                 notes.lost("drbddisk", "it promoted all DRBD resources: write a promotable clone for each");
-                Made::Nothing
+                Converted::Nothing
             }
         },
         "lvm" => {
@@ -115,7 +115,12 @@ pub(super) fn resource(word: &str, notes: &mut Notes) -> Made {
             let group = arguments.first().map_or("", |group| group.trim_start_matches("/dev/"));
             notes.check("lvm", "set system_id_source = \"uname\" in lvm.conf and give the volume group a system ID");
             let params = vec![pair("vgname", group), pair("vg_access_mode", "system_id")];
-            Made::Member(Box::new(Primitive::new(&format!("lvm-{group}"), "ocf:heartbeat:LVM-activate", params, 30)))
+            Converted::Member(Box::new(Primitive::new(
+                &format!("lvm-{group}"),
+                "ocf:heartbeat:LVM-activate",
+                params,
+                30,
+            )))
         }
         "ldirectord" => {
             note_surplus(name, &arguments, 1, notes);
@@ -131,18 +136,18 @@ pub(super) fn resource(word: &str, notes: &mut Notes) -> Made {
         "portblock" => agent("portblock", all(&["protocol", "portno", "action"]), 30),
         "db2" => agent("db2", all(&["instance"]), 30),
         "sendarp" => agent("SendArp", all(&["ip", "nic"]), 30),
-        // These came with heartbeat, and are no init scripts.
+        // These came with heartbeat, and are not init scripts.
         _ if arguments.is_empty() && matches!(name, "Delay" | "AudibleAlarm" | "WAS" | "WinPopup") => {
             agent(name, Pairs::new(), 30)
         }
         _ if !name.chars().all(|c| c.is_alphanumeric() || "_.@-".contains(c)) => {
             notes.lost(name, "is neither an address nor the name of a script");
-            Made::Nothing
+            Converted::Nothing
         }
         _ if arguments.is_empty() => {
-            Made::Member(Box::new(Primitive::new(name, &agents::unit(name), Pairs::new(), 30)))
+            Converted::Member(Box::new(Primitive::new(name, &agents::unit(name), Pairs::new(), 30)))
         }
-        _ => Made::Script(name.to_owned(), arguments.len()),
+        _ => Converted::Script(name.to_owned(), arguments.len()),
     }
 }
 
@@ -156,14 +161,14 @@ fn note_surplus(script: &str, arguments: &[&str], known: usize, notes: &mut Note
     }
 }
 
-fn address(text: &str) -> Made {
+fn address(text: &str) -> Converted {
     let address = Address::read(text);
     let id = format!("ip-{}", address.ip);
-    Made::Member(Box::new(Primitive::new(&id, "ocf:heartbeat:IPaddr2", address.params(), 10)))
+    Converted::Member(Box::new(Primitive::new(&id, "ocf:heartbeat:IPaddr2", address.params(), 10)))
 }
 
 /// `Filesystem::DEVICE::DIRECTORY[::TYPE[::OPTIONS]]`
-fn filesystem(arguments: &[&str]) -> Made {
+fn filesystem(arguments: &[&str]) -> Converted {
     let argument = |at: usize| arguments.get(at).copied().filter(|value| !value.is_empty());
     let directory = argument(1).unwrap_or_default();
     let mut params = vec![
@@ -172,7 +177,7 @@ fn filesystem(arguments: &[&str]) -> Made {
         pair("fstype", argument(2).unwrap_or("auto")),
     ];
     params.extend(argument(3).map(|options| pair("options", options)));
-    Made::Member(Box::new(Primitive::new(&agents::mount_id(directory), "ocf:heartbeat:Filesystem", params, 20)))
+    Converted::Member(Box::new(Primitive::new(&agents::mount_id(directory), "ocf:heartbeat:Filesystem", params, 20)))
 }
 
 #[cfg(test)]

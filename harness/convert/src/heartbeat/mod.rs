@@ -48,7 +48,7 @@ pub(super) fn is_haresources(text: &str) -> bool {
 /// The resource for a word of `haresources`, if a single agent can run it.
 pub(super) fn single(word: &str, notes: &mut Notes) -> Option<Primitive> {
     match haresources::resource(word, notes) {
-        haresources::Made::Member(primitive) => Some(*primitive),
+        haresources::Converted::Member(primitive) => Some(*primitive),
         _ => None,
     }
 }
@@ -75,7 +75,7 @@ fn resources(config: &HaCf, lines: &[haresources::Line], notes: &mut Notes) -> C
     for line in lines {
         match config.ring.node(&line.node) {
             Some(node) => groups.extend(haresources::group(line, node, &mut cluster, notes)),
-            None => notes.asides.push(format!(
+            None => notes.remarks.push(format!(
                 "haresources names {}, which is no node of ha.cf: its line had no effect, and is left out",
                 line.node
             )),
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_file_is_said() {
+    fn a_missing_file_is_reported() {
         let ring_only = convert(Some(PAIR), None, false);
         assert!(ring_only.resources.is_none() && ring_only.notes.subjects().contains(&"check haresources".to_owned()));
         let resources_only = convert(None, Some("a 10.0.0.1\n"), false);
@@ -171,9 +171,9 @@ mod tests {
     }
 
     #[test]
-    fn a_line_of_a_stranger_has_no_effect() {
+    fn a_line_of_an_unknown_node_has_no_effect() {
         let done = convert(Some(PAIR), Some("c 10.0.0.9 web\na 10.0.0.1\n"), false);
         assert!(!done.resources.expect("resources").text.contains("10.0.0.9"));
-        assert!(done.notes.asides[0].contains("names c"));
+        assert!(done.notes.remarks[0].contains("names c"));
     }
 }

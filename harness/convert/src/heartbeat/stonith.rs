@@ -49,7 +49,7 @@ pub(super) fn add(devices: &[Device], cluster: &mut Cluster, notes: &mut Notes) 
         let id = format!("fence-{}", values.first().unwrap_or(kind));
         cluster.add(Primitive::new(&id, &format!("stonith:{kind}"), params, 3600));
         if host != "*" {
-            notes.aside(format!("stonith_host: only {host} used {id}; ban it from nodes that cannot reach it"));
+            notes.remark(format!("stonith_host: only {host} used {id}; ban it from nodes that cannot reach it"));
         }
         any = true;
     }

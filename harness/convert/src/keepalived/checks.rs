@@ -2,7 +2,7 @@
 
 use super::super::agents::unit;
 use super::super::model::{Cluster, Notes, Primitive, REACH, id, pair};
-use super::Side;
+use super::NodeConfig;
 use super::grammar::Statement;
 use super::instance::Unit;
 
@@ -22,7 +22,7 @@ pub(super) struct Tracked {
 pub(super) fn track(
     group: &str,
     unit: &Unit<'_, '_>,
-    sides: &[Side],
+    configs: &[NodeConfig],
     tracked: &mut Tracked,
     cluster: &mut Cluster,
     notes: &mut Notes,
@@ -33,14 +33,14 @@ pub(super) fn track(
     for entry in owners.iter().flat_map(|owner| owner.entries("track_script")) {
         if !seen.contains(&entry.name()) {
             seen.push(entry.name());
-            script(group, entry, sides, tracked, cluster, notes);
+            script(group, entry, configs, tracked, cluster, notes);
         }
     }
-    let mut watched: Vec<&str> = ring_interface(sides).into_iter().collect();
+    let mut watched: Vec<&str> = ring_interface(configs).into_iter().collect();
     for (device, forbids) in interfaces(unit, &owners, notes) {
         if !watched.contains(&device) {
             watched.push(device);
-            notes.aside(
+            notes.remark(
                 "install arping (Debian: iputils-arping) on every node: without it ethmonitor does not start, \
                 and no interface is watched",
             );
@@ -49,7 +49,7 @@ pub(super) fn track(
     }
     let addresses = owners.iter().flat_map(|owner| owner.entries("virtual_ipaddress"));
     for device in addresses.filter_map(|address| address.option("dev")).filter(|device| !watched.contains(device)) {
-        notes.aside(format!(
+        notes.remark(format!(
             "{}: keepalived 2 also watched the interface {device} of an address: add it to \
             track_interface and convert again",
             unit.name
@@ -58,8 +58,8 @@ pub(super) fn track(
 }
 
 /// The interface of all instances, if they have the same. The ring uses it, and notices by itself when it fails.
-fn ring_interface(sides: &[Side]) -> Option<&str> {
-    let instances = sides.iter().flat_map(|side| &side.statements).filter(|one| one.name() == "vrrp_instance");
+fn ring_interface(configs: &[NodeConfig]) -> Option<&str> {
+    let instances = configs.iter().flat_map(|config| &config.statements).filter(|one| one.name() == "vrrp_instance");
     let mut devices = instances.filter_map(|instance| instance.setting("interface"));
     devices.next().filter(|first| devices.all(|other| other == *first))
 }
@@ -75,7 +75,7 @@ fn interfaces<'s>(unit: &Unit<'_, 's>, owners: &[&'s Statement], notes: &mut Not
         }
     }
     if !differing.is_empty() {
-        notes.aside(format!(
+        notes.remark(format!(
             "{}: the interfaces {} are not watched, because the nodes name them differently",
             unit.name,
             differing.join(", ")
@@ -119,13 +119,13 @@ fn interface(group: &str, device: &str, forbids: bool, tracked: &mut Tracked, cl
 fn script(
     group: &str,
     entry: &Statement,
-    sides: &[Side],
+    configs: &[NodeConfig],
     tracked: &mut Tracked,
     cluster: &mut Cluster,
     notes: &mut Notes,
 ) {
     let name = entry.name();
-    let mut scripts = sides.iter().flat_map(|side| &side.statements).filter(|one| one.name() == "vrrp_script");
+    let mut scripts = configs.iter().flat_map(|config| &config.statements).filter(|one| one.name() == "vrrp_script");
     let Some(defined) = scripts.find(|one| one.value() == name) else {
         notes.lost("track_script", format!("{name}: there is no vrrp_script of that name"));
         return;
@@ -134,7 +134,7 @@ fn script(
         return notes.lost("track_script", format!("{name}: its weight is in reverse: write a location rule for it"));
     }
     if scripts.any(|other| other.value() == name && other.get("script") != defined.get("script")) {
-        notes.aside(format!("vrrp_script {name} differs between the nodes: the first one is used"));
+        notes.remark(format!("vrrp_script {name} differs between the nodes: the first one is used"));
     }
     let weight = entry.option("weight").or(defined.setting("weight")).and_then(|weight| weight.parse::<i64>().ok());
     let forbids = weight.unwrap_or(0) == 0;
@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_that_only_ask() {
+    fn process_checks_are_recognised() {
         let asks = [
             "killall -0 haproxy",
             "/usr/bin/pidof /usr/sbin/nginx",

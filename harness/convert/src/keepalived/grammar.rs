@@ -3,11 +3,12 @@
 
 use std::collections::HashMap;
 
+use super::super::error::{Error, KeepalivedError};
 use super::super::model::DEPTH;
 
-/// The most bytes in all lines, after repetitions and definitions.
+/// The maximum number of bytes in all lines, after repetitions and definitions.
 const BYTES: usize = 64 << 20;
-/// The most lines, more than any configuration has even after repetitions.
+/// The maximum number of lines, more than any configuration has even after repetitions.
 const LINES: usize = 1_000_000;
 
 /// A statement: its words, and the statements in its braces.
@@ -32,7 +33,7 @@ impl Statement {
         self.words.get(1..).unwrap_or_default().join(" ")
     }
 
-    /// The statement with this name in the block. If there are several, the last one counts.
+    /// The statement with this name in the block. If there are several, the last one wins.
     pub(super) fn get(&self, name: &str) -> Option<&Statement> {
         self.block.iter().rev().find(|statement| statement.name() == name)
     }
@@ -54,7 +55,7 @@ impl Statement {
 }
 
 /// Finds the files for an `include`. Takes its pattern and the file that it is in, and returns names and texts.
-pub(in super::super) type Include<'i> = dyn Fn(&str, &str) -> Result<Vec<(String, String)>, String> + 'i;
+pub(in super::super) type Include<'i> = dyn Fn(&str, &str) -> Result<Vec<(String, String)>, Error> + 'i;
 
 /// A configuration for one node.
 #[derive(Debug, Default)]
@@ -68,27 +69,14 @@ pub(super) struct Parsed {
 ///
 /// # Errors
 /// What is wrong, with file and line.
-pub(super) fn read(file: &str, text: &str, node: &str, include: &Include<'_>) -> Result<Parsed, String> {
+pub(super) fn read(file: &str, text: &str, node: &str, include: &Include<'_>) -> Result<Parsed, Error> {
     let definitions = HashMap::from([("_INSTANCE".to_owned(), node.to_owned())]);
     let mut lines = Lines { node, include, definitions, read: (0, 0), out: Vec::new(), missing: Vec::new() };
     lines.file(file, text, 0)?;
     Ok(Parsed { statements: statements(&lines.out)?, missing: lines.missing })
 }
 
-/// A mistake in a line.
-enum Mistake {
-    Here(String),
-    /// A mistake in a file that the line includes. The text already has its place.
-    Placed(String),
-}
-
-impl From<String> for Mistake {
-    fn from(what: String) -> Mistake {
-        Mistake::Here(what)
-    }
-}
-
-/// The place of a line: its file and number.
+/// The position of a line: its file and number.
 type Place = (String, usize);
 
 struct Lines<'l> {
@@ -109,9 +97,9 @@ enum Token {
 }
 
 impl Lines<'_> {
-    fn file(&mut self, file: &str, text: &str, depth: usize) -> Result<(), String> {
+    fn file(&mut self, file: &str, text: &str, depth: usize) -> Result<(), Error> {
         if depth > DEPTH {
-            return Err(format!("{file}: files include each other in a circle"));
+            return Err(Error::IncludeCycle(file.to_owned()));
         }
         let mut lines = text.lines().enumerate();
         while let Some((at, line)) = lines.next() {
@@ -121,21 +109,18 @@ impl Lines<'_> {
                 let next = lines.next().map_or("", |(_, next)| next);
                 line = format!("{}{joint}{next}", more.trim_end());
             }
-            self.line(file, at + 1, &line, depth).map_err(|mistake| match mistake {
-                Mistake::Here(what) => format!("{file}:{}: {what}", at + 1),
-                Mistake::Placed(error) => error,
-            })?;
+            self.line(file, at + 1, &line, depth).map_err(|error| error.at_line(file, at + 1))?;
         }
         Ok(())
     }
 
-    fn line(&mut self, file: &str, number: usize, line: &str, depth: usize) -> Result<(), Mistake> {
+    fn line(&mut self, file: &str, number: usize, line: &str, depth: usize) -> Result<(), Error> {
         self.read = (self.read.0 + 1, self.read.1 + line.len());
         if self.read.0 > LINES || self.read.1 > BYTES {
-            return Err(format!("more than {LINES} lines or {BYTES} bytes").into());
+            return Err(KeepalivedError::TooLarge { lines: LINES, bytes: BYTES }.into());
         }
         if depth > DEPTH {
-            return Err("definitions use each other in a circle".to_owned().into());
+            return Err(KeepalivedError::DefinitionCycle.into());
         }
         let mut line = line.trim();
         if let Some(condition) = line.strip_prefix('@') {
@@ -161,18 +146,18 @@ impl Lines<'_> {
         if let Some(rest) = line.strip_prefix("~LST(") {
             return self.list(file, number, rest, depth);
         }
-        let filled = self.filled(line)?;
-        if filled != line || filled.contains('\n') {
-            return filled.lines().try_for_each(|line| self.line(file, number, line, depth + 1));
+        let expanded = self.expanded(line)?;
+        if expanded != line || expanded.contains('\n') {
+            return expanded.lines().try_for_each(|line| self.line(file, number, line, depth + 1));
         }
-        let tokens = tokens(&filled)?;
+        let tokens = tokens(&expanded)?;
         match &tokens[..] {
             [Token::Word(word), Token::Word(pattern)] if word.starts_with("include") && word != "include_check" => {
                 let files = (self.include)(pattern, file)?;
                 if files.is_empty() {
                     self.missing.push(pattern.clone());
                 }
-                files.iter().try_for_each(|(name, text)| self.file(name, text, depth + 1)).map_err(Mistake::Placed)
+                files.iter().try_for_each(|(name, text)| self.file(name, text, depth + 1))
             }
             [] => Ok(()),
             _ => {
@@ -183,10 +168,10 @@ impl Lines<'_> {
     }
 
     /// `~SEQ(NAME, FROM, STEP, TO) TEXT`; without FROM or STEP they are 1.
-    fn repeat(&mut self, file: &str, number: usize, rest: &str, depth: usize) -> Result<(), Mistake> {
-        let wrong = || "expected ~SEQ(NAME, FROM, STEP, TO)".to_owned();
+    fn repeat(&mut self, file: &str, number: usize, rest: &str, depth: usize) -> Result<(), Error> {
+        let wrong = || KeepalivedError::MalformedSequence;
         let (head, text) = rest.split_once(')').ok_or_else(wrong)?;
-        let head = (0..DEPTH).try_fold(head.to_owned(), |head, _| self.filled(&head))?;
+        let head = (0..DEPTH).try_fold(head.to_owned(), |head, _| self.expanded(&head))?;
         let mut parts = head.split(',').map(str::trim);
         let name = parts.next().ok_or_else(wrong)?.to_owned();
         let numbers: Vec<i64> = parts.map(str::parse).collect::<Result<_, _>>().map_err(|_| wrong())?;
@@ -207,9 +192,9 @@ impl Lines<'_> {
     }
 
     /// `~LST(NAME, VALUE...) TEXT` or `~LST({NAME...}, {VALUE...}...) TEXT`
-    fn list(&mut self, file: &str, number: usize, rest: &str, depth: usize) -> Result<(), Mistake> {
-        let (head, text) = rest.split_once(')').ok_or_else(|| "expected ~LST(NAME, VALUE, ...)".to_owned())?;
-        let head = self.filled(head.trim())?;
+    fn list(&mut self, file: &str, number: usize, rest: &str, depth: usize) -> Result<(), Error> {
+        let (head, text) = rest.split_once(')').ok_or(KeepalivedError::MalformedList)?;
+        let head = self.expanded(head.trim())?;
         let rows = head.split_terminator(if head.starts_with('{') { '}' } else { ',' });
         let mut rows = rows.map(|row| row.rsplit('{').next().unwrap_or(row).split(',').map(str::trim));
         let names: Vec<&str> = rows.next().into_iter().flatten().collect();
@@ -224,7 +209,7 @@ impl Lines<'_> {
     }
 
     /// Replaces names by their defined values.
-    fn filled(&self, text: &str) -> Result<String, String> {
+    fn expanded(&self, text: &str) -> Result<String, KeepalivedError> {
         let mut out = String::new();
         let mut rest = text;
         while let Some(at) = rest.find('$') {
@@ -240,12 +225,12 @@ impl Lines<'_> {
                 }
                 // In quotes, it may be a variable of the shell that runs a script.
                 None if braced && out.matches('"').count().is_multiple_of(2) && !out.contains(['#', '!']) => {
-                    return Err(format!("${{{name}}} has no value: this is a template, fill it in first"));
+                    return Err(KeepalivedError::Undefined(name.to_owned()));
                 }
                 None => out.push('$'),
             }
             if out.len() > LINES {
-                return Err("a definition grows without end".to_owned());
+                return Err(KeepalivedError::DefinitionTooLarge);
             }
         }
         Ok(out + rest)
@@ -260,7 +245,7 @@ fn definition(line: &str) -> Option<(&str, &str)> {
 }
 
 /// Splits a line into words and braces. Comments begin with `#` or `!` outside of quotes.
-fn tokens(line: &str) -> Result<Vec<Token>, String> {
+fn tokens(line: &str) -> Result<Vec<Token>, KeepalivedError> {
     let mut tokens = Vec::new();
     let mut word: Option<String> = None;
     let mut characters = line.chars();
@@ -278,7 +263,7 @@ fn tokens(line: &str) -> Result<Vec<Token>, String> {
                         Some('"') => break,
                         Some('\\') => text.extend(characters.next()),
                         Some(c) => text.push(c),
-                        None => return Err("a quote is not closed".to_owned()),
+                        None => return Err(KeepalivedError::UnclosedQuote),
                     }
                 }
             }
@@ -298,27 +283,27 @@ fn finish(words: &mut Vec<String>, done: &mut [Vec<Statement>]) {
 }
 
 /// Makes statements of lines. A brace may be on the line after its statement, and a block on a single line.
-fn statements(lines: &[(Place, Vec<Token>)]) -> Result<Vec<Statement>, String> {
+fn statements(lines: &[(Place, Vec<Token>)]) -> Result<Vec<Statement>, Error> {
     let mut open: Vec<(Statement, &Place)> = Vec::new();
     let mut done: Vec<Vec<Statement>> = vec![Vec::new()];
     for (place, tokens) in lines {
-        let at = |what: &str| format!("{}:{}: {what}", place.0, place.1);
+        let at = |error| Error::Keepalived(error).at_line(&place.0, place.1);
         let mut words: Vec<String> = Vec::new();
         for token in tokens {
             match token {
                 Token::Word(word) => words.push(word.clone()),
                 Token::Open if open.len() > DEPTH => {
-                    return Err(at(&format!("more than {DEPTH} blocks within each other")));
+                    return Err(at(KeepalivedError::TooDeep));
                 }
                 Token::Open => {
                     finish(&mut words, &mut done);
-                    let head = done.last_mut().and_then(Vec::pop).ok_or_else(|| at("a block without a name"))?;
+                    let head = done.last_mut().and_then(Vec::pop).ok_or_else(|| at(KeepalivedError::UnnamedBlock))?;
                     open.push((head, place));
                     done.push(Vec::new());
                 }
                 Token::Close => {
                     finish(&mut words, &mut done);
-                    let (mut head, _) = open.pop().ok_or_else(|| at("a '}' too many"))?;
+                    let (mut head, _) = open.pop().ok_or_else(|| at(KeepalivedError::UnmatchedBrace))?;
                     head.block.extend(done.pop().unwrap_or_default());
                     done.last_mut().into_iter().for_each(|level| level.push(std::mem::take(&mut head)));
                 }
@@ -327,7 +312,9 @@ fn statements(lines: &[(Place, Vec<Token>)]) -> Result<Vec<Statement>, String> {
         finish(&mut words, &mut done);
     }
     match open.pop() {
-        Some((head, place)) => Err(format!("{}:{}: the block of {} is not closed", place.0, place.1, head.name())),
+        Some((head, (file, line))) => {
+            Err(Error::from(KeepalivedError::UnclosedBlock(head.name().to_owned())).at_line(file, *line))
+        }
         None => Ok(done.pop().unwrap_or_default()),
     }
 }
@@ -336,7 +323,7 @@ fn statements(lines: &[(Place, Vec<Token>)]) -> Result<Vec<Statement>, String> {
 mod tests {
     use super::*;
 
-    fn parsed(text: &str, node: &str) -> Result<Vec<Statement>, String> {
+    fn parsed(text: &str, node: &str) -> Result<Vec<Statement>, Error> {
         let include = |pattern: &str, _: &str| {
             Ok(match pattern {
                 "one.conf" => vec![("one.conf".to_owned(), "priority 7\n".to_owned())],
@@ -374,8 +361,8 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_have_a_place() {
-        let error = |text: &str| parsed(text, "n").expect_err("a mistake");
+    fn errors_have_a_position() {
+        let error = |text: &str| parsed(text, "n").unwrap_err().to_string();
         assert_eq!(error("a {\n b\n"), "k.conf:1: the block of a is not closed");
         assert_eq!(error("a\n}\n"), "k.conf:2: a '}' too many");
         assert_eq!(error("x \"y\n"), "k.conf:1: a quote is not closed");
@@ -383,15 +370,16 @@ mod tests {
             error("\npriority ${PRIO}\n"),
             "k.conf:2: ${PRIO} has no value: this is a template, fill it in first"
         );
-        assert!(error("include self.conf\n").contains("circle"));
+        assert!(error("include self.conf\n").contains("cycle"));
     }
 
     #[test]
-    fn definitions_are_filled_where_they_are_used_and_have_an_end() {
+    fn expansion_is_lazy_and_bounded() {
         let text = "$ONE=a ${N}\n~LST(N, 1, 2) $ONE\n~LST({A, B}, {x, y}, {z}) $A $B\n";
         assert_eq!(shown(&parsed(text, "n").expect("statements")), "a 1;a 2;x y;z");
         for endless in ["$A=x $A\n$A\n", "~SEQ(i, 999999999999)\n", &"a {\n".repeat(99)] {
-            assert!(parsed(endless, "n").is_err_and(|error| error.contains("circle") || error.contains("more than")));
+            let error = parsed(endless, "n").unwrap_err().to_string();
+            assert!(error.contains("cycle") || error.contains("more than"));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! `vrrp_instance` and `vrrp_sync_group` [OS-8.3].
 
 use super::super::model::{Notes, among};
-use super::Side;
+use super::NodeConfig;
 use super::grammar::Statement;
 
 /// Statements that are converted.
@@ -18,26 +18,28 @@ const PROTOCOL: &str = "virtual_router_id authentication mcast_src_ip unicast_tt
 /// An instance, with its statements in the files of all nodes that have it.
 pub(super) struct Instance<'s> {
     pub(super) name: String,
-    sides: Vec<(&'s str, &'s Statement)>,
+    configs: Vec<(&'s str, &'s Statement)>,
 }
 
 /// All instances. Those in different files belong together if they have the same name, or else the same number and
 /// address family [OS-8.2].
-pub(super) fn all(sides: &[Side]) -> Vec<Instance<'_>> {
+pub(super) fn all(configs: &[NodeConfig]) -> Vec<Instance<'_>> {
     let mut all: Vec<Instance<'_>> = Vec::new();
-    let of = |side: &Side, name: &str| side.statements.iter().any(|s| s.name() == "vrrp_instance" && s.value() == name);
-    for side in sides {
-        for statement in side.statements.iter().filter(|statement| statement.name() == "vrrp_instance") {
+    let of = |config: &NodeConfig, name: &str| {
+        config.statements.iter().any(|s| s.name() == "vrrp_instance" && s.value() == name)
+    };
+    for config in configs {
+        for statement in config.statements.iter().filter(|statement| statement.name() == "vrrp_instance") {
             let name = statement.value();
-            let free = |instance: &Instance<'_>| instance.on(&side.node).is_none();
+            let free = |instance: &Instance<'_>| instance.on(&config.node).is_none();
             let by_name = all.iter().position(|instance| instance.name == name && free(instance));
             let at = by_name.or_else(|| {
-                let alike = |instance: &Instance<'_>| router(instance.sides[0].1) == router(statement);
-                all.iter().position(|instance| free(instance) && alike(instance) && !of(side, &instance.name))
+                let alike = |instance: &Instance<'_>| router(instance.configs[0].1) == router(statement);
+                all.iter().position(|instance| free(instance) && alike(instance) && !of(config, &instance.name))
             });
             match at {
-                Some(at) => all[at].sides.push((&side.node, statement)),
-                None => all.push(Instance { name: name.to_owned(), sides: vec![(&side.node, statement)] }),
+                Some(at) => all[at].configs.push((&config.node, statement)),
+                None => all.push(Instance { name: name.to_owned(), configs: vec![(&config.node, statement)] }),
             }
         }
     }
@@ -53,12 +55,12 @@ fn router(statement: &Statement) -> (Option<&str>, bool) {
 impl<'s> Instance<'s> {
     /// Its statement in the file of a node.
     pub(super) fn on(&self, node: &str) -> Option<&'s Statement> {
-        self.sides.iter().find(|(name, _)| *name == node).map(|(_, statement)| *statement)
+        self.configs.iter().find(|(name, _)| *name == node).map(|(_, statement)| *statement)
     }
 
     /// Its statements in all files.
     pub(super) fn seen(&self) -> impl Iterator<Item = &'s Statement> {
-        self.sides.iter().map(|(_, statement)| *statement)
+        self.configs.iter().map(|(_, statement)| *statement)
     }
 
     /// The statements of a block, from the first file that has it.
@@ -88,8 +90,8 @@ impl<'s> Instance<'s> {
     pub(super) fn note(&self, notes: &mut Notes) {
         for name in ["virtual_ipaddress", "virtual_ipaddress_excluded", "virtual_routes"] {
             let taken = self.block(name);
-            for (node, side) in &self.sides {
-                for entry in side.entries(name).into_iter().filter(|entry| !taken.contains(entry)) {
+            for (node, config) in &self.configs {
+                for entry in config.entries(name).into_iter().filter(|entry| !taken.contains(entry)) {
                     notes.lost(
                         name,
                         format!("{}: the files differ, and only {node} has {}", self.name, entry.words.join(" ")),
@@ -98,7 +100,7 @@ impl<'s> Instance<'s> {
             }
         }
         if !self.stays() && self.seen().any(|one| one.get("nopreempt").is_some()) {
-            notes.aside(format!("{}: nopreempt had no effect with state MASTER", self.name));
+            notes.remark(format!("{}: nopreempt had no effect with state MASTER", self.name));
         }
         lost(&self.name, self.seen().flat_map(|one| &one.block), notes);
     }
@@ -151,10 +153,14 @@ pub(super) struct Unit<'i, 's> {
 }
 
 /// A unit for each sync group, then one for each instance that is in none.
-pub(super) fn units<'i, 's>(sides: &'s [Side], instances: &'i [Instance<'s>], notes: &mut Notes) -> Vec<Unit<'i, 's>> {
+pub(super) fn units<'i, 's>(
+    configs: &'s [NodeConfig],
+    instances: &'i [Instance<'s>],
+    notes: &mut Notes,
+) -> Vec<Unit<'i, 's>> {
     let mut units: Vec<Unit<'i, 's>> = Vec::new();
     let mut used: Vec<&str> = Vec::new();
-    let all = || sides.iter().flat_map(|side| &side.statements).filter(|one| one.name() == "vrrp_sync_group");
+    let all = || configs.iter().flat_map(|config| &config.statements).filter(|one| one.name() == "vrrp_sync_group");
     for group in all() {
         if units.iter().any(|unit| unit.name == group.value()) {
             continue;
@@ -170,7 +176,9 @@ pub(super) fn units<'i, 's>(sides: &'s [Side], instances: &'i [Instance<'s>], no
         if found.is_empty() {
             continue;
         }
-        let best = |one: &Instance<'_>| sides.iter().max_by_key(|side| one.priority(&side.node)).map(|side| &side.node);
+        let best = |one: &Instance<'_>| {
+            configs.iter().max_by_key(|config| one.priority(&config.node)).map(|config| &config.node)
+        };
         if found.iter().any(|one| best(one) != best(found[0])) {
             notes.changed(
                 "priority",

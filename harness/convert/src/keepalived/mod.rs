@@ -9,6 +9,7 @@ mod virtual_server;
 pub(super) use grammar::Include;
 
 use super::agents::Address;
+use super::error::Error;
 use super::model::{Cluster, Conversion, MOVE_BACK, Member, Notes, Pairs, Primitive, Ring, STAY, pair};
 use super::write;
 use grammar::Statement;
@@ -23,7 +24,7 @@ pub(super) struct Input<'i> {
 }
 
 /// A node with the content of its file.
-struct Side {
+struct NodeConfig {
     node: String,
     statements: Vec<Statement>,
 }
@@ -31,52 +32,52 @@ struct Side {
 /// Converts the files of all nodes, or of only one of them.
 ///
 /// # Errors
-/// What is wrong, with its place.
-pub(super) fn convert(inputs: &[Input<'_>], include: &Include<'_>) -> Result<Conversion, String> {
+/// What is wrong, with its position.
+pub(super) fn convert(inputs: &[Input<'_>], include: &Include<'_>) -> Result<Conversion, Error> {
     let mut notes = Notes::default();
-    let mut sides: Vec<Side> = Vec::new();
+    let mut configs: Vec<NodeConfig> = Vec::new();
     for input in inputs {
         let parsed = grammar::read(input.file, input.text, &input.node, include)?;
         for pattern in parsed.missing {
             notes.lost("include", format!("{}: no file {pattern}", input.node));
         }
-        sides.push(Side { node: input.node.clone(), statements: parsed.statements });
+        configs.push(NodeConfig { node: input.node.clone(), statements: parsed.statements });
     }
-    let instances = instance::all(&sides);
-    let ring = ring(&sides, &instances, &mut notes);
+    let instances = instance::all(&configs);
+    let ring = ring(&configs, &instances, &mut notes);
     ring.note(&mut notes);
     let mut cluster = Cluster::new(MOVE_BACK);
-    let director = virtual_server::write(&sides, &mut notes);
-    services(&sides, &instances, &ring, director.is_some(), &mut cluster, &mut notes);
-    unread::top(&sides, &mut notes);
+    let director = virtual_server::write(&configs, &mut notes);
+    services(&configs, &instances, &ring, director.is_some(), &mut cluster, &mut notes);
+    unread::top(&configs, &mut notes);
     cluster.fencing(false, &mut notes);
     let resources = Some(write::resources(cluster));
     Ok(Conversion { ring: Some(ring), resources, director, notes })
 }
 
 /// The nodes. If there is only one file, names are invented for the others [OS-8.2].
-fn ring(sides: &[Side], instances: &[Instance<'_>], notes: &mut Notes) -> Ring {
+fn ring(configs: &[NodeConfig], instances: &[Instance<'_>], notes: &mut Notes) -> Ring {
     let dead =
         instances.iter().flat_map(Instance::seen).filter_map(|one| one.setting("advert_int")?.parse::<f64>().ok());
     let mut ring = Ring::default();
     // An address moves a little more than three intervals after the loss. The conversion from a float saturates.
     ring.dead_after(((dead.fold(1.0, f64::max) * 3000.0) as u64).saturating_add(1000));
-    let peers: Vec<Vec<&str>> = sides.iter().map(|side| peers(instances, &side.node)).collect();
-    let own = |side: &Side| {
-        let mut all = instances.iter().filter_map(|instance| instance.on(&side.node)?.setting("unicast_src_ip"));
+    let peers: Vec<Vec<&str>> = configs.iter().map(|config| peers(instances, &config.node)).collect();
+    let own = |config: &NodeConfig| {
+        let mut all = instances.iter().filter_map(|instance| instance.on(&config.node)?.setting("unicast_src_ip"));
         let address = all.next().map(str::to_owned);
         // An address that the others list as a peer, and the node itself does not, is its own.
         address.or_else(|| {
-            let mine = peers.get(sides.iter().position(|other| other.node == side.node)?)?;
+            let mine = peers.get(configs.iter().position(|other| other.node == config.node)?)?;
             let mut others = peers.iter().flatten().filter(|_| !mine.is_empty()).filter(|peer| !mine.contains(peer));
             others.next().map(|peer| (*peer).to_owned())
         })
     };
-    for side in sides {
-        let address = own(side).unwrap_or_else(|| side.node.clone());
-        ring.nodes.push(Member { name: side.node.clone(), addresses: vec![address], ..Member::default() });
+    for config in configs {
+        let address = own(config).unwrap_or_else(|| config.node.clone());
+        ring.nodes.push(Member { name: config.node.clone(), addresses: vec![address], ..Member::default() });
     }
-    if sides.len() == 1 {
+    if configs.len() == 1 {
         let found = peers.into_iter().flatten().map(str::to_owned).collect::<Vec<_>>();
         let others = if found.is_empty() { vec![None] } else { found.into_iter().map(Some).collect() };
         let names: Vec<String> = (2..2 + others.len()).map(|number| format!("node{number}")).collect();
@@ -108,7 +109,7 @@ fn peers<'s>(instances: &[Instance<'s>], node: &str) -> Vec<&'s str> {
 
 /// Adds groups of addresses, with everything that decides where they run.
 fn services(
-    sides: &[Side],
+    configs: &[NodeConfig],
     instances: &[Instance<'_>],
     ring: &Ring,
     director: bool,
@@ -127,7 +128,7 @@ fn services(
     });
     let mut tracked = checks::Tracked::default();
     let mut placed: Vec<(String, instance::Unit<'_, '_>)> = Vec::new();
-    for unit in instance::units(sides, instances, notes) {
+    for unit in instance::units(configs, instances, notes) {
         let mut members = Vec::new();
         for instance in &unit.instances {
             members.extend(addresses(instance, cluster, notes));
@@ -142,40 +143,43 @@ fn services(
         placed.extend(cluster.group(&unit.name, members, meta).map(|group| (group, unit)));
     }
     if let (true, [(first, _), _, ..]) = (has_director, &placed[..]) {
-        notes
-            .aside(format!("ldirectord runs only with {first}: make it a clone if it also serves the other addresses"));
+        notes.remark(format!(
+            "ldirectord runs only with {first}: make it a clone if it also serves the other addresses"
+        ));
     }
     if let Some(director) = director {
         cluster.add(director);
     }
     for (group, unit) in &placed {
-        place(group, unit.instances[0], sides, ring, cluster);
+        place(group, unit.instances[0], configs, ring, cluster);
     }
     for (group, unit) in &placed {
-        checks::track(group, unit, sides, &mut tracked, cluster, notes);
+        checks::track(group, unit, configs, &mut tracked, cluster, notes);
     }
 }
 
 /// Adds the preferred node, which is the one with the highest priority. If there is only one file, its role tells which
 /// node that is [OS-8.3].
-fn place(group: &str, instance: &Instance<'_>, sides: &[Side], ring: &Ring, cluster: &mut Cluster) {
-    if let ([side], [_, others @ ..]) = (sides, &ring.nodes[..]) {
-        let is_master = instance.on(&side.node).and_then(|one| one.setting("state")) == Some("MASTER");
+fn place(group: &str, instance: &Instance<'_>, configs: &[NodeConfig], ring: &Ring, cluster: &mut Cluster) {
+    if let ([config], [_, others @ ..]) = (configs, &ring.nodes[..]) {
+        let is_master = instance.on(&config.node).and_then(|one| one.setting("state")) == Some("MASTER");
         match others {
-            _ if is_master => cluster.prefer(group, &[(&side.node, 0)]),
+            _ if is_master => cluster.prefer(group, &[(&config.node, 0)]),
             [other] => cluster.prefer(group, &[(&other.name, 0)]),
             // With several other nodes, the file does not tell which one is the master.
             _ => {}
         }
         return;
     }
-    let ranks: Vec<(&str, i64)> =
-        sides.iter().filter_map(|side| Some((&*side.node, instance.priority(&side.node)?.saturating_neg()))).collect();
+    let ranks: Vec<(&str, i64)> = configs
+        .iter()
+        .filter_map(|config| Some((&*config.node, instance.priority(&config.node)?.saturating_neg())))
+        .collect();
     if ranks.iter().any(|(_, rank)| *rank != ranks[0].1) {
         cluster.prefer(group, &ranks);
     }
-    for side in sides.iter().filter(|side| instance.on(&side.node).is_none()) {
-        cluster.locate(group, "-inf", &side.node);
+    for config in configs.iter().filter(|config| instance.on(&config.node).is_none()) {
+        cluster.locate(group, "-inf", &config.node);
     }
 }
 
@@ -296,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn an_interval_beyond_all_numbers_is_long() {
+    fn a_huge_interval_saturates() {
         let text = instance("V", "advert_int 99999999999999999999999\nvirtual_ipaddress {\n 10.0.0.1\n}");
         assert!(converted(&[("a", &text)]).0.contains("token: "));
     }

@@ -2,7 +2,7 @@
 //! keepalived.conf(5), release 2.2.7.
 
 use super::super::model::{Losses, Notes, among};
-use super::Side;
+use super::NodeConfig;
 use super::grammar::Statement;
 
 /// Statements at the top level that only tune keepalived, or define what counts where it is tracked.
@@ -35,14 +35,14 @@ const CHECK: &Losses = &[
 ];
 
 /// Accounts for the statements outside instances and virtual servers.
-pub(super) fn top(sides: &[Side], notes: &mut Notes) {
-    for statement in sides.iter().flat_map(|side| &side.statements) {
+pub(super) fn top(configs: &[NodeConfig], notes: &mut Notes) {
+    for statement in configs.iter().flat_map(|config| &config.statements) {
         match statement.name() {
             "vrrp_instance" | "vrrp_sync_group" | "virtual_server" | "virtual_server_group" => {}
             "global_defs" => block("global_defs", statement, "", GLOBAL, notes),
             "vrrp_script" => {
                 let mut tracked =
-                    sides.iter().flat_map(|side| &side.statements).flat_map(|one| one.entries("track_script"));
+                    configs.iter().flat_map(|config| &config.statements).flat_map(|one| one.entries("track_script"));
                 let read = if tracked.any(|entry| entry.name() == statement.value()) { "script weight" } else { "" };
                 block(&statement.words.join(" "), statement, read, &[], notes);
             }
@@ -61,7 +61,7 @@ pub(super) fn check(check: &Statement, notes: &mut Notes) {
     for (at, url) in check.block.iter().filter(|one| one.name() == "url").enumerate() {
         block(check.name(), url, "path", CHECK, notes);
         if at > 0 {
-            notes.aside(format!(
+            notes.remark(format!(
                 "{}: only the first url is requested, not {}",
                 check.name(),
                 url.setting("path").unwrap_or("/")

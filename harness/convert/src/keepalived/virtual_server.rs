@@ -5,9 +5,9 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::super::model::{Notes, among};
 use super::grammar::Statement;
-use super::{Side, unread};
+use super::{NodeConfig, unread};
 
-/// The most addresses in a range. More are a mistake.
+/// The maximum number of addresses in a range.
 const RANGE: u32 = 1024;
 
 /// Statements of virtual and real servers that are converted.
@@ -20,9 +20,9 @@ const TUNING: &str = "ip_family nat_mask alpha omega retry nb_get_retry delay_be
 
 /// The text of the configuration, if the nodes had virtual servers. If files differ, the first one counts, and a note
 /// says so.
-pub(super) fn write(sides: &[Side], notes: &mut Notes) -> Option<String> {
-    let texts: Vec<(String, &Side)> =
-        sides.iter().filter_map(|side| Some((of(side, &mut Notes::default())?, side))).collect();
+pub(super) fn write(configs: &[NodeConfig], notes: &mut Notes) -> Option<String> {
+    let texts: Vec<(String, &NodeConfig)> =
+        configs.iter().filter_map(|config| Some((of(config, &mut Notes::default())?, config))).collect();
     let (text, first) = texts.first()?;
     of(first, notes);
     if let Some((_, other)) = texts.iter().find(|(other, _)| other != text) {
@@ -32,8 +32,8 @@ pub(super) fn write(sides: &[Side], notes: &mut Notes) -> Option<String> {
     Some(text.clone())
 }
 
-fn of(side: &Side, notes: &mut Notes) -> Option<String> {
-    let servers: Vec<&Statement> = side.statements.iter().filter(|one| one.name() == "virtual_server").collect();
+fn of(config: &NodeConfig, notes: &mut Notes) -> Option<String> {
+    let servers: Vec<&Statement> = config.statements.iter().filter(|one| one.name() == "virtual_server").collect();
     if servers.is_empty() {
         return None;
     }
@@ -51,7 +51,7 @@ fn of(side: &Side, notes: &mut Notes) -> Option<String> {
     for server in servers {
         let marked = [false, true].map(|is_mark| body(server, is_mark, &mut Notes::default()));
         body(server, false, notes);
-        for (name, is_mark) in names(server, side, notes) {
+        for (name, is_mark) in names(server, config, notes) {
             let family = family(server);
             let _ = write!(out, "\nvirtual{family}={name}\n{}", marked[usize::from(is_mark)]);
         }
@@ -71,7 +71,7 @@ fn collect(statement: &Statement, name: &str, found: &mut Vec<u64>) {
 }
 
 /// The addresses that clients connect to, and whether each is a firewall mark. Each gets a block of its own.
-fn names(server: &Statement, side: &Side, notes: &mut Notes) -> Vec<(String, bool)> {
+fn names(server: &Statement, config: &NodeConfig, notes: &mut Notes) -> Vec<(String, bool)> {
     let one = |words: &[String], notes: &mut Notes| match words {
         [mark, number, ..] if mark == "fwmark" => vec![(number.clone(), true)],
         [address, rest @ ..] => {
@@ -86,7 +86,7 @@ fn names(server: &Statement, side: &Side, notes: &mut Notes) -> Vec<(String, boo
     match server.words.get(1..).unwrap_or_default() {
         [group, name, ..] if group == "group" => {
             let is_it = |one: &&Statement| one.name() == "virtual_server_group" && one.value() == name;
-            match side.statements.iter().find(is_it) {
+            match config.statements.iter().find(is_it) {
                 Some(group) => group.block.iter().flat_map(|entry| one(&entry.words, notes)).collect(),
                 None => {
                     notes.lost("virtual_server", format!("there is no virtual_server_group {name}"));
@@ -185,7 +185,7 @@ fn check(reals: &[&Statement], notes: &mut Notes) -> Vec<String> {
     let is_check = |one: &&Statement| one.name().ends_with("_CHECK") || one.name().ends_with("_GET");
     let all: Vec<Option<&Statement>> = reals.iter().map(|real| real.block.iter().find(is_check)).collect();
     let Some(check) = all.iter().copied().flatten().next() else {
-        notes.aside(
+        notes.remark(
             "real servers that had no check get checktype=connect: checktype=on keeps them in use whatever happens",
         );
         return vec!["checktype=connect".to_owned()];
@@ -196,7 +196,7 @@ fn check(reals: &[&Statement], notes: &mut Notes) -> Vec<String> {
             if at > 0 {
                 notes.lost(other.name(), format!("{}: ldirectord makes only one check", real.rest()));
             } else if other != check {
-                notes.aside(format!(
+                notes.remark(format!(
                     "real_server {} gets the {} of the first one instead of its own",
                     real.rest(),
                     check.name()
@@ -220,7 +220,7 @@ fn check(reals: &[&Statement], notes: &mut Notes) -> Vec<String> {
         "SMTP_CHECK" => vec!["checktype=negotiate".to_owned(), "service=smtp".to_owned()],
         "MISC_CHECK" => {
             let command = check.get("misc_path").map(Statement::rest).unwrap_or_default();
-            notes.aside(
+            notes.remark(
                 "MISC_CHECK: ldirectord calls one script for all real servers, with the virtual and the real \
                 address and port as its arguments",
             );

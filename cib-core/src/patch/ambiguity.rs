@@ -9,18 +9,18 @@ use crate::xml::{Document, XmlNode};
 
 /// Whether the patch set of `changes` might not turn `old` into `new`. It looks only at the siblings on the way to each
 /// change.
-pub(super) fn is_doubtful(old: &Document, new: &Document, changes: &Changes) -> bool {
+pub(super) fn is_ambiguous(old: &Document, new: &Document, changes: &Changes) -> bool {
     let deleted = changes.deletions.iter().map(|deletion| deletion.node);
     let modified = changes.attrs.values().filter_map(|attrs| attrs.old);
     changes.overlooked
         || !changes.moved.is_empty()
         || (old.name(old.root()), old.id(old.root())) != (new.name(new.root()), new.id(new.root()))
-        || !have_own_paths(old, deleted.chain(modified))
-        || !have_own_paths(new, changes.created.keys().copied())
+        || !have_unique_paths(old, deleted.chain(modified))
+        || !have_unique_paths(new, changes.created.keys().copied())
 }
 
 /// Whether the path of each node leads to it alone.
-fn have_own_paths(doc: &Document, mut nodes: impl Iterator<Item = XmlNode>) -> bool {
+fn have_unique_paths(doc: &Document, mut nodes: impl Iterator<Item = XmlNode>) -> bool {
     let mut checked = BTreeSet::new();
     let has_step = |n| doc.is_element(n) && doc.name(n) != "comment" && !doc.id(n).is_some_and(|id| id.contains('/'));
     nodes.all(|n| {

@@ -32,7 +32,7 @@ impl Configuration<'_> {
         if self.doc.children_named(object.node, "operations").count() > 1 {
             return false;
         }
-        // Nor has it a way to write a line end in a value.
+        // It cannot express a newline in a value either.
         if text.contains(is_refused) {
             return false;
         }

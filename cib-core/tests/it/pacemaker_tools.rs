@@ -19,7 +19,7 @@ fn text(path: &Path) -> &str {
 }
 
 #[test]
-fn the_released_programs_agree() {
+fn pacemaker_tools_agree() {
     if run("crm_diff", &["--version"]).is_none() || run("cibadmin", &["--version"]).is_none() {
         println!("skipped: crm_diff and cibadmin are not installed");
         return;
