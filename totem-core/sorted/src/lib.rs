@@ -1,34 +1,84 @@
-//! An ordered map and set for the private state of Metronome's crates, which behave as `BTreeMap` and `BTreeSet`.
+//! Deprecated: use the collections and sorts of the standard library.
 //!
-//! ```
-//! use sorted_runs::SortedMap;
-//!
-//! let mut votes = SortedMap::from([(3, 1), (1, 1)]);
-//! *votes.entry(1).or_default() += 1;
-//! assert_eq!(format!("{votes:?}"), "{1: 2, 3: 1}");
-//! ```
-//!
-//! The engine has some hundred pairs of key and value types. The standard library's tree is compiled anew for each, and
-//! again in every crate that drops a value with such a tree inside. These types are a fraction of that code, and
-//! [`Arrange`] is the same for sorting. [`Outlined`] has the destructor of any large value compiled once.
-//!
-//! Entries lie in sorted vectors, the runs, which follow each other in a vector of their own. A look-up is two binary
-//! searches. A change moves the entries of one run, of which there are at most 64; a run that is split, joined or
-//! emptied also moves the list of runs, 24 bytes for each. So they serve large maps, too, which the crates with one
-//! flat vector (`litemap`) do not.
-//!
-//! They have only the methods that the engine calls. Public signatures of the other crates have the standard library's
-//! types, never these.
+//! This crate only keeps programs working that were written for release 0.3.0.
 
-mod arrange;
-mod iter;
+#![allow(deprecated)]
+
+#[deprecated(note = "use `std::collections::BTreeMap`")]
 pub mod map;
-mod outlined;
+#[deprecated(note = "use `std::collections::BTreeSet`")]
 pub mod set;
 #[cfg(test)]
 mod tests;
 
-pub use arrange::Arrange;
+use std::cmp::Ordering;
+use std::fmt::{self, Debug};
+use std::ops::{Deref, DerefMut};
+
 pub use map::SortedMap;
-pub use outlined::Outlined;
 pub use set::SortedSet;
+
+/// Stable sorting of slices.
+#[deprecated(note = "use `sort`, `sort_by` and `sort_by_cached_key`")]
+#[doc(alias = "sort")]
+pub trait Arrange<T> {
+    /// Calls [`slice::sort`].
+    fn arrange(&mut self)
+    where
+        T: Ord;
+
+    /// Calls [`slice::sort_by`].
+    fn arrange_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering);
+
+    /// Calls [`slice::sort_by_cached_key`].
+    fn arrange_by_key<K: Ord>(&mut self, key: impl FnMut(&T) -> K);
+}
+
+impl<T> Arrange<T> for [T] {
+    fn arrange(&mut self)
+    where
+        T: Ord,
+    {
+        self.sort();
+    }
+
+    fn arrange_by(&mut self, compare: impl FnMut(&T, &T) -> Ordering) {
+        self.sort_by(compare);
+    }
+
+    fn arrange_by_key<K: Ord>(&mut self, key: impl FnMut(&T) -> K) {
+        self.sort_by_cached_key(key);
+    }
+}
+
+/// A wrapper that dereferences to its value.
+#[deprecated(note = "use the value itself")]
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Outlined<T>(T);
+
+impl<T> Outlined<T> {
+    /// Wraps `value`.
+    pub const fn new(value: T) -> Self {
+        Self(value)
+    }
+}
+
+impl<T> Deref for Outlined<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<T> DerefMut for Outlined<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.0
+    }
+}
+
+impl<T: Debug> Debug for Outlined<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}

@@ -1,202 +1,90 @@
 //! The map, its entries and its iterators.
 
 use std::borrow::Borrow;
-use std::cmp::Ordering;
 use std::fmt::{self, Debug};
-use std::mem::{self, ManuallyDrop};
 use std::ops::{Bound, Index, RangeBounds};
+use std::{mem, slice, vec};
 
-use crate::iter::{Exclusive, Owned, Shared, Walk, cloned, iterator, walk};
-
-/// The most entries in a run. Tests have short runs, so that few entries make many.
-const RUN: usize = if cfg!(test) { 4 } else { 64 };
-
-/// Values by key, in the order of the keys. Its methods do what those of `BTreeMap` do.
-#[derive(Clone)]
-pub struct SortedMap<K, V> {
-    /// No run is empty, unless it is the only one: a map that is often emptied keeps its memory.
-    runs: ManuallyDrop<Vec<Vec<(K, V)>>>,
-    len: usize,
-}
-
-/// The destructor that the compiler writes would be copied into every unit of every crate that drops the map. This one
-/// is compiled once.
-impl<K, V> Drop for SortedMap<K, V> {
-    #[inline(never)]
-    fn drop(&mut self) {
-        *self.runs = Vec::new();
-    }
-}
-
-/// Where an entry is, or belongs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
-    run: usize,
-    at: usize,
-}
+/// An ordered map in a sorted vector. Insertion and removal take linear time.
+// Not a `BTreeMap`: its `retain`, `pop_first` and entries need `K: Ord`, which the released signatures do not have.
+#[derive(Clone, PartialEq, Eq)]
+pub struct SortedMap<K, V>(Vec<(K, V)>);
 
 impl<K, V> SortedMap<K, V> {
     /// An empty map, which has allocated nothing.
     #[must_use]
     pub const fn new() -> Self {
-        Self { runs: ManuallyDrop::new(Vec::new()), len: 0 }
+        Self(Vec::new())
     }
 
     /// The number of entries.
     pub const fn len(&self) -> usize {
-        self.len
+        self.0.len()
     }
 
     /// Whether it has no entry.
     pub const fn is_empty(&self) -> bool {
-        self.len == 0
+        self.0.is_empty()
     }
 
     /// Removes all entries.
     pub fn clear(&mut self) {
-        *self = Self::new();
+        self.0.clear();
     }
 
     /// The entry with the least key.
     pub fn first_key_value(&self) -> Option<(&K, &V)> {
-        let (key, value) = self.runs.first()?.first()?;
-        Some((key, value))
+        self.iter().next()
     }
 
     /// The entry with the greatest key.
     pub fn last_key_value(&self) -> Option<(&K, &V)> {
-        let (key, value) = self.runs.last()?.last()?;
-        Some((key, value))
+        self.iter().next_back()
     }
 
-    /// Takes out the entry with the least key.
+    /// Removes the entry with the least key.
     pub fn pop_first(&mut self) -> Option<(K, V)> {
-        if self.is_empty() { None } else { Some(self.take(Place::default())) }
+        (!self.is_empty()).then(|| self.0.remove(0))
     }
 
     /// Keeps the entries for which `keep` is true. It is asked in the order of the keys.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
-        self.sift(&mut keep);
+        self.0.retain_mut(|(key, value)| keep(key, value));
     }
 
     /// All entries.
     pub fn iter(&self) -> Iter<'_, K, V> {
-        Iter { walk: walk(self.runs.iter()), left: self.len }
+        Iter(self.0.iter())
     }
 
     /// All entries, to change their values.
     pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
-        IterMut { walk: walk(self.runs.iter_mut()), left: self.len }
+        IterMut(self.0.iter_mut())
     }
 
     /// All keys.
     pub fn keys(&self) -> Keys<'_, K, V> {
-        Keys { walk: walk(self.runs.iter()), left: self.len }
+        Keys(self.0.iter())
     }
 
     /// All values, in the order of their keys.
     pub fn values(&self) -> Values<'_, K, V> {
-        Values { walk: walk(self.runs.iter()), left: self.len }
+        Values(self.0.iter())
     }
 
     /// All values, to change them.
     pub fn values_mut(&mut self) -> ValuesMut<'_, K, V> {
-        ValuesMut { walk: walk(self.runs.iter_mut()), left: self.len }
+        ValuesMut(self.0.iter_mut())
     }
 
-    /// Gives up the map for its keys.
-    pub fn into_keys(mut self) -> IntoKeys<K, V> {
-        IntoKeys { walk: walk(mem::take(&mut *self.runs).into_iter()), left: self.len }
+    /// Converts the map into its keys.
+    pub fn into_keys(self) -> IntoKeys<K, V> {
+        IntoKeys(self.0.into_iter())
     }
 
-    /// Gives up the map for its values.
-    pub fn into_values(mut self) -> IntoValues<K, V> {
-        IntoValues { walk: walk(mem::take(&mut *self.runs).into_iter()), left: self.len }
-    }
-
-    #[cfg(test)]
-    pub(crate) fn run_lengths(&self) -> Vec<usize> {
-        self.runs.iter().map(Vec::len).collect()
-    }
-
-    /// Puts in a new entry, and gives its value.
-    #[inline(never)]
-    fn put(&mut self, mut place: Place, key: K, value: V) -> &mut V {
-        if self.runs.get(place.run).is_none_or(|run| run.len() == RUN) {
-            place = self.make_room(place);
-        }
-        self.len += 1;
-        let run = &mut self.runs[place.run];
-        run.insert(place.at, (key, value));
-        &mut run[place.at].1
-    }
-
-    /// Makes the first run, or splits the full one of `place`. Gives where that place is afterwards.
-    fn make_room(&mut self, Place { run, at }: Place) -> Place {
-        if self.runs.is_empty() {
-            *self.runs = vec![Vec::new()];
-            return Place::default();
-        }
-        // Keys that come in rising order leave full runs behind.
-        let kept = if run + 1 == self.runs.len() && at == RUN { RUN } else { RUN / 2 };
-        let rest = self.runs[run].split_off(kept);
-        self.runs.insert(run + 1, rest);
-        if at < kept { Place { run, at } } else { Place { run: run + 1, at: at - kept } }
-    }
-
-    /// Takes out the entry that is at `place`.
-    #[inline(never)]
-    fn take(&mut self, place: Place) -> (K, V) {
-        let entry = self.runs[place.run].remove(place.at);
-        self.len -= 1;
-        if self.runs.len() > 1 {
-            self.mend(place.run);
-        }
-        entry
-    }
-
-    /// Joins a run that has lost entries with a neighbour while one of them is empty, or both are half a run. So memory
-    /// follows the number of entries.
-    #[inline(never)]
-    fn mend(&mut self, run: usize) {
-        for second in [run + 1, run] {
-            let Some([one, other]) = self.runs.get_mut(second.wrapping_sub(1)..=second) else { continue };
-            if one.is_empty() || other.is_empty() || one.len() + other.len() <= RUN / 2 {
-                one.append(other);
-                self.runs.remove(second);
-            }
-        }
-    }
-
-    /// [`Self::retain`], compiled once for all closures.
-    fn sift(&mut self, keep: &mut dyn FnMut(&K, &mut V) -> bool) {
-        let before = self.len;
-        for run in self.runs.iter_mut() {
-            self.len -= run.len();
-            run.retain_mut(|(key, value)| keep(key, value));
-            self.len += run.len();
-        }
-        if self.len < before && self.runs.len() > 1 {
-            for run in mem::take(&mut *self.runs) {
-                self.runs.push(run);
-                self.mend(self.runs.len() - 1);
-            }
-        }
-    }
-
-    /// The entries from one place up to another.
-    fn between(&self, from: Place, to: Place) -> Shared<'_, (K, V)> {
-        if from >= to {
-            Walk::default()
-        } else if from.run == to.run {
-            Walk { front: self.runs[to.run][from.at..to.at].iter(), ..Walk::default() }
-        } else {
-            Walk {
-                front: self.runs[from.run][from.at..].iter(),
-                runs: self.runs[from.run + 1..to.run].iter(),
-                back: self.runs[to.run][..to.at].iter(),
-            }
-        }
+    /// Converts the map into its values.
+    pub fn into_values(self) -> IntoValues<K, V> {
+        IntoValues(self.0.into_iter())
     }
 }
 
@@ -206,8 +94,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (_, value) = self.get_key_value(key)?;
-        Some(value)
+        Some(self.get_key_value(key)?.1)
     }
 
     /// The entry of `key`.
@@ -215,9 +102,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let Ok(place) = self.find(key) else { return None };
-        let (key, value) = &self.runs[place.run][place.at];
-        Some((key, value))
+        self.find(key).ok().map(|index| (&self.0[index].0, &self.0[index].1))
     }
 
     /// The value of `key`, to change it.
@@ -225,8 +110,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let Ok(place) = self.find(key) else { return None };
-        Some(&mut self.runs[place.run][place.at].1)
+        self.find(key).ok().map(|index| &mut self.0[index].1)
     }
 
     /// Whether `key` has a value.
@@ -237,46 +121,44 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.find(key).is_ok()
     }
 
-    /// Sets the value of `key`, and gives the one that it had.
+    /// Sets the value of `key`, and returns the one that it had.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.find(&key) {
-            Ok(place) => Some(mem::replace(&mut self.runs[place.run][place.at].1, value)),
-            Err(place) => {
-                self.put(place, key, value);
+            Ok(index) => Some(mem::replace(&mut self.0[index].1, value)),
+            Err(index) => {
+                self.0.insert(index, (key, value));
                 None
             }
         }
     }
 
-    /// Takes out the value of `key`.
+    /// Removes the value of `key`.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
     {
-        let Ok(place) = self.find(key) else { return None };
-        Some(self.take(place).1)
+        Some(self.remove_entry(key)?.1)
     }
 
-    /// Takes out the entry of `key`.
+    /// Removes the entry of `key`.
     pub fn remove_entry<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<(K, V)>
     where
         K: Borrow<Q>,
     {
-        let Ok(place) = self.find(key) else { return None };
-        Some(self.take(place))
+        self.find(key).ok().map(|index| self.0.remove(index))
     }
 
     /// The entry of `key`, or the place for it.
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
         match self.find(&key) {
-            Ok(place) => Entry::Occupied(OccupiedEntry { map: self, place }),
-            Err(place) => Entry::Vacant(VacantEntry { map: self, place, key }),
+            Ok(index) => Entry::Occupied(OccupiedEntry { map: self, index }),
+            Err(index) => Entry::Vacant(VacantEntry { map: self, index, key }),
         }
     }
 
     /// The entry with the least key, to change or remove it.
     pub fn first_entry(&mut self) -> Option<OccupiedEntry<'_, K, V>> {
-        if self.is_empty() { None } else { Some(OccupiedEntry { map: self, place: Place::default() }) }
+        (!self.is_empty()).then_some(OccupiedEntry { map: self, index: 0 })
     }
 
     /// The entries whose keys are in `range`; none if that ends before it starts.
@@ -284,53 +166,17 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let from = match range.start_bound() {
-            Bound::Included(key) => self.edge(key, 0),
-            Bound::Excluded(key) => self.edge(key, 1),
-            Bound::Unbounded => Place::default(),
-        };
-        let to = match (range.end_bound(), self.runs.last()) {
-            (Bound::Included(key), _) => self.edge(key, 1),
-            (Bound::Excluded(key), _) => self.edge(key, 0),
-            (Bound::Unbounded, Some(last)) => Place { run: self.runs.len() - 1, at: last.len() },
-            (Bound::Unbounded, None) => Place::default(),
-        };
-        Range(self.between(from, to))
-    }
-
-    /// Where `key` belongs; if it is there, `beyond` places further.
-    fn edge<Q: Ord + ?Sized>(&self, key: &Q, beyond: usize) -> Place
-    where
-        K: Borrow<Q>,
-    {
-        match self.find(key) {
-            Ok(place) => Place { at: place.at + beyond, ..place },
-            Err(place) => place,
-        }
+        let start = self.0.partition_point(|(key, _)| !(range.start_bound(), Bound::Unbounded).contains(key.borrow()));
+        let rest = &self.0[start..];
+        Range(rest[..rest.partition_point(|(key, _)| range.contains(key.borrow()))].iter())
     }
 
     /// Where `key` is, or else where it belongs.
-    fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Place, Place>
+    fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
     where
         K: Borrow<Q>,
     {
-        // The last run that does not start after the key, or the first.
-        let (mut run, mut after) = (0, self.runs.len());
-        while run + 1 < after {
-            let middle = (run + after) / 2;
-            if self.runs[middle][0].0.borrow() <= key { run = middle } else { after = middle }
-        }
-        let Some(entries) = self.runs.get(run) else { return Err(Place::default()) };
-        let (mut at, mut after) = (0, entries.len());
-        while at < after {
-            let middle = (at + after) / 2;
-            match entries[middle].0.borrow().cmp(key) {
-                Ordering::Less => at = middle + 1,
-                Ordering::Equal => return Ok(Place { run, at: middle }),
-                Ordering::Greater => after = middle,
-            }
-        }
-        Err(Place { run, at })
+        self.0.binary_search_by(|(other, _)| other.borrow().cmp(key))
     }
 }
 
@@ -345,10 +191,7 @@ pub enum Entry<'a, K, V> {
 impl<'a, K, V> Entry<'a, K, V> {
     /// The value of the key, which is `value` if it had none.
     pub fn or_insert(self, value: V) -> &'a mut V {
-        match self {
-            Entry::Vacant(entry) => entry.insert(value),
-            Entry::Occupied(entry) => entry.into_mut(),
-        }
+        self.or_insert_with(|| value)
     }
 
     /// The value of the key, which `make` makes if it had none.
@@ -371,120 +214,109 @@ impl<'a, K, V> Entry<'a, K, V> {
 /// The place for a key that has no value.
 pub struct VacantEntry<'a, K, V> {
     map: &'a mut SortedMap<K, V>,
-    place: Place,
+    index: usize,
     key: K,
 }
 
 impl<'a, K, V> VacantEntry<'a, K, V> {
     /// Gives the key its value.
     pub fn insert(self, value: V) -> &'a mut V {
-        self.map.put(self.place, self.key, value)
+        self.map.0.insert(self.index, (self.key, value));
+        &mut self.map.0[self.index].1
     }
 }
 
 /// An entry of a map.
 pub struct OccupiedEntry<'a, K, V> {
     map: &'a mut SortedMap<K, V>,
-    place: Place,
+    index: usize,
 }
 
 impl<'a, K, V> OccupiedEntry<'a, K, V> {
     /// Its key.
     pub fn key(&self) -> &K {
-        &self.map.runs[self.place.run][self.place.at].0
+        &self.map.0[self.index].0
     }
 
     /// Its value.
     pub fn get(&self) -> &V {
-        &self.map.runs[self.place.run][self.place.at].1
+        &self.map.0[self.index].1
     }
 
     /// Its value, to change it.
     pub fn get_mut(&mut self) -> &mut V {
-        &mut self.map.runs[self.place.run][self.place.at].1
+        &mut self.map.0[self.index].1
     }
 
     /// Its value, for as long as the map is borrowed.
     pub fn into_mut(self) -> &'a mut V {
-        &mut self.map.runs[self.place.run][self.place.at].1
+        &mut self.map.0[self.index].1
     }
 
-    /// Takes it out of the map, and gives its value.
+    /// Takes it out of the map, and returns its value.
     pub fn remove(self) -> V {
         self.remove_entry().1
     }
 
     /// Takes it out of the map.
     pub fn remove_entry(self) -> (K, V) {
-        self.map.take(self.place)
+        self.map.0.remove(self.index)
     }
 }
 
-iterator! {
-    /// See [`SortedMap::iter`].
-    Iter<'a, K, V>: Shared<'a, (K, V)>, (key, value) => (key, value), (&'a K, &'a V)
-}
-iterator! {
-    /// See [`SortedMap::iter_mut`].
-    IterMut<'a, K, V>: Exclusive<'a, (K, V)>, (key, value) => (&*key, value), (&'a K, &'a mut V)
-}
-iterator! {
-    /// The entries of a map that was given up.
-    IntoIter<K, V>: Owned<(K, V)>, entry => entry, (K, V)
-}
-iterator! {
-    /// See [`SortedMap::keys`].
-    Keys<'a, K, V>: Shared<'a, (K, V)>, (key, _) => key, &'a K
-}
-iterator! {
-    /// See [`SortedMap::into_keys`].
-    IntoKeys<K, V>: Owned<(K, V)>, (key, _) => key, K
-}
-iterator! {
-    /// See [`SortedMap::values`].
-    Values<'a, K, V>: Shared<'a, (K, V)>, (_, value) => value, &'a V
-}
-iterator! {
-    /// See [`SortedMap::values_mut`].
-    ValuesMut<'a, K, V>: Exclusive<'a, (K, V)>, (_, value) => value, &'a mut V
-}
-iterator! {
-    /// See [`SortedMap::into_values`].
-    IntoValues<K, V>: Owned<(K, V)>, (_, value) => value, V
-}
-cloned!(Iter<K, V>, Keys<K, V>, Values<K, V>);
+/// Defines an iterator that maps each entry of a vector's iterator.
+macro_rules! iterator {
+    ($name:ident<$($generic:tt),*>: $inner:ty, $map:expr, $item:ty $(, $clone:ident)?) => {
+        /// An iterator of a [`SortedMap`], in key order.
+        #[derive(Debug)]
+        #[must_use]
+        pub struct $name<$($generic),*>($inner);
 
-/// See [`SortedMap::range`].
-#[derive(Debug)]
-#[must_use]
-pub struct Range<'a, K, V>(Shared<'a, (K, V)>);
+        impl<$($generic),*> Iterator for $name<$($generic),*> {
+            type Item = $item;
 
-impl<'a, K, V> Iterator for Range<'a, K, V> {
-    type Item = (&'a K, &'a V);
+            fn next(&mut self) -> Option<$item> {
+                self.0.next().map($map)
+            }
 
-    fn next(&mut self) -> Option<Self::Item> {
-        let (key, value) = self.0.next()?;
-        Some((key, value))
-    }
+            fn size_hint(&self) -> (usize, Option<usize>) {
+                self.0.size_hint()
+            }
+        }
 
-    fn last(mut self) -> Option<Self::Item> {
-        self.next_back()
-    }
+        impl<$($generic),*> DoubleEndedIterator for $name<$($generic),*> {
+            fn next_back(&mut self) -> Option<$item> {
+                self.0.next_back().map($map)
+            }
+        }
+
+        impl<$($generic),*> ExactSizeIterator for $name<$($generic),*> {}
+
+        // A derived `Clone` would require it of keys and values.
+        $(impl<K, V> $clone for $name<'_, K, V> {
+            fn clone(&self) -> Self {
+                Self(self.0.clone())
+            }
+        })?
+    };
 }
 
-impl<K, V> DoubleEndedIterator for Range<'_, K, V> {
-    fn next_back(&mut self) -> Option<Self::Item> {
-        let (key, value) = self.0.next_back()?;
-        Some((key, value))
-    }
-}
+iterator!(Iter<'a, K, V>: slice::Iter<'a, (K, V)>, |(key, value)| (key, value), (&'a K, &'a V), Clone);
+iterator!(Range<'a, K, V>: slice::Iter<'a, (K, V)>, |(key, value)| (key, value), (&'a K, &'a V));
+iterator!(Keys<'a, K, V>: slice::Iter<'a, (K, V)>, |(key, _)| key, &'a K, Clone);
+iterator!(Values<'a, K, V>: slice::Iter<'a, (K, V)>, |(_, value)| value, &'a V, Clone);
+iterator!(IterMut<'a, K, V>: slice::IterMut<'a, (K, V)>, |(key, value)| (&*key, value), (&'a K, &'a mut V));
+iterator!(ValuesMut<'a, K, V>: slice::IterMut<'a, (K, V)>, |(_, value)| value, &'a mut V);
+iterator!(IntoIter<K, V>: vec::IntoIter<(K, V)>, std::convert::identity, (K, V));
+iterator!(IntoKeys<K, V>: vec::IntoIter<(K, V)>, |(key, _)| key, K);
+iterator!(IntoValues<K, V>: vec::IntoIter<(K, V)>, |(_, value)| value, V);
 
 impl<K, V> IntoIterator for SortedMap<K, V> {
     type Item = (K, V);
     type IntoIter = IntoIter<K, V>;
 
-    fn into_iter(mut self) -> IntoIter<K, V> {
-        IntoIter { walk: walk(mem::take(&mut *self.runs).into_iter()), left: self.len }
+    fn into_iter(self) -> IntoIter<K, V> {
+        IntoIter(self.0.into_iter())
     }
 }
 
@@ -549,12 +381,3 @@ impl<K: Debug, V: Debug> Debug for SortedMap<K, V> {
         f.debug_map().entries(self).finish()
     }
 }
-
-impl<K: PartialEq, V: PartialEq> PartialEq for SortedMap<K, V> {
-    fn eq(&self, other: &Self) -> bool {
-        let mut theirs = other.iter();
-        self.len == other.len && self.iter().all(|entry| theirs.next() == Some(entry))
-    }
-}
-
-impl<K: Eq, V: Eq> Eq for SortedMap<K, V> {}

@@ -58,7 +58,9 @@ fn from_both_ends<T>(mut items: impl DoubleEndedIterator<Item = T>, ends: u64) -
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 200, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 200, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn a_map_has_the_same_entries_after_each_change(steps in steps()) {
@@ -67,9 +69,9 @@ proptest! {
             change(&mut ours, &mut theirs, step);
             assert!(ours.iter().eq(&theirs));
             assert_eq!((ours.len(), ours.iter().len()), (theirs.len(), theirs.len()));
-            assert_eq!((ours.first_key_value(), ours.last_key_value()), (theirs.first_key_value(), theirs.last_key_value()));
+            assert_eq!(ours.first_key_value(), theirs.first_key_value());
+            assert_eq!(ours.last_key_value(), theirs.last_key_value());
             assert_eq!(ours.get(&step.2), theirs.get(&step.2));
-            assert!(ours.run_lengths().len() <= 1 + 2 * ours.len() / 3, "{:?}", ours.run_lengths());
         }
     }
 
@@ -86,7 +88,7 @@ proptest! {
     }
 
     #[test]
-    fn maps_are_equal_however_their_runs_are_cut(steps in steps()) {
+    fn maps_are_equal_whatever_the_insertion_order(steps in steps()) {
         let (ours, theirs) = both(steps);
         let mut fresh: SortedMap<_, _> = theirs.into_iter().rev().collect();
         assert_eq!(ours, fresh);
@@ -116,10 +118,4 @@ proptest! {
         by.arrange();
         assert_eq!(by, sorted);
     }
-}
-
-#[test]
-fn rising_keys_leave_full_runs() {
-    let map: SortedMap<_, _> = (0..9).map(|key| (key, ())).collect();
-    assert_eq!(map.run_lengths(), [4, 4, 1]);
 }
