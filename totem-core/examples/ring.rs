@@ -1,4 +1,4 @@
-//! Three members form a ring, each says a word, and all hear the words in the same order. The network is a queue, and
+//! Three members form a ring, each sends a message, and all deliver them in the same order. The network is a queue, and
 //! the clock a variable.
 
 use std::collections::{BTreeMap, VecDeque};

@@ -23,13 +23,13 @@
 //!
 //! | Type | What it is |
 //! |---|---|
-//! | [`Member`] | one node: it takes datagrams and the time, [joins](Member::join) a [group](GroupName) and [sends](Member::send) to it |
+//! | [`Member`] | one node: it [joins](Member::join) a [group](GroupName) and [sends](Member::send) to it |
 //! | [`Config`] | the nodes and their addresses, from a [list](Config::new) or from [`corosync.conf`](config) |
-//! | [`Identity`] | which of them this one is, and the number that it stored in its last life |
+//! | [`Identity`] | which of them this one is, and the number that it stored in its previous incarnation |
 //! | [`Output`] | what to send, what to store, and what has happened, in order |
 //!
 //! [`services`] has leaders, locks, queues and replicated state on top of a member, [`link`] redundant and encrypted
-//! links below it. [`ring::Ring`] is order and membership alone. `docs/ring-differences.md` in the repository lists
+//! links below it. [`ring::Ring`] is order and membership alone. `docs/differences.md` in the repository lists
 //! what differs from Corosync, and why.
 //!
 //! The feature `serde` covers configuration, status and outputs. Keys are never written.
@@ -57,7 +57,6 @@ pub mod behaviour;
 
 pub mod config;
 pub mod control;
-#[doc(hidden)]
 pub mod deadlines;
 pub mod groups;
 #[cfg(feature = "ipc")]

@@ -47,7 +47,8 @@ pub enum DeviceModel {
         path: String,
         /// `disk.interval` between two writes, 100..60000 ms, by default 1000.
         interval: Duration,
-        /// `disk.patience`: intervals after which a slot that stands still is dead, 2..100, by default 5.
+        /// `disk.patience`: the timeout, in intervals, after which an unchanged slot is dead; 2..100, by default 5.
+        #[doc(alias = "timeout")]
         patience: u32,
     },
 }

@@ -15,7 +15,7 @@ pub struct ParseError {
 }
 
 impl ParseError {
-    /// The whole line as the daemon prints it, with the file's name.
+    /// The whole line as Corosync prints it, with the file's name.
     pub fn report(&self, file: &str) -> String {
         format!("parser error: {file}:{}: {}", self.line, self.kind)
     }
@@ -99,7 +99,7 @@ pub enum ParseErrorKind {
         path: String,
         /// What was written.
         value: String,
-        /// The original's text.
+        /// Corosync's text.
         text: String,
     },
     /// A key or section in the wrong place.
@@ -117,8 +117,8 @@ pub enum ParseErrorKind {
     },
 }
 
-/// A configuration that can be read but not used. Displays the original's text; [`Error::report`] adds the prefix
-/// with which the daemon prints it, [`Invalid::place`] the key, value, line and allowed range.
+/// A configuration that can be read but not used. Displays Corosync's text; [`Error::report`] adds the prefix
+/// with which Corosync prints it, [`Invalid::place`] the key, value, line and allowed range.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{problem}")]
 pub struct Invalid {
@@ -301,13 +301,13 @@ pub enum Problem {
     /// A knet node without id.
     #[error("Knet requires an explicit nodeid to be specified for address '{0}'.")]
     KnetNodeId(String),
-    /// The own node without id.
+    /// The local node without id.
     #[error("Knet requires an explicit nodeid for the local node")]
     KnetLocalNodeId,
     /// An id that the knet header cannot hold.
     #[error("Knet requires nodeid to be less than 65536 for address '{0}'.")]
     KnetNodeIdTooLarge(String),
-    /// Compression, which this engine does not have. A node that cannot read the others' messages must not join them.
+    /// Compression, which Metronome does not have. A node that cannot read the others' messages must not join them.
     #[error("knet_compression_model {0} is not supported: messages are neither compressed nor decompressed here")]
     Compression(String),
     /// SCTP, with the message of releases that no longer have it.
@@ -336,7 +336,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// The message as the daemon prints it.
+    /// The message as Corosync prints it.
     pub fn report(&self, file: &str) -> String {
         match self {
             Error::Parse(error) => error.report(file),
@@ -359,7 +359,7 @@ impl Error {
         }
     }
 
-    /// The daemon's exit status [QG-14.2].
+    /// Corosync's exit status [QG-14.2].
     pub fn exit_status(&self) -> u8 {
         match self {
             Error::Invalid(Invalid { problem: Problem::Logging(_), .. }) => 7,

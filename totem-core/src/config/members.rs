@@ -353,7 +353,7 @@ impl Membership {
         Ok(())
     }
 
-    /// Refuses settings that Corosync supports and this engine does not.
+    /// Refuses settings that Corosync supports and Metronome does not.
     pub(super) fn check_supported(&self, totem: &Totem) -> Result<(), Invalid> {
         if let Some(model) = &totem.knet.compression_model {
             let (key, problem) = ("totem.knet_compression_model", Problem::Compression(model.clone()));

@@ -6,7 +6,8 @@
 //! ```
 //! use totem_core::config::{Config, Host, Mode, Transport};
 //!
-//! let text = "totem {\n version: 2\n transport: udpu\n}\nnodelist {\n node {\n  ring0_addr: 10.0.0.1\n  nodeid: 1\n }\n}\n";
+//! let text = "totem {\n version: 2\n transport: udpu\n}\n\
+//!             nodelist {\n node {\n  ring0_addr: 10.0.0.1\n  nodeid: 1\n }\n}\n";
 //! let host = Host::new("alpha", ["10.0.0.1".parse().unwrap()]);
 //! let config = Config::read(text, Mode::Strict, &host).unwrap();
 //! assert_eq!(config.totem.transport, Transport::Udpu);
@@ -224,7 +225,7 @@ impl Config {
         Ok(Config::resolve(parsed, mode, host)?)
     }
 
-    /// `accelerated_window`, a key of this engine: [`crate::ring::Ring::accelerate`]. 0 without it.
+    /// `accelerated_window`, a key of Metronome: [`crate::ring::Ring::accelerate`]. 0 without it.
     pub fn accelerated_window(&self) -> u32 {
         match self.map.get("totem.accelerated_window") {
             Some(Value::U32(messages)) => *messages,

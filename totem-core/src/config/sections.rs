@@ -29,7 +29,7 @@ const HASHES: Kind = Kind::Word(
     "Invalid hash type. Should be none, md5, sha1, sha256, sha384 or sha512",
 );
 const CRYPTO_MODELS: Kind = Kind::Word(&["nss", "openssl"], "Invalid crypto model. Should be nss or openssl");
-/// The same, with this engine's own model, which Corosync does not have.
+/// The same, with Metronome's native model, which Corosync does not have.
 const ALL_CRYPTO_MODELS: Kind =
     Kind::Word(&["nss", "openssl", "metronome"], "Invalid crypto model. Should be nss, openssl or metronome");
 const IP_VERSIONS: Kind = Kind::Word(&["ipv4", "ipv6", "ipv6-4", "ipv4-6"], "Invalid ip_version type");

@@ -134,7 +134,7 @@ impl Timers {
         Err(Invalid::new(problem).at(format!("totem.{key}"), value, allowed))
     }
 
-    /// In the daemons' order; `explicit` if the administrator set the interval of retransmissions.
+    /// In Corosync's order; `explicit` if the administrator set the interval of retransmissions.
     fn first_problem(&self, explicit: bool) -> Option<(&'static str, Problem)> {
         let least = |name: &'static str, key: &'static str, value: Duration, least: u32| {
             let value = as_ms(value);

@@ -125,15 +125,16 @@ impl Crypto {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum CryptoModel {
-    /// As in Corosync, with any of its libraries. `crypto_cipher` and `crypto_hash` select the algorithms.
+    /// Corosync's encryption, with any of its libraries. `crypto_cipher` and `crypto_hash` select the algorithms.
     #[default]
+    #[doc(alias = "Corosync")]
     Stock,
-    /// This engine's own encryption, for clusters without other nodes. It is always on, and rejects recorded packets.
+    /// Native encryption, for clusters without other nodes. It is always on, and rejects recorded packets.
     Metronome,
 }
 
 impl CryptoModel {
-    /// This engine's own encryption has fixed algorithms. To turn them off is an error, and to name one has no effect.
+    /// Native encryption has fixed algorithms. To turn them off is an error, and to name one has no effect.
     fn read(map: &Cmap, warnings: &mut Vec<Warning>) -> Result<CryptoModel, Invalid> {
         if map.get_str("totem.crypto_model") != Some("metronome") {
             return Ok(CryptoModel::Stock);

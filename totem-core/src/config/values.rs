@@ -1,4 +1,4 @@
-//! Values that Corosync takes without a word, although they cannot be what the administrator meant.
+//! Values that Corosync accepts silently, although they cannot be what the administrator meant.
 
 use super::{Config, Parsed, Remark};
 use crate::quorum::{Roster, TieBreaker};
@@ -18,7 +18,7 @@ const WORDS: &[(&str, &[&str])] = &[
 
 /// The subsystems that write to the log.
 const SUBSYSTEMS: &[&str] = &["CFG", "CMAP", "CPG", "KNET", "MAIN", "NODE", "QUORUM", "TOTEM", "VOTEQ"];
-/// Those of Corosync's releases and of its companions, which have nothing to say here.
+/// Subsystems of Corosync and related programs that log nothing here.
 const SILENT: &[&str] = &[
     "AMF", "APIDEF", "CKPT", "CLM", "CMAN", "CONFDB", "EVS", "EVT", "IPC", "LCK", "MON", "MSG", "PLOAD", "QB",
     "QDEVICE", "SERV", "STATS", "SYNC", "TMR", "WD", "YKD", "pcmk",

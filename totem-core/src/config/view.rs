@@ -19,7 +19,7 @@ fn put(map: &mut Cmap, key: impl AsRef<str>, value: Value) {
     let _ = map.set(key.as_ref(), value);
 }
 
-/// Adds the keys about services and switches that a daemon has from its start.
+/// Adds the keys about services and switches that Corosync has from its start.
 pub(super) fn publish_services(map: &mut Cmap) {
     for (id, name, functions) in SERVICES {
         put(map, format!("internal_configuration.service.{id}.name"), Value::Str(format!("corosync_{name}")));

@@ -21,7 +21,7 @@ const DEFAULT_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(5000);
 pub struct CryptoPhase {
     /// 1 activates new keys, 2 drops the old ones.
     pub phase: u32,
-    /// Name of the new key, in this engine's own encryption. With Corosync's encryption it has no meaning.
+    /// Name of the new key, in native encryption. With Corosync's encryption it has no meaning.
     pub key: u32,
 }
 

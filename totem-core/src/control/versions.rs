@@ -14,7 +14,7 @@ use bytes::Bytes;
 const VERSION_KEY: &str = "totem.config_version";
 /// Bytes of a message with one item that has no value.
 const BARE_LEN: usize = 328;
-/// Most items that a message is read for; daemons send one.
+/// Most items that a message is read for; Corosync sends one.
 const MAX_ITEMS: usize = 255;
 const ITEM_LEN: usize = 280;
 
@@ -100,7 +100,7 @@ pub struct ConfigVersions {
     highest: u64,
     /// Whether versions were compared. That happens once, in the first round with a member that was in a ring before.
     checked: bool,
-    has_company: bool,
+    has_peers: bool,
     sent_in_round: bool,
     sends: VecDeque<ConfigVersion>,
     outputs: VecDeque<VersionOutput>,
@@ -116,7 +116,7 @@ impl ConfigVersions {
             joins: BTreeMap::new(),
             highest: 0,
             checked: false,
-            has_company: false,
+            has_peers: false,
             sent_in_round: false,
             sends: VecDeque::new(),
             outputs: VecDeque::new(),
@@ -202,7 +202,7 @@ impl Service for ConfigVersions {
         match phase {
             SyncPhase::Init { transitional, .. } => {
                 self.highest = self.own.unwrap_or(0);
-                self.has_company = !transitional.is_empty();
+                self.has_peers = !transitional.is_empty();
                 self.sent_in_round = false;
             }
             SyncPhase::Process => {
@@ -212,7 +212,7 @@ impl Service for ConfigVersions {
             }
             SyncPhase::Activate => {
                 let own = self.own.unwrap_or(0);
-                if self.has_company && !std::mem::replace(&mut self.checked, true) && own != 0 && own != self.highest {
+                if self.has_peers && !std::mem::replace(&mut self.checked, true) && own != 0 && own != self.highest {
                     let highest = self.highest;
                     let text = format!(
                         "Received config version ({highest}) is different than my config version ({own})! Exiting"

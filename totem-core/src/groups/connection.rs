@@ -35,7 +35,7 @@ pub(super) struct Sending {
     /// The number of bytes that were sent and have come back.
     pub(super) done: usize,
     /// The size of the part that is under way.
-    pub(super) under_way: usize,
+    pub(super) in_flight: usize,
     /// Whether the group has changed since the first part, so that new members have not received that.
     pub(super) interrupted: bool,
 }

@@ -197,7 +197,7 @@ impl Groups {
         if payload.len() > limit.max(MAX_PART) {
             return Err(CsError::TooBig);
         }
-        connection.sending.push_back(Sending { payload, guarantee, done: 0, under_way: 0, interrupted: false });
+        connection.sending.push_back(Sending { payload, guarantee, done: 0, in_flight: 0, interrupted: false });
         if connection.sending.len() == 1 {
             self.send_next(id);
         }
@@ -227,7 +227,7 @@ impl Groups {
                 (_, false) => Part::Continued,
                 (_, true) => Part::Last,
             };
-            sending.under_way = end - sending.done;
+            sending.in_flight = end - sending.done;
             let payload = sending.payload.slice(sending.done..end);
             let message = Message::Partial { group, pid, source, total: total as u32, part, payload };
             self.send_with(message, guarantee);
@@ -240,17 +240,17 @@ impl Groups {
         let id = ConnectionId(token);
         let Ok(connection) = self.connection(id) else { return };
         let Some(sending) = connection.sending.front_mut() else { return };
-        if sending.under_way == 0 {
+        if sending.in_flight == 0 {
             return;
         }
-        sending.done += std::mem::take(&mut sending.under_way);
+        sending.done += std::mem::take(&mut sending.in_flight);
         if part == Part::Last {
             connection.sending.pop_front();
         }
         self.send_next(id);
     }
 
-    // ---- looking -------------------------------------------------------------------------------------------
+    // ---- queries -------------------------------------------------------------------------------------------
 
     /// Whether a client has messages that the ring was not given yet: they wait behind a long one.
     pub(crate) fn is_sending(&self, id: ConnectionId) -> bool {
@@ -341,7 +341,7 @@ impl Groups {
                 connection.forget((address.node, address.pid));
             }
             if let Some(sending) = connection.sending.front_mut() {
-                sending.interrupted |= sending.done + sending.under_way > 0;
+                sending.interrupted |= sending.done + sending.in_flight > 0;
             }
             self.outputs.push_back(Output::Change {
                 to: connection.id,

@@ -102,8 +102,8 @@ impl Cfg {
                 return Ok(None);
             }
             Request::TryShutdown(flag) => {
-                let patience = store.keys().get_u32("cfg.shutdown_timeout").unwrap_or(SHUTDOWN_TIMEOUT);
-                return self.try_shutdown(now, id, flag, Duration::from_millis(patience.into()), member);
+                let timeout = store.keys().get_u32("cfg.shutdown_timeout").unwrap_or(SHUTDOWN_TIMEOUT);
+                return self.try_shutdown(now, id, flag, Duration::from_millis(timeout.into()), member);
             }
             Request::Kill { node, reason } => {
                 let joined = store.keys().get_str(&format!("runtime.members.{node}.status")) == Some("joined");
@@ -123,11 +123,11 @@ impl Cfg {
         now: Duration,
         id: ClientId,
         flag: ShutdownFlag,
-        patience: Duration,
+        timeout: Duration,
         member: &mut Member,
     ) -> Outcome {
         member.with_control(|control| {
-            control.set_shutdown_timeout(patience);
+            control.set_shutdown_timeout(timeout);
             control.try_shutdown(now, id.0, flag)
         })?;
         self.stopping.push(id);

@@ -143,7 +143,7 @@ impl Clients {
     }
 
     /// Logs a line about a client, unless there is one already: it cannot flood the log.
-    pub(super) fn complain(&mut self, id: ClientId, subsystem: &'static str, text: &str) {
+    pub(super) fn log_once(&mut self, id: ClientId, subsystem: &'static str, text: &str) {
         if let Some(Client { peer: Peer { program, pid, .. }, logged: logged @ false, .. }) = self.all.get_mut(&id) {
             *logged = true;
             self.outputs.push_back(Output::Log(LogLine::new(

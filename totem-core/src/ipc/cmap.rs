@@ -15,9 +15,9 @@ use std::collections::BTreeMap;
 const HANDLES: usize = 1024;
 /// Clients add no keys to a store of this many.
 const KEYS: usize = 16 * 1024;
-/// How often counters are looked at while somebody tracks them.
-const LOOK: Duration = Duration::from_millis(1500);
-/// For how long one look at the counters answers requests. A listing asks several times for each key.
+/// How often counters are sampled while a client tracks them.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(1500);
+/// How long one sample of the counters is cached. A listing asks several times for each key.
 const FRESH: Duration = Duration::from_millis(10);
 
 const DELETED: u32 = 1;
@@ -76,22 +76,22 @@ struct Session {
 #[derive(Debug, Default)]
 pub(super) struct Maps {
     sessions: BTreeMap<ClientId, Session>,
-    /// The counters at the last look, and when that was.
+    /// The last sample of the counters, and its time.
     counters: Cmap,
-    looked: Option<Duration>,
+    sampled_at: Option<Duration>,
 }
 
 impl Maps {
     pub(super) fn serve(&mut self, mut call: Call<'_>, request: Request) -> Outcome {
         let statistics = self.sessions.entry(call.id).or_default().statistics;
-        if statistics && self.looked.is_none_or(|at| at + FRESH <= call.now) {
-            self.look(call.now, call.member, call.store, call.clients);
+        if statistics && self.sampled_at.is_none_or(|at| at + FRESH <= call.now) {
+            self.sample(call.now, call.member, call.store, call.clients);
         }
         let session = self.sessions.entry(call.id).or_default();
         let keys = if statistics { &self.counters } else { call.store.keys() };
         Ok(Some(match request {
-            Request::Get { key, room } => {
-                Answer::Value { value: keys.get(&key).ok_or(CsError::NotExist)?.clone(), room }
+            Request::Get { key, capacity } => {
+                Answer::Value { value: keys.get(&key).ok_or(CsError::NotExist)?.clone(), capacity }
             }
             Request::Set { key, .. } if statistics => return self.clear(call, &key),
             Request::Delete { .. } | Request::Adjust { .. } if statistics => return Err(CsError::Access),
@@ -141,33 +141,39 @@ impl Maps {
             call.clients.clear_counters();
         }
         call.store.clear_statistics(call.member, what);
-        self.look_soon();
+        self.sample_soon();
         Ok(Some(Answer::Done))
     }
 
     /// Counters have come or gone, or are likely to have changed.
-    pub(super) fn look_soon(&mut self) {
-        self.looked = None;
+    pub(super) fn sample_soon(&mut self) {
+        self.sampled_at = None;
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
         let tracked = self.sessions.values().any(|session| session.statistics && !session.trackers.is_empty());
-        tracked.then(|| self.looked.map_or(Duration::ZERO, |at| at + LOOK))
+        tracked.then(|| self.sampled_at.map_or(Duration::ZERO, |at| at + SAMPLE_INTERVAL))
     }
 
-    pub(super) fn begin_turn(&mut self, now: Duration, member: &Member, store: &dyn KeyStore, clients: &mut Clients) {
+    pub(super) fn begin_iteration(
+        &mut self,
+        now: Duration,
+        member: &Member,
+        store: &dyn KeyStore,
+        clients: &mut Clients,
+    ) {
         if self.poll_timeout().is_some_and(|at| at <= now) {
-            self.look(now, member, store, clients);
+            self.sample(now, member, store, clients);
         }
     }
 
     /// Reads the counters, and tells those who track them what has changed.
-    fn look(&mut self, now: Duration, member: &Member, store: &dyn KeyStore, clients: &mut Clients) {
+    fn sample(&mut self, now: Duration, member: &Member, store: &dyn KeyStore, clients: &mut Clients) {
         let mut counters = store.statistics(member);
         clients.count(&mut counters);
         counters.take_changes();
         let before = std::mem::replace(&mut self.counters, counters);
-        self.looked = Some(now);
+        self.sampled_at = Some(now);
         if self.poll_timeout().is_none() {
             return;
         }
@@ -201,14 +207,14 @@ impl Maps {
 
     pub(super) fn forget(&mut self, id: ClientId) {
         self.sessions.remove(&id);
-        self.look_soon();
+        self.sample_soon();
     }
 }
 
 fn write(call: &mut Call<'_>, key: &str, value: Option<Value>) -> Result<Answer, CsError> {
     // The members are told of changes of these.
     if key.starts_with("quorum.") {
-        call.check_room()?;
+        call.check_capacity()?;
     }
     call.store.write(call.member, key, value).map(|()| Answer::Done)
 }

@@ -15,12 +15,12 @@ use std::collections::BTreeMap;
 use std::vec;
 
 const SUBSYSTEM: &str = "CPG";
-/// How the names of this engine's own groups begin. Whoever speaks in them commands the cluster.
+/// The prefix of Metronome's own groups. Any sender in them can control the cluster.
 const OWN: &[u8] = b"metronome";
 /// The groups of Pacemaker's daemons [CI-14.1].
 const PACEMAKER: [&[u8]; 4] = [b"attrd\0", b"cib\0", b"crmd\0", b"stonith-ng\0"];
-/// Multicasts of clients wait while so many messages wait for the ring's queue. The member's own have more room, so
-/// that clients cannot keep them out.
+/// Clients' multicasts wait while this many messages are queued for the ring. The member's own have a higher limit, so
+/// that clients cannot starve them.
 const QUEUED: usize = 16;
 /// The most bytes of a message that comes in parts. No member assembles more.
 const LARGEST: usize = 64 << 20;
@@ -49,7 +49,7 @@ pub(super) struct Cpg {
     expected: Vec<(ClientId, u32)>,
     /// The client of each connection to the member's groups.
     clients: BTreeMap<ConnectionId, ClientId>,
-    /// Connections that have ended in this turn. The member may still have outputs for them.
+    /// Connections that have ended in this iteration. The member may still have outputs for them.
     ended: Vec<ConnectionId>,
     without_pacemaker: bool,
 }
@@ -66,7 +66,7 @@ impl Cpg {
         }
     }
 
-    pub(super) fn begin_turn(&mut self, member: &mut Member) {
+    pub(super) fn begin_iteration(&mut self, member: &mut Member) {
         self.ended.clear();
         // A client is told of new rings before it has joined a group.
         for (id, pid) in std::mem::take(&mut self.expected) {
@@ -119,7 +119,7 @@ impl Cpg {
             Request::Multicast { guarantee, payload } => {
                 // Nobody waits for an answer, so only the log can say it.
                 if let Err(error) = session.multicast(call.member, payload, guarantee) {
-                    call.clients.complain(call.id, SUBSYSTEM, &format!("can't mcast to a group, error: {error}"));
+                    call.clients.log_once(call.id, SUBSYSTEM, &format!("can't mcast to a group, error: {error}"));
                 }
                 Answer::Done
             }
@@ -161,7 +161,7 @@ impl Cpg {
             _ => None,
         };
         if let Some(why) = why {
-            call.clients.complain(call.id, SUBSYSTEM, &format!("may not join {group}: {why}"));
+            call.clients.log_once(call.id, SUBSYSTEM, &format!("may not join {group}: {why}"));
             return Err(CsError::Access);
         }
         call.check_ring()?;

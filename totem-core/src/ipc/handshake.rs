@@ -59,8 +59,9 @@ pub enum Refusal {
     Full = 24,
 }
 
-/// Who may connect [CI-3.1]. The default lets nobody in yet.
+/// The access control list: who may connect [CI-3.1]. The default admits nobody.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "acl")]
 pub struct Guests {
     ready: bool,
     users: BTreeSet<u32>,

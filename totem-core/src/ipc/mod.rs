@@ -1,12 +1,11 @@
 //! The services for programs on the member's own machine that use Corosync's libraries: `libcmap`, `libcfg`, `libcpg`,
 //! `libquorum` and `libvotequorum` [CI-7 to CI-12].
 //!
-//! A [`Server`] stands beside a [`Member`](crate::Member). The driver brings connections and their [requests](Request),
-//! shows it what the member puts out, and carries its [messages](Message) back. How bytes travel between the processes
-//! is the driver's business ([CI-4]); [`Guests`] says who may connect. All layouts are those of 64-bit little-endian
-//! machines.
+//! A [`Server`] runs alongside a [`Member`](crate::Member). The driver passes in connections, their [requests](Request)
+//! and the member's outputs, and sends the server's [messages](Message) back. The driver implements the transport
+//! ([CI-4]); [`Guests`] says who may connect. All layouts are those of 64-bit little-endian machines.
 //!
-//! In each turn of its loop the driver
+//! In each iteration of its event loop the driver
 //!
 //! 1. calls [`Server::handle_connect`], [`handle_request`](Server::handle_request) and
 //!    [`handle_hang_up`](Server::handle_hang_up), which only take note;

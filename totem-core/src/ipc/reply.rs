@@ -78,9 +78,9 @@ impl Message {
         self.count(at, key.len()).bytes(at + 8, key.as_bytes())
     }
 
-    /// Sets a text in a field of `room` bytes, the last of which stays zero.
-    fn text(self, at: usize, room: usize, text: &str) -> Message {
-        self.bytes(at, &text.as_bytes()[..text.len().min(room - 1)])
+    /// Sets a text in a field of `capacity` bytes, the last of which stays zero.
+    fn text(self, at: usize, capacity: usize, text: &str) -> Message {
+        self.bytes(at, &text.as_bytes()[..text.len().min(capacity - 1)])
     }
 
     fn addresses(self, at: usize, addresses: &[Address]) -> Message {
@@ -103,10 +103,10 @@ pub(super) enum Answer {
     Done,
     Number(u32),
     Handle(u64),
-    /// A value of the key store; without `room` only its length and type.
+    /// A value of the key store; without `capacity` only its length and type.
     Value {
         value: Value,
-        room: u64,
+        capacity: u64,
     },
     Key(String, Value),
     Members(Vec<Address>),
@@ -124,10 +124,12 @@ fn shape(service: Service, request: u32) -> (u32, usize) {
     let shapes: &[(u32, usize)] = match service {
         Service::Cmap => &[(0, 24), (1, 24), (2, 40), (3, 24), (4, 32), (5, 304), (6, 24), (7, 32), (8, 32), (10, 24)],
         Service::Cfg => &[
-            (0, 10272), (1, 24), (8, 24), (9, 24), (13, 24), (11, 32), (12, 32), (14, 24), (15, 24), (16, 4200), (2, 24), (3, 24),
+            (0, 10272), (1, 24), (8, 24), (9, 24), (13, 24), (11, 32), (12, 32), (14, 24), (15, 24),
+            (16, 4200), (2, 24), (3, 24),
         ],
         Service::Cpg => &[
-            (0, 24), (1, 24), (2, 24), (3, 9248), (7, 32), (9, 32), (10, 168), (11, 24), (12, 24), (14, 24), (15, 24), (16, 24), (18, 24),
+            (0, 24), (1, 24), (2, 24), (3, 9248), (7, 32), (9, 32), (10, 168), (11, 24), (12, 24), (14, 24), (15, 24),
+            (16, 24), (18, 24),
         ],
         Service::Quorum => &[(0, 32), (1, 24), (2, 24), (4, 32), (5, 32)],
         Service::Votequorum => &[(1, 320)],
@@ -144,12 +146,12 @@ pub(super) fn response(service: Service, request: u32, result: Result<Answer, Cs
         Ok(Answer::Done) => message,
         Ok(Answer::Number(number)) => message.u32(24, number),
         Ok(Answer::Handle(handle)) => message.u64(24, handle),
-        Ok(Answer::Value { value, room }) => {
+        Ok(Answer::Value { value, capacity }) => {
             let bytes = bytes_of(&value);
             let message = message.count(24, bytes.len()).u32(32, value.type_number().into());
-            match room {
+            match capacity {
                 0 => message,
-                _ if room < bytes.len() as u64 => {
+                _ if capacity < bytes.len() as u64 => {
                     Message::new(number, size).u32(16, CsError::InvalidParam.code().into())
                 }
                 _ => message.followed_by(bytes.into()),
@@ -235,7 +237,7 @@ fn node(message: Message, status: &NodeStatus) -> Message {
     })
 }
 
-/// What a client is told unasked.
+/// An unsolicited message to a client.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Event<'a> {
     Key {

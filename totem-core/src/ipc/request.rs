@@ -59,7 +59,7 @@ pub(super) enum Body {
 pub(super) enum Cmap {
     Set { key: String, value: Value },
     Delete { key: String },
-    Get { key: String, room: u64 },
+    Get { key: String, capacity: u64 },
     Adjust { key: String, step: i32 },
     Iterate { prefix: String },
     Next(u64),
@@ -220,9 +220,9 @@ impl<'a> Fields<'a> {
         Ok(self.0.slice_ref(self.bytes(at, self.u32(count_at)? as usize)?))
     }
 
-    /// The text in a field of `room` bytes.
-    fn text(self, at: usize, room: usize) -> Result<String, Malformed> {
-        Ok(String::from_utf8_lossy(before_zero(self.bytes(at, room)?)).into_owned())
+    /// The text in a field of `capacity` bytes.
+    fn text(self, at: usize, capacity: usize) -> Result<String, Malformed> {
+        Ok(String::from_utf8_lossy(before_zero(self.bytes(at, capacity)?)).into_owned())
     }
 
     /// The generic name that follows the header [QG-1.4].
@@ -285,7 +285,7 @@ fn cmap(number: u32, fields: Fields<'_>) -> Result<Cmap, Fault> {
             Cmap::Set { key: fields.key()?, value: value(kind, bytes).ok_or(INVALID)? }
         }
         1 => Cmap::Delete { key: fields.key()? },
-        2 => Cmap::Get { key: fields.key()?, room: fields.u64(280)? },
+        2 => Cmap::Get { key: fields.key()?, capacity: fields.u64(280)? },
         3 => Cmap::Adjust { key: fields.key()?, step: i32::from_le_bytes(fields.array(280)?) },
         4 => Cmap::Iterate { prefix: fields.key()? },
         5 => Cmap::Next(fields.u64(16)?),

@@ -1,4 +1,4 @@
-//! Serves the clients in turn, and passes each request to its service.
+//! Serves the clients round robin, and passes each request to its service.
 
 use super::cfg::Cfg;
 use super::clients::Clients;
@@ -15,18 +15,18 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 /// How much one call of [`Server::work`] does, in the measure of [`Request::weight`]. The token waits meanwhile.
-const TURN: usize = 256 * 1024;
+const WORK_BUDGET: usize = 256 * 1024;
 /// What any other request than a multicast, and each event that it causes, counts in that measure.
 const CALL: usize = 8 * 1024;
 /// With so many messages waiting for the ring, requests that would add to them are told to try again.
-const CROWDED: usize = 1024;
+const MAX_QUEUED: usize = 1024;
 
 /// The five services for the clients of one member. See the [module](super) for the order of calls.
 #[derive(Debug, Default)]
 pub struct Server {
     clients: Clients,
     /// The clients for which there is something to do, the next one first.
-    turns: VecDeque<ClientId>,
+    run_queue: VecDeque<ClientId>,
     /// Whether one of them could go on at once.
     behind: bool,
     /// Whether the member has been in a ring.
@@ -61,13 +61,13 @@ pub(super) struct Call<'a> {
 
 impl Call<'_> {
     /// Checks that a message may be added to those that wait for the ring.
-    pub(super) fn check_room(&self) -> Result<(), CsError> {
-        if self.member.status().outgoing < CROWDED { Ok(()) } else { Err(CsError::TryAgain) }
+    pub(super) fn check_capacity(&self) -> Result<(), CsError> {
+        if self.member.status().outgoing < MAX_QUEUED { Ok(()) } else { Err(CsError::TryAgain) }
     }
 
     /// The same for requests that are also refused while the services synchronise [QG-1.6].
     pub(super) fn check_ring(&self) -> Result<(), CsError> {
-        if self.member.status().synchronising { Err(CsError::TryAgain) } else { self.check_room() }
+        if self.member.status().synchronising { Err(CsError::TryAgain) } else { self.check_capacity() }
     }
 }
 
@@ -90,7 +90,7 @@ impl Server {
     pub fn handle_connect(&mut self, id: ClientId, peer: Peer) {
         self.cpg.expect(id, &peer);
         self.clients.add(id, peer);
-        self.maps.look_soon();
+        self.maps.sample_soon();
     }
 
     /// Takes a request. Those of a client are served in their order, and none is dropped, so the driver has to
@@ -98,7 +98,7 @@ impl Server {
     pub fn handle_request(&mut self, id: ClientId, request: Request) {
         let Some(client) = self.clients.get(id).filter(|client| !client.gone) else { return };
         if client.waiting.is_empty() {
-            self.turns.push_back(id);
+            self.run_queue.push_back(id);
         }
         client.waiting.push_back(request);
         self.behind = true;
@@ -108,7 +108,7 @@ impl Server {
     pub fn handle_hang_up(&mut self, id: ClientId) {
         let Some(client) = self.clients.get(id).filter(|client| !client.gone) else { return };
         if client.waiting.is_empty() {
-            self.turns.push_back(id);
+            self.run_queue.push_back(id);
         }
         (client.gone, self.behind) = (true, true);
     }
@@ -125,7 +125,7 @@ impl Server {
                 self.hold(false);
                 self.guests_changed |= !std::mem::replace(&mut self.ready, true);
             }
-            member::Output::Link { .. } => self.maps.look_soon(),
+            member::Output::Link { .. } => self.maps.sample_soon(),
             member::Output::Control(output) => self.cfg.handle_output(output, &mut self.clients),
             member::Output::Votes(output) => self.votequorum.handle_output(output, &mut self.clients),
             other => self.quorum.handle_output(other, &mut self.clients),
@@ -144,24 +144,24 @@ impl Server {
         self.cfg.handle_reloaded(used, &mut self.clients);
     }
 
-    /// Serves requests that wait, as far as the ring takes their messages and one turn allows. Call it in every turn of
-    /// the loop, when all outputs of the member have been taken.
+    /// Serves queued requests, as far as the ring and the work budget allow. Call it in every iteration of the event
+    /// loop, after draining the member's outputs.
     pub fn work(&mut self, now: Duration, member: &mut Member, store: &mut dyn KeyStore) {
-        self.cpg.begin_turn(member);
+        self.cpg.begin_iteration(member);
         self.tell_changes(store);
-        self.maps.begin_turn(now, member, store, &mut self.clients);
+        self.maps.begin_iteration(now, member, store, &mut self.clients);
         let (mut done, mut stalled) = (0, 0);
-        while done < TURN && stalled < self.turns.len() {
-            let Some(id) = self.turns.pop_front() else { break };
+        while done < WORK_BUDGET && stalled < self.run_queue.len() {
+            let Some(id) = self.run_queue.pop_front() else { break };
             match self.serve(now, id, member, store) {
                 Some(weight) => (done, stalled) = (done + weight, 0),
                 None => stalled += 1,
             }
             if self.clients.get(id).is_some_and(|client| client.gone || !client.waiting.is_empty()) {
-                self.turns.push_back(id);
+                self.run_queue.push_back(id);
             }
         }
-        self.behind = done >= TURN;
+        self.behind = done >= WORK_BUDGET;
     }
 
     /// Does the next thing for a client. Returns how much work that was, or `None` if it has to wait.
@@ -189,7 +189,7 @@ impl Server {
         if multicast {
             return Some(weight);
         }
-        // Who has the answer can rely on what the request has caused.
+        // Notify first, so that a client with the response has also received the events that it caused.
         self.tell_changes(store);
         if let Some(result) = outcome.transpose() {
             self.clients.answer(id, result);
@@ -222,7 +222,7 @@ impl Server {
     }
 
     /// When to call [`work`](Self::work) at the latest. Requests that wait for the ring need no timer: the token brings
-    /// the next turn.
+    /// the next iteration.
     pub fn poll_timeout(&self) -> Option<Duration> {
         if self.behind || self.guests_changed { Some(Duration::ZERO) } else { self.maps.poll_timeout() }
     }

@@ -248,7 +248,7 @@ fn multicasts_wait_for_the_ring_in_their_order_also_after_their_sender_has_gone(
     }
     node.server.handle_hang_up(sender);
     node.server.work(node.now, &mut node.member, &mut node.store);
-    assert!(node.server.status().waiting > 2500, "one turn does little");
+    assert!(node.server.status().waiting > 2500, "one call does little");
     node.run(5);
 
     let events = node.take(hearer, true);

@@ -93,6 +93,6 @@ impl Votequorum {
 
 /// Makes a request that may send messages to the members.
 fn change<T>(call: &mut Call<'_>, request: impl FnOnce(&mut VoteQuorum) -> Result<T, CsError>) -> Result<T, CsError> {
-    call.check_room()?;
+    call.check_capacity()?;
     call.member.with_votes(request).unwrap_or(Err(CsError::NotSupported))
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::strange::Unusable;
-use super::{Lapse, Output, Strange};
+use super::anomaly::Unusable;
+use super::{Anomaly, Lapse, Output};
 use crate::config::Config;
 use crate::wire::NodeId;
 
@@ -21,7 +21,7 @@ impl Knet {
         _socket: u8,
         _from: SocketAddr,
         _datagram: &Bytes,
-    ) -> Option<Strange> {
+    ) -> Option<Anomaly> {
         match *self {}
     }
 
@@ -77,7 +77,7 @@ impl Knet {
         match *self {}
     }
 
-    pub(crate) fn may_be_deaf(&self) -> bool {
+    pub(crate) fn may_be_isolated(&self) -> bool {
         match *self {}
     }
 

@@ -4,10 +4,7 @@
 use aes::Block;
 use aes::cipher::block_padding::{Padding, Pkcs7};
 use aes::cipher::consts::U16;
-use aes::cipher::{
-    BlockCipherDecrypt, BlockModeDecBackend, BlockModeDecClosure, BlockModeDecrypt, BlockModeEncrypt, BlockSizeUser,
-    KeyIvInit,
-};
+use aes::cipher::{BlockCipherDecrypt, BlockModeDecrypt, BlockModeEncrypt, KeyIvInit};
 use bytes::{Bytes, BytesMut};
 use hmac::{Hmac, KeyInit, Mac};
 use smallvec::SmallVec;
@@ -64,7 +61,7 @@ impl std::fmt::Debug for Protection {
     }
 }
 
-/// An HMAC that has taken its key, which is more work than signing a token.
+/// A keyed HMAC. It is cached, because keying costs more than signing a token.
 #[derive(Clone)]
 enum Signer {
     None,
@@ -145,7 +142,7 @@ impl Protection {
     }
 
     /// Encrypts and signs a clear packet with a salt made from these random bytes and the packet. So a machine that is
-    /// set back to a snapshot, whose random numbers repeat, gives two packets the same salt only if they are equal.
+    /// restored from a snapshot, whose random numbers repeat, gives two packets the same salt only if they are equal.
     pub fn seal_salted(&self, clear: &[u8], random: &[u8; SALT]) -> Bytes {
         let mut salt = [0; SALT];
         if self.crypto.cipher != Cipher::None
@@ -206,9 +203,9 @@ impl Protection {
         let (blocks, []) = Block::slice_as_chunks_mut(&mut clear) else { return Err(Refused::Altered) };
         match self.crypto.cipher {
             Cipher::None => Ok(()),
-            Cipher::Aes128 => InTurn(blocks).decrypt::<aes::Aes128>(&self.key[..16], salt),
-            Cipher::Aes192 => InTurn(blocks).decrypt::<aes::Aes192>(&self.key[..24], salt),
-            Cipher::Aes256 => InTurn(blocks).decrypt::<aes::Aes256>(&self.key[..32], salt),
+            Cipher::Aes128 => decrypt::<aes::Aes128>(&self.key[..16], salt, blocks),
+            Cipher::Aes192 => decrypt::<aes::Aes192>(&self.key[..24], salt, blocks),
+            Cipher::Aes256 => decrypt::<aes::Aes256>(&self.key[..32], salt, blocks),
         }?;
         let length = Pkcs7::unpad_blocks(blocks).map_err(|_| Refused::Altered)?.len();
         clear.truncate(length);
@@ -216,38 +213,22 @@ impl Protection {
     }
 }
 
-/// Blocks to decrypt one after the other, which the processor overlaps by itself. The code that `cbc` has for many
-/// blocks at once takes ten seconds to optimise.
-struct InTurn<'a>(&'a mut [Block]);
-
-impl InTurn<'_> {
-    fn decrypt<C>(self, key: &[u8], salt: &[u8]) -> Result<(), Refused>
-    where
-        C: BlockCipherDecrypt<BlockSize = U16> + KeyInit,
-    {
-        cbc::Decryptor::<C>::new_from_slices(key, salt).map_err(|_| Refused::Altered)?.decrypt_with_backend(self);
-        Ok(())
-    }
-}
-
-impl BlockSizeUser for InTurn<'_> {
-    type BlockSize = U16;
-}
-
-impl BlockModeDecClosure for InTurn<'_> {
-    fn call<B: BlockModeDecBackend<BlockSize = U16>>(self, backend: &mut B) {
-        for block in self.0 {
-            backend.decrypt_block_inplace(block);
-        }
-    }
+/// Decrypts CBC blocks in place.
+fn decrypt<C>(key: &[u8], salt: &[u8], blocks: &mut [Block]) -> Result<(), Refused>
+where
+    C: BlockCipherDecrypt<BlockSize = U16> + KeyInit,
+{
+    cbc::Decryptor::<C>::new_from_slices(key, salt).map_err(|_| Refused::Altered)?.decrypt_blocks(blocks);
+    Ok(())
 }
 
 /// How packets are protected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Guard {
-    /// As in Corosync.
+    /// Corosync's encryption.
+    #[doc(alias = "Corosync")]
     Stock(Protection),
-    /// As only this engine does.
+    /// Metronome's native encryption.
     Own(Secret),
 }
 
@@ -264,7 +245,7 @@ impl From<Secret> for Guard {
 }
 
 impl Guard {
-    /// The key's name, which only this engine's own mode has.
+    /// The key's name, which only native encryption has.
     pub(super) fn name(&self) -> Option<u32> {
         match self {
             Guard::Stock(_) => None,
@@ -284,9 +265,9 @@ impl Guard {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Opened {
     /// Encrypted as in Corosync, or not at all. It could be a recording.
-    Stock(Bytes),
-    /// Encrypted in the own mode, with its proven sender and number.
-    Own(Envelope, Bytes),
+    Corosync(Bytes),
+    /// Natively encrypted, with its authenticated sender and number.
+    Native(Envelope, Bytes),
 }
 
 /// Two slots for keys. One is used for sending, and both are tried for received packets. Slot 0 means no encryption.
@@ -318,8 +299,8 @@ impl Slots {
         self.loaded(self.in_use)
     }
 
-    /// Seals a packet in the own mode, if that is in use.
-    pub(super) fn seal_own(&mut self, envelope: &Envelope, clear: &[u8]) -> Option<Bytes> {
+    /// Seals a packet with native encryption, if that is in use.
+    pub(super) fn seal_native(&mut self, envelope: &Envelope, clear: &[u8]) -> Option<Bytes> {
         match self.in_use.checked_sub(1).and_then(|slot| self.loaded[slot].as_ref()) {
             Some(Guard::Own(secret)) => Some(secret.seal(&mut self.keys, envelope, clear)),
             _ => None,
@@ -364,9 +345,9 @@ impl Slots {
         let mut refused = Refused::OtherKey;
         for (slot, guard) in order.filter_map(|slot| Some((slot + 1, self.loaded[slot].as_ref()?))) {
             let opened = match guard {
-                Guard::Stock(protection) => protection.open(packet).map(Opened::Stock),
+                Guard::Stock(protection) => protection.open(packet).map(Opened::Corosync),
                 Guard::Own(secret) => {
-                    secret.open(&mut self.keys, packet).map(|(envelope, clear)| Opened::Own(envelope, clear))
+                    secret.open(&mut self.keys, packet).map(|(envelope, clear)| Opened::Native(envelope, clear))
                 }
             };
             match opened {
@@ -376,7 +357,7 @@ impl Slots {
                 Err(Refused::OtherKey) => {}
             }
         }
-        if self.allow_clear { Ok((Opened::Stock(packet.clone()), 0)) } else { Err(refused) }
+        if self.allow_clear { Ok((Opened::Corosync(packet.clone()), 0)) } else { Err(refused) }
     }
 }
 
@@ -402,7 +383,7 @@ mod tests {
         }
     }
 
-    /// The random numbers of a machine that was set back repeat.
+    /// The random numbers of a machine that was rolled back repeat.
     #[test]
     fn a_salt_repeats_only_with_the_packet() {
         let crypto = Crypto { cipher: Cipher::Aes256, hash: Hash::Sha256 };

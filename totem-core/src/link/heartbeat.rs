@@ -9,11 +9,11 @@ const BACKOFF: u32 = 10;
 /// How often the multiplier falls.
 const RECALCULATION: Duration = Duration::from_secs(1);
 
-/// How many times as often as configured hosts are asked whose end is to be seen early.
-const CLOSE: u32 = 4;
+/// The factor by which fast failure detection raises the ping rate.
+const FAST_DETECTION_FACTOR: u32 = 4;
 
 /// The time between pings while a connection is new, and while an answer is late.
-pub(super) const GREETING: Duration = Duration::from_millis(20);
+pub(super) const FAST_PING_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Timers of one link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,11 +59,11 @@ pub(super) struct Heartbeats {
     /// before the other side hung.
     fresh: bool,
     /// Whether the next ping need not wait for the interval, because the other side has just been heard.
-    greeted: bool,
+    ping_now: bool,
     /// Whether no ping waits for the interval, because an answer is late.
     late: bool,
     /// Whether pings are sent more often than configured.
-    close: bool,
+    fast_detection: bool,
     last_tick: Duration,
     effective: Duration,
     recalculate_at: Duration,
@@ -83,9 +83,9 @@ impl Heartbeats {
             samples: 0,
             backoff: BACKOFF,
             fresh: true,
-            greeted: false,
+            ping_now: false,
             late: false,
-            close: false,
+            fast_detection: false,
             last_tick: now,
             effective: Duration::from_secs(20),
             recalculate_at: now + RECALCULATION,
@@ -98,13 +98,13 @@ impl Heartbeats {
         self.timers = timers;
     }
 
-    /// The next ping waits until then, or an interval less if there is a hurry.
-    pub(super) fn rest_until(&mut self, at: Duration) {
+    /// Delays the next ping until then, or one interval less if it is urgent.
+    pub(super) fn delay_ping_until(&mut self, at: Duration) {
         self.last_ping = Some(at.saturating_sub(self.pace()));
     }
 
     /// How long a link that works may take to come up.
-    pub(super) fn longest_rise(&self) -> Duration {
+    pub(super) fn max_time_to_up(&self) -> Duration {
         self.timers.interval.saturating_mul(self.timers.pongs.saturating_add(2))
     }
 
@@ -119,7 +119,7 @@ impl Heartbeats {
     }
 
     /// The factor by which the timeout is longer than configured; 1 when the link has been up for long.
-    pub(super) fn patience(&self) -> u32 {
+    pub(super) fn timeout_factor(&self) -> u32 {
         self.backoff
     }
 
@@ -132,32 +132,32 @@ impl Heartbeats {
         let due = self.last_ping.is_none_or(|at| now >= at + self.pace());
         if due {
             self.last_ping = Some(now);
-            self.greeted = false;
+            self.ping_now = false;
         }
         due
     }
 
     fn pace(&self) -> Duration {
-        match (self.greeted || self.late, self.close) {
-            (true, _) => GREETING.min(self.timers.interval),
-            (false, true) => self.timers.interval / CLOSE,
+        match (self.ping_now || self.late, self.fast_detection) {
+            (true, _) => FAST_PING_INTERVAL.min(self.timers.interval),
+            (false, true) => self.timers.interval / FAST_DETECTION_FACTOR,
             (false, false) => self.timers.interval,
         }
     }
 
     /// Sends pings more often than configured, or not.
-    pub(super) fn watch(&mut self, close: bool) {
-        self.close = close;
-        self.late &= close;
+    pub(super) fn watch(&mut self, fast_detection: bool) {
+        self.fast_detection = fast_detection;
+        self.late &= fast_detection;
     }
 
     /// The next ping does not wait for the interval.
     pub(super) fn ask(&mut self) {
-        self.greeted |= self.connected;
+        self.ping_now |= self.connected;
     }
 
     /// Whether an answer is late: until it comes, no ping waits for the interval.
-    pub(super) fn hurry(&mut self, late: bool) {
+    pub(super) fn expedite(&mut self, late: bool) {
         self.late = late && self.connected;
     }
 
@@ -172,7 +172,7 @@ impl Heartbeats {
     pub(super) fn started(&mut self) {
         if !self.connected {
             self.fresh = true;
-            self.greeted = true;
+            self.ping_now = true;
         }
     }
 
@@ -218,7 +218,7 @@ impl Heartbeats {
                 return Change::Up;
             }
             self.pongs += 1;
-            self.greeted = self.fresh;
+            self.ping_now = self.fresh;
         }
         Change::None
     }
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn who_stood_still_does_not_blame_the_other() {
+    fn a_paused_node_does_not_blame_the_other() {
         let mut link = link();
         for n in 1..=60 {
             link.tick(ms(n * 250));
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_takes_it_down_with_less_patience_the_longer_it_was_up() {
+    fn silence_takes_it_down_with_a_shorter_timeout_the_longer_it_was_up() {
         let mut link = link();
         for n in 1..=60 {
             link.tick(ms(n * 250));

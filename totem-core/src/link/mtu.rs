@@ -23,9 +23,9 @@ impl Overhead {
         Overhead { salt, hash, block }
     }
 
-    /// Payload bytes that fit into `room` bytes of a UDP datagram.
-    pub(super) fn data(self, room: u32) -> u32 {
-        let inside = room.saturating_sub(self.salt + self.hash);
+    /// Payload bytes that fit into `capacity` bytes of a UDP datagram.
+    pub(super) fn data(self, capacity: u32) -> u32 {
+        let inside = capacity.saturating_sub(self.salt + self.hash);
         let header = PING_LEN as u32;
         match inside.checked_rem(self.block) {
             None => inside.saturating_sub(header),
@@ -96,7 +96,7 @@ impl Search {
         (search, step)
     }
 
-    /// Size of the probe that is on its way.
+    /// Size of the probe that is in flight.
     pub(super) fn size(&self) -> u32 {
         self.current
     }

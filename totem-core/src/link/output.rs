@@ -8,20 +8,20 @@ use bytes::Bytes;
 use crate::quorum::LogLine;
 use crate::wire::NodeId;
 
-/// What this machine went through without noticing, as the others' packets show. It happens to virtual machines.
-/// [SV-12.10]
+/// A VM pause or snapshot rollback of this machine, detected from its peers' packets. [SV-12.10]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(alias = "vm_pause", alias = "snapshot_rollback")]
 pub enum Lapse {
-    /// By the clock of another member, it stood still for this long at least, and its own clocks with it: it was
-    /// paused, or moved to another host.
+    /// A VM pause or live migration, which stopped the local clocks for at least this long by a peer's clock.
+    #[doc(alias = "Pause")]
     Standstill(Duration),
-    /// It was set back to a snapshot, and has forgotten what was since. The number, a random one, tells its new start
-    /// from all others.
+    /// A snapshot rollback. The random number identifies the new incarnation.
+    #[doc(alias = "Rollback")]
     SetBack(u64),
 }
 
-/// Something to carry out or to report, in order.
+/// An action for the driver, or a notification, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Send a datagram from the socket of a link.

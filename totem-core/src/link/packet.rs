@@ -9,7 +9,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::wire::NodeId;
 
-/// Wire version that this engine speaks.
+/// Wire version that Metronome speaks.
 pub(super) const VERSION: u8 = 1;
 /// Bytes of a ping or pong; also what MTU arithmetic allows for any header.
 pub(super) const PING_LEN: usize = 26;
@@ -151,7 +151,7 @@ impl Packet {
     /// The packet in bytes.
     pub fn encode(&self) -> Bytes {
         let payload = if let Body::Data(data) = &self.body { data.payload.len() } else { 0 };
-        let mut out = BytesMut::with_capacity(ROOM + payload);
+        let mut out = BytesMut::with_capacity(MAX_HEADER + payload);
         self.put(&mut out);
         out.freeze()
     }
@@ -190,20 +190,19 @@ impl Packet {
 }
 
 /// More than any header takes.
-pub(super) const ROOM: usize = 32;
+pub(super) const MAX_HEADER: usize = 32;
 
-/// Stands in a time stamp before the port of its sender's [lifelines](super::Knet::offer_lifelines). Corosync's stamps
-/// have the upper half of a number of nanoseconds there, or on big-endian machines the lower, which never begins like
-/// this.
-const LIFELINE: [u8; 2] = [0xff, 0xff];
+/// Marks a timestamp that carries the sender's port for [liveness connections](super::Knet::offer_lifelines). Corosync
+/// has the upper half of a nanosecond count there, or on big-endian machines the lower, which never begins like this.
+const LIVENESS_MARK: [u8; 2] = [0xff, 0xff];
 
 /// The time stamp of a ping.
-pub(super) fn stamp(now: Duration, lifeline: Option<u16>) -> [u8; 16] {
+pub(super) fn stamp(now: Duration, liveness_port: Option<u16>) -> [u8; 16] {
     let mut time = [0; 16];
     time[..8].copy_from_slice(&now.as_secs().to_le_bytes());
     time[8..12].copy_from_slice(&now.subsec_nanos().to_le_bytes());
-    if let Some(port) = lifeline {
-        time[12..14].copy_from_slice(&LIFELINE);
+    if let Some(port) = liveness_port {
+        time[12..14].copy_from_slice(&LIVENESS_MARK);
         time[14..].copy_from_slice(&port.to_be_bytes());
     }
     time
@@ -217,8 +216,8 @@ pub(super) fn stamped(time: &[u8; 16]) -> Duration {
 }
 
 /// The port in another host's time stamp.
-pub(super) fn lifeline(time: &[u8; 16]) -> Option<u16> {
-    (time[12..14] == LIFELINE).then(|| u16::from_be_bytes([time[14], time[15]])).filter(|port| *port != 0)
+pub(super) fn liveness_port(time: &[u8; 16]) -> Option<u16> {
+    (time[12..14] == LIVENESS_MARK).then(|| u16::from_be_bytes([time[14], time[15]])).filter(|port| *port != 0)
 }
 
 /// The pong to a ping: its bytes with another type and host id, everything else unchanged, version bytes included.

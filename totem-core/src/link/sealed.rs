@@ -1,8 +1,9 @@
-//! The encryption that only this engine has [LK-25]: authenticated, and with a new key for every start of every sender.
-//! It is selected by `crypto_model: metronome`. Other programs drop these packets.
+//! Metronome's native encryption [LK-25]: authenticated, with a new key for each boot of each sender. It is selected by
+//! `crypto_model: metronome`. Corosync drops these packets.
 //!
 //! ```text
-//!  0  "Mt"   2  version   3  kind   4  sender (u16)   6  receiver (u16, 0 = all)   8  link   9  newest version that the sender reads
+//!  0  "Mt"   2  version   3  kind   4  sender (u16)   6  receiver (u16, 0 = all)   8  link
+//!  9  newest version that the sender reads
 //! 10  zero (2 bytes)   12  name of the key (u32)   16  boot (u64)   24  number (u64)   32  the sealed packet, tag last
 //! ```
 //!
@@ -12,12 +13,12 @@
 //! | version | defined by | sealed with |
 //! | --- | --- | --- |
 //! | 1 | release 0.2.0, which writes 0 in byte 9 | ChaCha20-Poly1305 (RFC 8439) |
-//! | 2 | the commit that adds this table | AES-256-GCM-SIV (RFC 8452) |
+//! | 2 | release 0.3.0 | AES-256-GCM-SIV (RFC 8452) |
 //!
-//! A machine that is set back to a snapshot counts its packets from there again, and its random numbers repeat. Under
-//! version 1 that gives its keys away: one nonce must never seal two contents (RFC 8439, section 4). Under version 2
-//! somebody who listens learns only whether two packets are equal (RFC 8452, section 9). So a member uses version 1
-//! only for members that read no other. Whoever has not been heard yet may be one: it is [greeted](Secret::greet).
+//! A machine restored from a snapshot repeats its packet numbers and random values. In version 1 that is nonce reuse,
+//! which breaks confidentiality and authenticity (RFC 8439, section 4). In version 2 an eavesdropper learns only
+//! whether two packets are equal (RFC 8452, section 9). So version 1 is used only for peers that support no other, and
+//! for [initial packets](Secret::seal_initial) to peers whose version is unknown.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use chacha20poly1305::aead::{Aead, Payload};
@@ -48,9 +49,9 @@ pub(super) const CHALLENGE: usize = 16;
 pub(super) enum Kind {
     /// A packet of the links.
     Packet = 0,
-    /// Prove that you are there now.
+    /// Asks the receiver to prove that its boot is current.
     Challenge = 1,
-    /// Its first bytes back.
+    /// Echoes the random value of a challenge.
     Answer = 2,
 }
 
@@ -66,7 +67,7 @@ pub(super) struct Envelope {
     /// The receiver; 0 means all nodes.
     pub(super) to: NodeId,
     pub(super) link: u8,
-    /// A random number from the sender's start.
+    /// The boot id: a random number that identifies the sender's incarnation.
     pub(super) boot: u64,
     /// Counts the sender's packets on this link, from 1.
     pub(super) number: u64,
@@ -189,14 +190,15 @@ impl Secret {
 
     /// The key of one sender's packets in one boot.
     fn packets_key(&self, envelope: &Envelope) -> [u8; 32] {
+        // Each version has its own cipher, and one key must not serve two. Sender and boot are part of the derivation
+        // because the nonce holds only the link and the packet number, which repeat across senders and boots.
         let purpose = if envelope.version == OLDEST { &b"packets"[..] } else { b"packets 2" };
         self.derive(&[purpose, &envelope.from.0.to_be_bytes(), &envelope.boot.to_be_bytes()].concat())
     }
 
-    /// Seals a packet for a host of which nothing is known, not even its release: in the oldest version, and as if this
-    /// were a start of its own, whose number follows from the content. So here, too, one nonce never seals two
-    /// contents. The receiver answers with a challenge.
-    pub(super) fn greet(&self, envelope: &Envelope, clear: &[u8]) -> Bytes {
+    /// Seals a packet for a host of unknown release. It uses the oldest version and a boot id derived from the content,
+    /// so that no nonce is reused with different plaintexts. The receiver responds with a challenge.
+    pub(super) fn seal_initial(&self, envelope: &Envelope, clear: &[u8]) -> Bytes {
         let content = self.derive(&[&b"greeting"[..], &envelope.encode(self.name), clear].concat());
         let boot = content.iter().take(8).fold(0, |n, b| n << 8 | u64::from(*b));
         self.seal(&mut Keys::default(), &Envelope { version: OLDEST, boot, number: 1, ..*envelope }, clear)
@@ -233,6 +235,7 @@ impl Secret {
             _ => Siv::new(&key).open(envelope.nonce().into(), prefix, sealed),
         };
         let clear = clear.ok_or(Refused::Altered)?;
+        // Cache only after authentication, so that forged headers can neither evict keys nor grow the map.
         keys.keep(self, &envelope, key);
         Ok((envelope, clear.into()))
     }
@@ -280,12 +283,11 @@ mod tests {
         let sealed: Vec<u8> = (0..written.len()).step_by(2).map(byte).collect();
         let old = Envelope { version: OLDEST, reads: OLDEST, ..envelope() };
         assert_eq!(secret("c", 1).open(&mut Keys::default(), &sealed), Ok((old, Bytes::from_static(b"clear"))));
-        // That release passes over the byte that says what the sender reads.
+        // That release ignores the byte that says what the sender reads.
         assert_eq!(secret("c", 1).seal(&mut Keys::default(), &Envelope { reads: 0, ..old }, b"clear"), sealed);
     }
 
-    /// One nonce seals two contents only when a machine was set back, and then nothing of them is seen, not even what
-    /// they have in common.
+    /// A nonce is reused only after a snapshot rollback, and then reveals nothing about the plaintexts.
     #[test]
     fn a_nonce_that_repeats_tells_nothing() {
         let seal = |clear: &[u8]| secret("c", 1).seal(&mut Keys::default(), &envelope(), clear).slice(PREFIX..);
@@ -294,12 +296,12 @@ mod tests {
             seal(b"a long content that begins alike and ends there"),
         );
         assert!(one[..16] != other[..16]);
-        let greet = |clear: &[u8]| secret("c", 1).greet(&envelope(), clear);
-        assert_eq!(greet(b"hello"), greet(b"hello"));
-        assert!(greet(b"hello")[16..24] != greet(b"hellO")[16..24], "another start, so another key");
+        let seal_initial = |clear: &[u8]| secret("c", 1).seal_initial(&envelope(), clear);
+        assert_eq!(seal_initial(b"hello"), seal_initial(b"hello"));
+        assert!(seal_initial(b"hello")[16..24] != seal_initial(b"hellO")[16..24], "another start, so another key");
     }
 
-    /// The same content has different bytes for each start, link and number.
+    /// The ciphertext differs for each boot, link and packet number.
     #[test]
     fn nothing_repeats() {
         let secret = secret("c", 1);

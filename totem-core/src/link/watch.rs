@@ -1,41 +1,40 @@
-//! Notices that a host has fallen silent, from how long its answers and the ring's token usually take.
+//! An adaptive failure detector, based on round-trip times and token rotation times.
 //!
-//! The link timers alone see it late: pings are rare, and one that was lost must not count. Here a host that owes an
-//! answer for longer than usual is asked again at once, and again, until it is heard or has been silent for so long
-//! that this can be no accident.
+//! The link timers alone are slow: pings are rare, and a single loss must not count. Here a host whose pong is overdue
+//! is pinged repeatedly, until it answers or random loss is no longer plausible.
 
 use std::time::Duration;
 
 /// The least time that counts as late: threads may have to wait for a processor.
 pub(super) const TICK: Duration = Duration::from_millis(10);
 
-/// What a delay usually is: its mean and mean deviation, kept as TCP keeps them of round trips (RFC 6298, section 2).
+/// The smoothed mean and mean deviation of a delay, as TCP estimates round trips (RFC 6298, section 2).
 #[derive(Clone, Copy, Debug, Default)]
-struct Usual {
+struct DelayEstimator {
     mean: Duration,
     deviation: Duration,
 }
 
-impl Usual {
+impl DelayEstimator {
     fn learn(&mut self, delay: Duration) {
         if self.mean.is_zero() {
-            *self = Usual { mean: delay, deviation: delay / 2 };
+            *self = DelayEstimator { mean: delay, deviation: delay / 2 };
             return;
         }
         self.deviation = self.deviation - self.deviation / 4 + self.mean.abs_diff(delay) / 4;
         self.mean = self.mean - self.mean / 8 + delay / 8;
     }
 
-    /// What it hardly ever exceeds.
+    /// An upper estimate of the delay.
     fn most(&self) -> Duration {
         self.mean.saturating_add(self.deviation.saturating_mul(4).max(TICK))
     }
 }
 
-/// What one host was asked, and whether it answers.
+/// The outstanding pings to one host.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Questions {
-    answers: Usual,
+pub(super) struct OutstandingPings {
+    answers: DelayEstimator,
     /// The first ping since it was heard.
     since: Option<Duration>,
     /// Whether the answer to that is known to be late.
@@ -44,7 +43,7 @@ pub(super) struct Questions {
     pub(super) given_up: bool,
 }
 
-impl Questions {
+impl OutstandingPings {
     pub(super) fn asked(&mut self, now: Duration) {
         self.since.get_or_insert(now);
     }
@@ -58,8 +57,8 @@ impl Questions {
         self.answers.learn(delay);
     }
 
-    /// Whether an answer is late. This side has not listened for the time `missed`, so that does not count. After the
-    /// time `longest`, silence can be no accident, and the host is given up.
+    /// Whether a pong is late. `missed` is time in which this process did not run, and does not count. After `longest`
+    /// the host counts as failed.
     pub(super) fn is_late(&mut self, now: Duration, missed: Duration, longest: Duration) -> bool {
         self.since = self.since.map(|at| at.saturating_add(missed).min(now));
         self.late = self.due().is_some_and(|at| at <= now);
@@ -83,7 +82,7 @@ impl Questions {
 /// The token's visits.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Visits {
-    usual: Usual,
+    estimate: DelayEstimator,
     last: Option<Duration>,
     /// Whether the next one is known to be late.
     missed: bool,
@@ -92,14 +91,14 @@ pub(super) struct Visits {
 impl Visits {
     pub(super) fn visit(&mut self, now: Duration) {
         if let Some(last) = self.last.replace(now) {
-            self.usual.learn(now.saturating_sub(last));
+            self.estimate.learn(now.saturating_sub(last));
         }
         self.missed = false;
     }
 
     /// When the next one is late; `None` if it is, and [`missed`](Self::missed) has said so.
     pub(super) fn late(&self) -> Option<Duration> {
-        self.last.filter(|_| !self.missed).map(|at| at.saturating_add(self.usual.most()))
+        self.last.filter(|_| !self.missed).map(|at| at.saturating_add(self.estimate.most()))
     }
 
     /// Whether the next one is late. That is told once.

@@ -78,7 +78,7 @@ fn bit(link: u8) -> u8 {
 }
 
 /// A complete message, and how it was compressed.
-pub(super) struct Whole {
+pub(super) struct Reassembled {
     pub(super) message: Bytes,
     pub(super) compress: u8,
     pub(super) channel: i8,
@@ -145,7 +145,7 @@ impl Window {
     }
 
     /// Takes a data packet. Returns the message if it is complete now.
-    pub(super) fn take(&mut self, link: u8, data: &Data) -> Option<Whole> {
+    pub(super) fn take(&mut self, link: u8, data: &Data) -> Option<Reassembled> {
         self.data_since_forced = true;
         self.carried |= bit(link);
         if self.seen(data.sequence) {
@@ -153,7 +153,7 @@ impl Window {
         }
         if data.fragments == 1 && data.fragment <= 1 {
             let message = data.payload.clone();
-            return Some(Whole { message, compress: data.compress, channel: data.channel });
+            return Some(Reassembled { message, compress: data.compress, channel: data.channel });
         }
         let valid = (2..=MAX_FRAGMENTS).contains(&data.fragments) && (1..=data.fragments).contains(&data.fragment);
         if !valid || data.payload.is_empty() {
@@ -203,7 +203,7 @@ impl Window {
         }
         let mut message = BytesMut::with_capacity(buffer.bytes);
         buffer.fragments.values().for_each(|f| message.extend_from_slice(f));
-        Some(Whole { message: message.freeze(), compress: buffer.compress, channel: data.channel })
+        Some(Reassembled { message: message.freeze(), compress: buffer.compress, channel: data.channel })
     }
 
     /// Takes the sequence number in a ping [LK-6.5]. A sender without one has just started. If data came over the same
@@ -296,7 +296,7 @@ mod tests {
 
     /// A node leaves right after its first message, and is back before its links are down here.
     #[test]
-    fn a_restart_is_seen_although_the_first_life_was_short() {
+    fn a_restart_is_seen_although_the_first_incarnation_was_short() {
         let mut window = Window::new();
         window.ping(0, 0, true);
         window.ping(1, 0, true);

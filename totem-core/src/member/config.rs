@@ -164,7 +164,7 @@ impl Config {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Identity {
-    /// The own node id.
+    /// The local node id.
     pub node: NodeId,
     /// The ring sequence last made durable, 0 if none.
     pub ring_sequence: u64,

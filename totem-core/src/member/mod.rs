@@ -11,20 +11,20 @@
 //! only after that.
 
 mod config;
-mod lead;
+mod fast_path;
 mod lists;
 mod output;
+mod reservation;
 mod route;
 mod signs;
-mod stock;
 
 pub use config::{Config, Identity, LinkIx, Peer, Transport};
-pub use lead::ShortWay;
-pub(crate) use lead::Signal;
+pub use fast_path::ShortWay;
+pub(crate) use fast_path::Signal;
 pub use lists::{DIFFERENCES, Difference, Listed, Lists, NodeList, Symptom, Unreachable};
 pub use output::{GroupChange, Output, QuorumChange};
+pub use reservation::STOCK;
 pub use signs::Signs;
-pub use stock::STOCK;
 
 use crate::config::{ConfigVersions, Control, CsError};
 use crate::deadlines::earliest;
@@ -35,10 +35,10 @@ use crate::ring::{self, Guarantee, Ring};
 use crate::sync::{Service, ServiceId, Synchroniser};
 use crate::wire::{Header, Kind, NodeId, RingId};
 use bytes::Bytes;
+use reservation::Reservation;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
-use stock::Stock;
 use thiserror::Error;
 
 /// Why a message was not accepted.
@@ -62,16 +62,16 @@ pub enum Busy {
     Refused(CsError),
 }
 
-/// A message on its way to the ring, in parts that are to be joined.
+/// A message queued for the ring, in parts that are to be joined.
 #[derive(Debug)]
-struct Parcel {
+struct OutgoingMessage {
     groups: &'static [u8],
     head: Bytes,
     payload: Bytes,
     guarantee: Guarantee,
 }
 
-/// How many parcels may wait, in addition to the ring's own queue, before [`Member::send`] refuses.
+/// How many messages may wait, in addition to the ring's own queue, before [`Member::send`] refuses.
 const OUTGOING: usize = 64;
 
 /// How long to wait after a host has become reachable before the ring announces itself. Within this time, a starting
@@ -102,12 +102,12 @@ pub struct Member {
     joined: BTreeMap<GroupName, ConnectionId>,
     process_id: u32,
     /// Messages that wait for room in the ring's queue.
-    outgoing: VecDeque<Parcel>,
+    outgoing: VecDeque<OutgoingMessage>,
     /// Messages that wait for the end of synchronisation.
-    held: VecDeque<Parcel>,
+    held: VecDeque<OutgoingMessage>,
     outputs: VecDeque<Output>,
     /// Ring sequences that are stored in advance, if the driver does not wait for its disk.
-    stock: Option<Stock>,
+    reservation: Option<Reservation>,
     /// The services' place in the total order: the ring and position of the last message.
     place: (RingId, u32),
     /// Datagrams refused before the ring saw them.
@@ -122,10 +122,10 @@ pub struct Member {
     /// Redundant links; `None`: plain datagrams.
     links: Option<Knet>,
     lists: Lists,
-    /// The short way of the services, if they have one.
-    lead: Option<Box<lead::Lead>>,
+    /// The fast path of the services, if they have one.
+    fast_path: Option<Box<fast_path::FastPath>>,
     /// Bytes that the driver's receive buffers hold, if it has said so.
-    room: Option<usize>,
+    receive_buffer: Option<usize>,
 }
 
 impl std::fmt::Debug for Member {
@@ -193,7 +193,7 @@ impl Member {
             outgoing: VecDeque::new(),
             held: VecDeque::new(),
             outputs: VecDeque::new(),
-            stock: None,
+            reservation: None,
             place: (RingId { rep: me, seq: 0 }, 0),
             unlisted: 0,
             announce_at: None,
@@ -202,8 +202,8 @@ impl Member {
             heard: BTreeMap::new(),
             links,
             lists: Lists::default(),
-            lead: None,
-            room: None,
+            fast_path: None,
+            receive_buffer: None,
             config,
         };
         member.drain_services();
@@ -222,8 +222,8 @@ impl Member {
     pub fn handle_datagram(&mut self, now: Duration, link: LinkIx, from: SocketAddr, datagram: Bytes) {
         self.now = now;
         if let Some(links) = &mut self.links {
-            if let Some(strange) = links.examine(now, link.0, from, &datagram) {
-                self.note_strange(from, strange);
+            if let Some(anomaly) = links.examine(now, link.0, from, &datagram) {
+                self.note_anomaly(from, anomaly);
             }
             self.pump();
             return;
@@ -233,7 +233,7 @@ impl Member {
             return;
         }
         self.hear(from, &datagram);
-        if !self.hear_note(&datagram) && self.admits(&datagram) {
+        if !self.handle_fast_path(&datagram) && self.admits(&datagram) {
             self.ring.handle_datagram(now, datagram);
         }
         self.pump();
@@ -250,7 +250,7 @@ impl Member {
     }
 
     /// The machine of a member has closed a connection that lasts as long as the member's processes do
-    /// ([lifelines](Knet::lifelines)). If it answers no more, it has ended, which counts with
+    /// ([liveness connections](Knet::lifelines)). If it answers no more, it has ended, which counts with
     /// [`Signs::closed_ports`].
     pub fn handle_hang_up(&mut self, now: Duration, member: NodeId) {
         self.now = now;
@@ -277,7 +277,8 @@ impl Member {
         }
     }
 
-    /// Sets the signs that count as the end of a member.
+    /// Selects the failure detectors that act before the token timeout.
+    #[doc(alias = "failure_detector")]
     pub fn heed(&mut self, signs: Signs) {
         self.signs = signs;
         self.watch_links();
@@ -296,7 +297,6 @@ impl Member {
     }
 
     /// As [`Ring::count_from`].
-    #[doc(hidden)]
     pub fn count_from(&mut self, first: u32) {
         self.ring.count_from(first);
     }
@@ -316,7 +316,7 @@ impl Member {
         }
     }
 
-    /// Time has passed.
+    /// Handles expired timers.
     pub fn handle_timeout(&mut self, now: Duration) {
         self.now = now;
         if let Some(links) = &mut self.links {
@@ -328,7 +328,7 @@ impl Member {
             self.ring.show();
         }
         self.write_off_silent();
-        self.watch_term();
+        self.handle_term_timeout();
         self.review_lists();
         self.control.handle_timeout(now);
         self.groups.handle_timeout(now);
@@ -432,8 +432,9 @@ impl Member {
         result
     }
 
-    /// What this machine went through since the last call without noticing, if its links have. Pass it to those who
-    /// rely on its clock or its memory, such as [`Services::handle_lapse`](crate::services::Services::handle_lapse).
+    /// The VM pause or snapshot rollback that the links have detected since the last call. Pass it to code that relies
+    /// on the clock or on memory, such as [`Services::handle_lapse`](crate::services::Services::handle_lapse).
+    #[doc(alias = "vm_pause", alias = "snapshot_rollback")]
     pub fn take_lapse(&mut self) -> Option<Lapse> {
         self.links.as_mut().and_then(Knet::take_lapse)
     }
@@ -451,15 +452,16 @@ impl Member {
         self.services_changed();
     }
 
-    /// Says how many bytes the driver's receive buffers hold. Without that, [`reconfigure`](Self::reconfigure) can only
-    /// lower the limits of flow control.
+    /// Sets the driver's receive buffer size in bytes. Without it, [`reconfigure`](Self::reconfigure) can only lower
+    /// the limits of flow control.
+    #[doc(alias = "buffer_size")]
     pub fn set_receive_room(&mut self, bytes: usize) {
-        self.room = Some(bytes);
+        self.receive_buffer = Some(bytes);
     }
 
     /// Takes over a configuration that was read again, while the ring runs [TM-16.3]: nodes and their addresses, timers
-    /// of the ring and of the links. Transport and sizes stay as they were at the start; sockets are the driver's
-    /// business. Votes are set by [`with_votes`](Self::with_votes).
+    /// of the ring and of the links. Transport and sizes stay as they were at the start; sockets are up to the driver.
+    /// Votes are set by [`with_votes`](Self::with_votes).
     ///
     /// # Errors
     /// If timers of the ring are not valid; then everything stays as it was.
@@ -469,7 +471,7 @@ impl Member {
         self.now = now;
         let listed = new.listed();
         let mut timers = new.ring;
-        match self.room {
+        match self.receive_buffer {
             Some(bytes) => timers = timers.within_room(bytes),
             // The factor may have been lowered to the size of the driver's sockets.
             None => timers.kin_factor = timers.kin_factor.min(self.ring.config().kin_factor),
@@ -503,9 +505,9 @@ impl Member {
 
     /// The next output, in order.
     pub fn poll_output(&mut self) -> Option<Output> {
-        self.speak();
-        match &mut self.stock {
-            Some(stock) => stock.poll(&mut self.outputs),
+        self.flush();
+        match &mut self.reservation {
+            Some(reservation) => reservation.poll(&mut self.outputs),
             None => self.outputs.pop_front(),
         }
     }
@@ -517,7 +519,7 @@ impl Member {
             self.groups.poll_timeout(),
             self.votes.as_ref().and_then(Service::poll_timeout),
             self.links.as_ref().and_then(Knet::poll_timeout),
-            self.lead.as_deref().and_then(lead::Lead::poll_timeout),
+            self.fast_path.as_deref().and_then(fast_path::FastPath::poll_timeout),
             self.ring.poll_timeout(),
             self.announce_at,
             if self.silent.is_empty() { None } else { self.silent.values().min().copied() },

@@ -9,7 +9,7 @@ use crate::wire::{NodeId, RingId};
 use bytes::Bytes;
 use std::net::SocketAddr;
 
-/// Something to carry out or to report. The order matters.
+/// An action for the driver, or a notification. The order matters.
 #[derive(Clone, PartialEq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {

@@ -1,6 +1,6 @@
 //! Passes messages between the ring and the services.
 
-use super::{ANNOUNCEMENT, GRACE, GroupChange, LinkIx, Member, Output, Parcel, QuorumChange, Transport};
+use super::{ANNOUNCEMENT, GRACE, GroupChange, LinkIx, Member, OutgoingMessage, Output, QuorumChange, Transport};
 use crate::config::VersionOutput;
 use crate::groups;
 use crate::link;
@@ -38,8 +38,8 @@ impl Member {
     fn on_ring(&mut self, output: ring::Output) {
         match output {
             ring::Output::PersistRingSequence(seq) => self.outputs.push_back(Output::PersistRingSequence(seq)),
-            ring::Output::Unicast { to, datagram } => self.unicast(to, self.with_word(datagram)),
-            ring::Output::Multicast { datagram } => self.multicast_datagram(&self.with_word(datagram)),
+            ring::Output::Unicast { to, datagram } => self.unicast(to, self.with_advertisement(datagram)),
+            ring::Output::Multicast { datagram } => self.multicast_datagram(&self.with_advertisement(datagram)),
             ring::Output::Message(message) => self.on_message(message),
             ring::Output::Configuration(change) => self.on_configuration(change),
             ring::Output::TokenAccepted => {
@@ -66,7 +66,7 @@ impl Member {
                 }
                 link::Output::Deliver(message) => {
                     came = true;
-                    if !self.hear_note(&message) && self.admits(&message) {
+                    if !self.handle_fast_path(&message) && self.admits(&message) {
                         self.ring.handle_datagram(self.now, message);
                     }
                 }
@@ -80,7 +80,7 @@ impl Member {
                 }
                 link::Output::Host { host, .. } => {
                     self.note_host(host, false);
-                    if self.signs.silence && self.links.as_ref().is_some_and(|links| !links.may_be_deaf()) {
+                    if self.signs.silence && self.links.as_ref().is_some_and(|links| !links.may_be_isolated()) {
                         self.silent.insert(host, self.now + self.ring.config().timers.token / GRACE);
                     }
                 }
@@ -158,6 +158,7 @@ impl Member {
 
     /// Tells all services in ascending order of a change, and then synchronisation [TM-14.2].
     fn on_configuration(&mut self, change: ConfigurationChange) {
+        // First: the term's last entries belong to the old configuration, and must be delivered before its end.
         self.end_term();
         self.synchronising = true;
         self.watch_links();
@@ -181,7 +182,7 @@ impl Member {
     fn synchronise(&mut self) {
         while let Some(step) = self.sync.poll_step() {
             match step {
-                Step::Send(message) => self.outgoing.push_back(Parcel {
+                Step::Send(message) => self.outgoing.push_back(OutgoingMessage {
                     groups: TO_SYNC,
                     head: message.encode(),
                     payload: Bytes::new(),
@@ -234,9 +235,9 @@ impl Member {
     /// Gives waiting messages to the ring, as far as its queue has room. Returns true if it accepted any.
     fn hand_over(&mut self) -> bool {
         let mut any = false;
-        while let Some(parcel) = self.outgoing.front() {
-            let parts: [&[u8]; 3] = [parcel.groups, &parcel.head, &parcel.payload];
-            match self.ring.send(&parts, parcel.guarantee) {
+        while let Some(message) = self.outgoing.front() {
+            let parts: [&[u8]; 3] = [message.groups, &message.head, &message.payload];
+            match self.ring.send(&parts, message.guarantee) {
                 Err(ring::SendError::Busy { .. }) => break,
                 // An error would mean that the ring can never carry this message. The services refuse those already.
                 Ok(()) | Err(_) => any = true,
@@ -318,18 +319,19 @@ impl Member {
             groups::Output::Ring { to, ring, members } => Output::GroupRing { to, ring, members },
             groups::Output::Log(line) => Output::Log(line),
         };
-        if let Some(output) = self.screen(output) {
+        if let Some(output) = self.intercept(output) {
             self.outputs.push_back(output);
         }
     }
 
     /// Queues a message of a service. Ordinary ones wait for the end of synchronisation. [TM-14.2]
     fn post(&mut self, send: Outgoing) {
-        let parcel = Parcel { groups: TO_SERVICES, head: send.head, payload: send.payload, guarantee: send.guarantee };
+        let message =
+            OutgoingMessage { groups: TO_SERVICES, head: send.head, payload: send.payload, guarantee: send.guarantee };
         if self.synchronising && !send.during_sync {
-            self.held.push_back(parcel);
+            self.held.push_back(message);
         } else {
-            self.outgoing.push_back(parcel);
+            self.outgoing.push_back(message);
         }
     }
 }

@@ -5,7 +5,7 @@ use bytes::{Bytes, BytesMut};
 use std::collections::BTreeMap;
 
 /// Bytes that a buffer has for further fragments at first: a frame of Ethernet.
-const ROOM: usize = 1500;
+const INITIAL_CAPACITY: usize = 1500;
 
 /// Which of the two sets of assemblers is in use. If a configuration change comes in the middle of a message, its
 /// fragments wait in the normal set until synchronisation has ended.
@@ -112,7 +112,7 @@ impl Assembler {
                     break;
                 }
                 if self.buffer.is_empty() {
-                    self.buffer.reserve(piece.len() + ROOM);
+                    self.buffer.reserve(piece.len() + INITIAL_CAPACITY);
                 }
                 self.buffer.extend_from_slice(&piece);
                 if complete {
@@ -164,8 +164,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_packed_is_assembled(sizes in proptest::collection::vec(2usize..5000, 1..60), room in 64usize..1500, flush in 1usize..9) {
-            let mut packer = Packer::new(room, 1 << 20);
+        fn what_is_packed_is_assembled(
+            sizes in proptest::collection::vec(2usize..5000, 1..60),
+            capacity in 64usize..1500,
+            flush in 1usize..9,
+        ) {
+            let mut packer = Packer::new(capacity, 1 << 20);
             let mut assembly = Assembly::new(1 << 20);
             let mut got = Vec::new();
             for (n, &size) in sizes.iter().enumerate() {
@@ -174,7 +178,7 @@ mod tests {
                 packer.submit(&[&m[..cut], &[], &m[cut..]], Guarantee::Agreed);
                 if n % flush == 0 {
                     let frames = packets(&mut packer);
-                    prop_assert!(frames.iter().all(|f| f.len() <= MULTICAST_LEN + 8 + room));
+                    prop_assert!(frames.iter().all(|f| f.len() <= MULTICAST_LEN + 8 + capacity));
                     got.extend(assemble(&mut assembly, 1, &frames));
                 }
             }

@@ -25,7 +25,7 @@ pub struct Frame {
 #[derive(Debug)]
 pub struct Packer {
     /// Bytes of a packet for its length table and data.
-    room: usize,
+    capacity: usize,
     /// The most frames that may wait. Callers have to check [`free`](Packer::free).
     limit: usize,
     /// Where data starts in a buffer: after the header, the packet's head and the largest length table.
@@ -44,11 +44,11 @@ pub struct Packer {
 }
 
 impl Packer {
-    /// A packer of packets with `room` bytes for length table and data; `limit` frames may wait.
-    pub fn new(room: usize, limit: usize) -> Self {
-        let max_pieces = (room / 24).clamp(8, 1024);
+    /// A packer whose packets have `capacity` bytes for length table and data; `limit` frames may wait.
+    pub fn new(capacity: usize, limit: usize) -> Self {
+        let max_pieces = (capacity / 24).clamp(8, 1024);
         Self {
-            room,
+            capacity,
             limit,
             base: MULTICAST_LEN + PACKED_LEN + 2 * max_pieces,
             max_pieces,
@@ -87,9 +87,10 @@ impl Packer {
         self.limit.saturating_sub(self.frames.len() + 2)
     }
 
-    /// Whether there is room for a message of `size` bytes. [TM-11.4]
+    /// Whether the queue has capacity for a message of `size` bytes. [TM-11.4]
+    #[doc(alias = "capacity")]
     pub fn has_room(&self, size: usize) -> bool {
-        let need = (size + 2 * self.lengths.len()) / (self.room - 16) + 1;
+        let need = (size + 2 * self.lengths.len()) / (self.capacity - 16) + 1;
         need <= self.free()
     }
 
@@ -104,7 +105,7 @@ impl Packer {
         let mut part: &[u8] = &[];
         loop {
             let used = 2 * self.lengths.len() + self.staged();
-            let take = left.min(self.room - used - 2);
+            let take = left.min(self.capacity - used - 2);
             self.open();
             let mut copied = 0;
             while copied < take {
@@ -126,7 +127,7 @@ impl Packer {
                 self.close(fragment);
                 continue;
             }
-            if used + 2 + take + 3 <= self.room && self.lengths.len() < self.max_pieces {
+            if used + 2 + take + 3 <= self.capacity && self.lengths.len() < self.max_pieces {
                 self.next = 1;
             } else {
                 self.close(0);
@@ -138,7 +139,7 @@ impl Packer {
     /// Makes sure that there is a buffer for a whole packet. Buffers for several frames are allocated as one block.
     fn open(&mut self) {
         if self.staging.is_empty() {
-            let frame = self.base + self.room;
+            let frame = self.base + self.capacity;
             if self.staging.capacity() < frame {
                 self.staging = BytesMut::with_capacity(frame.max(BLOCK));
             }

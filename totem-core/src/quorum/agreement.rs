@@ -89,13 +89,14 @@ impl VoteQuorum {
         let (breaker, members) = (&self.options.tie_breaker, &self.current);
         let lost = self.history.previous.len().saturating_sub(members.len());
         let wins = !self.waiting && lost < self.threshold as usize && breaker.wins(&self.history, members, members);
+        // `lowest` is set by the first majority, which is what removes the doubt.
         agreement.list_in_doubt &= self.history.lowest.is_none();
         (agreement.loses_tie, agreement.overridden) = (!wins || agreement.list_in_doubt, false);
         agreement.nodes.values_mut().for_each(|node| node.loses_tie = false);
     }
 
-    /// An administrator has said what to expect: the word of nodes that have left no longer counts, nor, in this
-    /// ring, that of members.
+    /// An administrator has set the expected votes. This overrides the announcements of departed nodes, and for this
+    /// ring those of members.
     pub(super) fn override_agreement(&mut self) {
         self.forget_departed();
         self.agreement.iter_mut().for_each(|agreement| agreement.overridden = true);
@@ -139,6 +140,8 @@ impl VoteQuorum {
     /// Whether the members that are configured for `size` votes at most have more than half of that.
     fn is_majority_of(&self, size: u32) -> bool {
         let device = if self.has_device_vote(self.own_flags()) { self.device.votes } else { 0 };
+        // A member configured for a larger cluster must not lend its vote to a smaller one: the larger cluster may have
+        // a majority elsewhere.
         let members = self.records.members().filter(|member| self.announced(member.node).size <= size);
         members.map(|member| member.votes).fold(device, u32::saturating_add) > size / 2
     }

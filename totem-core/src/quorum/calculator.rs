@@ -80,11 +80,15 @@ pub fn threshold(electorate: &Electorate<'_>, change: Change) -> Threshold {
         votes = votes.saturating_add(electorate.device_votes);
         voters += 1;
     }
+    // A strict majority, so that any two quorums intersect. If more votes are present than expected, the expectation is
+    // stale, and half of it would be too few.
     let mut quorum = expected.max(votes) / 2 + 1;
     if !change.may_fall {
+        // Losing the member with the highest expected votes must not make the rest quorate.
         quorum = quorum.max(electorate.threshold);
     }
     if electorate.two_node && voters <= 2 {
+        // Both sides of a split are quorate here. Only fencing and `wait_for_all` make that safe.
         quorum = 1;
     }
     Threshold { quorum, votes }
@@ -156,6 +160,7 @@ pub fn decide(situation: &Situation<'_>) -> Decision {
         return Decision::Votes;
     }
     let lost = situation.history.previous.len() as i64 - situation.current.len() as i64;
+    // If the lost nodes are enough for a quorum of their own, this is no tie.
     if situation.tie_breaker.is_on()
         && votes == situation.expected / 2
         && lost < i64::from(quorum)

@@ -66,7 +66,7 @@ pub enum DeviceOutput {
 pub trait Device {
     /// Takes an input.
     fn handle_input(&mut self, now: Duration, input: DeviceInput);
-    /// Time has passed.
+    /// Handles expired timers.
     fn handle_timeout(&mut self, now: Duration);
     /// When to call [`handle_timeout`](Device::handle_timeout) at the latest.
     fn poll_timeout(&self) -> Option<Duration>;

@@ -51,7 +51,7 @@ impl VoteQuorum {
     ///
     /// # Errors
     /// [`CsError::Access`] without a device in the configuration, [`CsError::Exist`] under another name,
-    /// [`CsError::TryAgain`] while a registration is on its way.
+    /// [`CsError::TryAgain`] while a registration is in flight.
     pub fn device_register(&mut self, name: &str) -> Result<bool, CsError> {
         let checked = self.check_device(name);
         if checked == Err(CsError::Access) {

@@ -2,8 +2,8 @@
 //!
 //! For each new ring, a node first stops voting and marks its slot as silent. The partition that wins is chosen from
 //! the live slots. It votes yes only when every live slot outside of it is silent. A slot that does not change for
-//! `patience` intervals is dead. If a node has not seen its own slot on the disk for one interval less than that, it
-//! takes its vote back, so that it does not vote any more when the others count it as dead.
+//! `timeout_intervals` intervals is dead. If a node has not seen its own slot on the disk for one interval less than
+//! that, it takes its vote back, so that it does not vote any more when the others count it as dead.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -24,11 +24,11 @@ struct Seen {
 pub struct SharedDisk {
     node: NodeId,
     interval: Duration,
-    patience: u32,
+    timeout_intervals: u32,
     score: i64,
     ring: Option<(RingId, Vec<NodeId>)>,
     generation: u64,
-    /// Intervals since the ring changed. Only after `patience` of them is it known which slots are live.
+    /// Intervals since the ring changed. Only after `timeout_intervals` of them is it known which slots are live.
     age: u32,
     votes: bool,
     seen: BTreeMap<NodeId, Seen>,
@@ -41,12 +41,13 @@ pub struct SharedDisk {
 }
 
 impl SharedDisk {
-    /// A device that writes every `interval`. A slot that does not change for `patience` intervals counts as dead.
-    pub fn new(node: NodeId, interval: Duration, patience: u32) -> Self {
+    /// A device that writes every `interval`. A slot that does not change for `timeout_intervals` intervals counts as
+    /// dead.
+    pub fn new(node: NodeId, interval: Duration, timeout_intervals: u32) -> Self {
         SharedDisk {
             node,
             interval,
-            patience: patience.max(2),
+            timeout_intervals: timeout_intervals.max(2),
             score: 0,
             ring: None,
             generation: 0,
@@ -62,14 +63,15 @@ impl SharedDisk {
 
     /// When the vote must be taken back, unless this node's slot is seen on the disk before.
     fn lease_ends(&self) -> Option<Duration> {
-        self.votes.then(|| self.proven + self.interval * (self.patience - 1))
+        // One interval less than the others wait before they count this slot as dead.
+        self.votes.then(|| self.proven + self.interval * (self.timeout_intervals - 1))
     }
 
     fn write(&mut self, now: Duration) {
         let Some((ring, members)) = self.ring.clone() else { return };
         self.generation += 1;
         self.next = Some(now + self.interval);
-        if self.writes.len() >= self.patience as usize {
+        if self.writes.len() >= self.timeout_intervals as usize {
             self.writes.pop_front();
         }
         self.writes.push_back((self.generation, now));
@@ -103,11 +105,12 @@ impl SharedDisk {
             silent: !self.votes,
         };
         let mut live: Vec<&Slot> =
-            self.seen.values().filter(|s| s.unchanged < self.patience).map(|s| &s.slot).collect();
+            self.seen.values().filter(|s| s.unchanged < self.timeout_intervals).map(|s| &s.slot).collect();
         live.push(&own);
         let partners_agree = live.iter().filter(|s| members.contains(&s.node)).all(|s| s.ring == ring);
+        // Winning is not enough: the previous winner keeps its vote until it has noticed the new ring.
         let others_silent = live.iter().filter(|s| !members.contains(&s.node)).all(|s| s.silent);
-        let known = self.age >= self.patience;
+        let known = self.age >= self.timeout_intervals;
         let yes = known && partners_agree && others_silent && self.wins(&live, &members);
         self.votes = yes;
         self.outputs.push_back(DeviceOutput::Vote { yes, ring });
@@ -129,6 +132,8 @@ impl Device for SharedDisk {
                 while let Some((generation, at)) = self.writes.front().copied().filter(|(g, _)| Some(*g) <= own) {
                     self.writes.pop_front();
                     if Some(generation) == own {
+                        // Count from when the write was issued, not from this read. Others may have seen it at any time
+                        // since, and begun to count.
                         self.proven = at;
                     }
                 }
@@ -141,7 +146,8 @@ impl Device for SharedDisk {
                     };
                     self.seen.insert(node, Seen { slot, unchanged });
                 }
-                if now < self.proven + self.interval * (self.patience - 1) {
+                // Without a recent write the others may already count this node as dead, whatever the slots say.
+                if now < self.proven + self.interval * (self.timeout_intervals - 1) {
                     self.decide();
                 }
             }
@@ -231,10 +237,10 @@ mod tests {
     fn a_node_whose_disk_hangs_gives_its_vote_back_in_time() {
         let interval = Duration::from_secs(1);
         let step = Duration::from_millis(100);
-        let patience = 5;
+        let timeout_intervals = 5;
         let both = vec![NodeId(1), NodeId(2)];
         let mut nodes: BTreeMap<u32, SharedDisk> =
-            (1..=2).map(|n| (n, SharedDisk::new(NodeId(n), interval, patience))).collect();
+            (1..=2).map(|n| (n, SharedDisk::new(NodeId(n), interval, timeout_intervals))).collect();
         let mut disk: BTreeMap<u32, Slot> = BTreeMap::new();
         let mut votes = BTreeMap::from([(1, false), (2, false)]);
         let mut history = Vec::new();

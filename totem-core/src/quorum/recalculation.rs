@@ -55,6 +55,8 @@ impl VoteQuorum {
     pub(super) fn decide(&mut self, result: Threshold) {
         let members = self.records.member_ids();
         let disputed = self.disputed_sizes().is_some();
+        // Only a real majority may move the tie breaker. Otherwise each side of a split would pick one of its own
+        // nodes.
         if result.votes >= result.quorum && !disputed && !(self.waiting_blocks(result.votes)) {
             self.remember_ends(&members);
         }
@@ -89,6 +91,7 @@ impl VoteQuorum {
         if self.options.wait_for_all {
             self.set_waiting(!quorate);
         }
+        // During synchronisation the records mix the old ring with the new one. The decision is published at its end.
         if changed && !self.in_round {
             self.tell_decision();
         }

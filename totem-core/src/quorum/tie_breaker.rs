@@ -65,6 +65,7 @@ impl TieBreaker {
             TieBreaker::Lowest => history.lowest.is_some_and(|id| members.contains(&id)),
             TieBreaker::Highest => history.highest.is_some_and(|id| members.contains(&id)),
             TieBreaker::List(list) => match list.iter().position(|id| current.contains(id)) {
+                // A preferred node that was in the previous ring may be alive on the other side, and wins there.
                 Some(first) => !list[..first].iter().any(|id| history.previous.contains(id)),
                 None => false,
             },

@@ -9,6 +9,7 @@ impl Ring {
     pub(super) fn create_commit_token(&mut self) {
         let mut members: Vec<_> = self.candidates().into_iter().map(|n| (n, CommitEntry::default())).collect();
         members.sort_by_key(|m| m.0);
+        // Above every sequence seen in a join, so that the new ring is later than the old ring of each member.
         let ring = RingId::new(self.me, self.ring_seq_max.saturating_add(4));
         self.commit(CommitToken { token_seq: 0, ring, retrans_flg: 0, memb_index: 0, members });
     }
@@ -19,7 +20,11 @@ impl Ring {
             State::Stopped | State::Operational => {}
             State::Gather => {
                 let mine = members.get(token.memb_index as usize) == Some(&self.me);
+                // The sequence rejects delayed tokens of earlier attempts. The member list must be the agreed one, or
+                // nodes would install the same ring id with different members.
                 if mine && token.ring.seq > self.ring.seq && nodes::same(&members, &self.candidates()) {
+                    // A member names this node's abandoned ring as its old one, so it has installed it. Do the same
+                    // before filling in the entry, or the two would appear to come from different rings.
                     if token.members[..token.memb_index as usize].iter().any(|m| m.1.ring == self.ring) {
                         self.install_unfinished();
                     }
@@ -27,12 +32,15 @@ impl Ring {
                 }
             }
             State::Commit => {
+                // Recover only on the second rotation, when every member sees the same complete set of entries.
                 let complete = token.memb_index as usize == members.len();
                 if complete && token.ring == self.ring && members == self.new_memb {
                     self.recover(token);
                 }
             }
             State::Recovery => {
+                // The token is back a second time, so all members are in RECOVERY. A retransmitted copy must not create
+                // a second ordering token.
                 if self.me == self.ring.rep && token.ring == self.ring && !self.originated_token {
                     self.originate_token();
                 }
@@ -42,12 +50,15 @@ impl Ring {
 
     /// Enters COMMIT with a token whose next free entry is this node's.
     fn commit(&mut self, mut token: CommitToken) {
+        // Saved once per installed ring. After a failed attempt `self.ring` names a ring that was never installed, and
+        // the messages to recover are still those of the one before.
         if !self.old_saved {
             self.old_saved = true;
             self.old_ring = self.ring;
             self.old_aru = self.my_aru;
             self.old_high_seq = self.my_high_seq;
         }
+        // The entry below names the old ring to the others, so the abandoned ring can no longer be installed.
         self.unfinished = None;
         self.new_memb = token.members.iter().map(|m| m.0).collect();
         self.fill_entry(&mut token);
@@ -84,6 +95,8 @@ impl Ring {
         };
         let filled = &mut token.members[..=index];
         let same_ring = |e: &CommitEntry| e.ring == self.old_ring;
+        // A member without gaps may still have missed the last messages. Only a higher aru of another member shows
+        // that.
         let high = filled.iter().filter(|m| same_ring(&m.1)).map(|m| m.1.aru).fold(self.old_aru, max);
         for (_, entry) in filled.iter_mut().filter(|m| same_ring(&m.1) && lt(m.1.aru, high)) {
             entry.received = 0;

@@ -1,22 +1,23 @@
-//! Every timer and bound of a ring, with the defaults and derivations of the daemons. [TM-2] [TM-16.1]
+//! Every timer and bound of a ring, with the defaults and derivations of Corosync. [TM-2] [TM-16.1]
 
 use crate::config::{Problem, Timers};
 use thiserror::Error;
 
 /// Bytes that may be under way to a node in one rotation: about half of what a receive buffer of [TM-2] holds.
-const UNDER_WAY: usize = 1_200_000;
+const MAX_IN_FLIGHT: usize = 1_200_000;
 /// Bytes that may leave a node in one rotation: 0.04 s of a line of 1 Gbit/s, a small part of any token timeout.
 const OUTGOING: usize = 4_800_000;
 
 /// The effective values a ring runs with. All fields are plain: an embedder may set any of them and then
-/// [`validate`](Config::validate); [`Config::derive`] gives the daemons' bounds.
+/// [`validate`](Config::validate); [`Config::derive`] gives Corosync's bounds.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Config {
-    /// Timers and the daemons' limits of flow control.
+    /// Timers and Corosync's limits of flow control.
     pub timers: Timers,
-    /// Factor for `window_size` and `max_messages` in rings whose members all run this engine and accept it; 1 switches
-    /// it off, 255 is the most.
+    /// The flow control multiplier: scales `window_size` and `max_messages` in rings whose members all run Metronome
+    /// and accept it; 1 switches it off, 255 is the most.
+    #[doc(alias = "multiplier")]
     pub kin_factor: u32,
     /// Whether a served request ends the holding of the token.
     pub cancel_token_hold_on_retransmit: bool,
@@ -37,14 +38,14 @@ pub struct Config {
     pub datagram_limit: usize,
 }
 
-/// A configuration that the daemons would refuse. [TM-16.2] item 5; the texts are theirs.
+/// A configuration that Corosync would refuse, with its messages. [TM-16.2] item 5
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// A timer or limit that the daemons refuse too.
+    /// A timer or limit that Corosync refuses too.
     #[error(transparent)]
     Timers(#[from] Problem),
-    /// A bound that leaves no room to work.
+    /// A limit outside its usable range.
     #[error("{name} ({found}) is out of range ({least}..{most})")]
     Bound {
         /// The field.
@@ -71,7 +72,7 @@ pub enum ConfigError {
 }
 
 impl Config {
-    /// The values of a `totem` section, with the daemons' bounds.
+    /// The values of a `totem` section, with Corosync's bounds.
     pub fn of(totem: &crate::config::Totem) -> Self {
         Self {
             cancel_token_hold_on_retransmit: totem.cancel_token_hold_on_retransmit,
@@ -80,7 +81,7 @@ impl Config {
         }
     }
 
-    /// These timers, and the daemons' bounds.
+    /// These timers, and Corosync's bounds.
     pub fn derive(timers: Timers) -> Self {
         Self {
             kin_factor: Self::kin_factor(timers.window_size, 1500, 2),
@@ -100,12 +101,13 @@ impl Config {
     /// messages of one rotation, and a line must carry them in a small part of the token timeout.
     pub fn kin_factor(window_size: u32, net_mtu: usize, copies: usize) -> u32 {
         let rotation = (window_size as usize).saturating_mul(net_mtu).max(1);
-        let factor = (UNDER_WAY / rotation).min(OUTGOING / rotation.saturating_mul(copies).max(1));
+        let factor = (MAX_IN_FLIGHT / rotation).min(OUTGOING / rotation.saturating_mul(copies).max(1));
         factor.clamp(1, 16) as u32
     }
 
-    /// Lowers the factor so that a rotation fits into `bytes`, the size of the driver's receive buffers.
+    /// Lowers the multiplier so that a rotation fits the driver's receive buffer size, `bytes`.
     #[must_use]
+    #[doc(alias = "buffer_size")]
     pub fn within_room(mut self, bytes: usize) -> Self {
         // Systems count up to twice the length of a datagram.
         let rotation = (self.timers.window_size as usize).saturating_mul(2 * self.net_mtu).max(1);
@@ -114,7 +116,7 @@ impl Config {
         self
     }
 
-    /// The checks of the daemons, in their order, then the bounds of this implementation. [TM-16.2]
+    /// Corosync's checks, in its order, then the bounds of this implementation. [TM-16.2]
     ///
     /// # Errors
     /// The first check that fails.
@@ -135,12 +137,13 @@ impl Config {
         within("datagram_limit", self.datagram_limit, self.net_mtu, 1 << 20)
     }
 
-    /// Bytes of payload in one frame, counting from the multicast header: the daemons' "engine MTU". [TM-2]
+    /// Bytes of payload in one frame, counting from the multicast header: Corosync's "engine MTU". [TM-2]
     pub fn engine_mtu(&self) -> usize {
         self.net_mtu - 90
     }
 
-    /// Bytes of a packet for its length table and data. [TM-2]
+    /// The capacity of a packet for its length table and data, in bytes. [TM-2]
+    #[doc(alias = "capacity")]
     pub fn packet_room(&self) -> usize {
         self.engine_mtu() - 8
     }
@@ -152,7 +155,7 @@ impl Config {
 }
 
 impl Default for Config {
-    /// The daemons' defaults for two nodes.
+    /// Corosync's defaults for two nodes.
     fn default() -> Self {
         Self::derive(Timers::default())
     }

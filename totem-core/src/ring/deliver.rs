@@ -61,6 +61,7 @@ impl Ring {
             self.my_high_seq = fields.seq;
         }
         self.advance_aru();
+        // During a membership change it is not known yet in which configuration the message has to be delivered.
         if self.state == State::Operational {
             self.deliver(self.my_high_seq, Mode::Normal);
         }
@@ -82,8 +83,11 @@ impl Ring {
                 None if mode == Mode::Normal => return,
                 None if !self.regular.in_range(seq) => return,
                 None => {}
+                // After a gap, a message of a departed node may depend on the missing one. Survivors have all of their
+                // own.
                 Some(s) if mode == Mode::Skip && !self.deliver_memb.contains(&s.system_from) => {}
                 Some(s) => {
+                    // Later agreed messages wait too: skipping the safe one would break the total order.
                     if s.safe && mode == Mode::Normal && lt(self.safe_to, seq) {
                         return;
                     }
@@ -108,9 +112,10 @@ impl Ring {
 
     /// Frees what two successive tokens showed to be everywhere. [TM-9.10]
     pub(super) fn release(&mut self, aru: u32) {
+        // One token is not enough: a member later in the rotation may still lower the aru and ask for a retransmission.
         let everywhere = min(aru, self.my_last_aru);
-        // Whoever lacks a message lowers the aru, and only that node raises it again. So what the token said when it
-        // left here, and still says, was there at every member: this node's own messages are safe after one round.
+        // A node that lacks a message lowers the aru, and only that node raises it again. So every member has what the
+        // aru covered both when the token left and when it returned: own messages are safe after one rotation.
         let safe = min(aru, self.sent_aru);
         if lt(self.safe_to, safe) {
             self.safe_to = safe;

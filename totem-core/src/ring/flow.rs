@@ -10,14 +10,14 @@ impl Ring {
         self.config.kin_factor.clamp(1, u32::from(u8::MAX)) as u8
     }
 
-    /// Sets the factor to the smallest that a member of the new ring accepts. For a daemon that is 1.
+    /// Sets the factor to the smallest that a member of the new ring accepts. For Corosync that is 1.
     pub(super) fn set_width(&mut self) {
         let widths = self.new_memb.iter().map(|node| match *node == self.me {
             true => self.own_width(),
-            false => self.kin.get(node).copied().unwrap_or(1),
+            false => self.native_peers.get(node).copied().unwrap_or(1),
         });
         self.width = u32::from(widths.min().unwrap_or(1));
-        self.all_kin = self.new_memb.iter().all(|node| *node == self.me || self.kin.contains_key(node));
+        self.all_native = self.new_memb.iter().all(|node| *node == self.me || self.native_peers.contains_key(node));
     }
 
     fn window(&self) -> u32 {

@@ -10,7 +10,7 @@ const CONTINUOUS_GATHER: u64 = 3;
 const CANNOT_FORM_INTERVAL: Duration = Duration::from_millis(1500);
 
 impl Ring {
-    /// Enters GATHER, or starts it anew. [TM-8.4]
+    /// Enters GATHER, or starts it again. [TM-8.4]
     pub(super) fn gather(&mut self, reason: GatherReason) {
         self.gather_silently(reason);
         self.send_join();
@@ -20,9 +20,11 @@ impl Ring {
     pub(super) fn gather_silently(&mut self, reason: GatherReason) {
         if self.state == State::Recovery {
             self.note_unfinished();
+            // Recovery used these for the new ring. The next commit token has to describe the old one again.
             self.my_aru = self.old_aru;
             self.my_high_seq = self.old_high_seq;
         }
+        // A late token must not order further messages, or renew a lease, in a ring that this node has left.
         self.discard_tokens = true;
         self.originated_token = false;
         nodes::add(&mut self.proc, self.me);
@@ -33,6 +35,7 @@ impl Ring {
         self.timers.cancel(Timer::Heartbeat);
         self.cancel_token_timer();
         self.watch_pause();
+        // Agreement holds for one pair of lists, and these may just have changed.
         self.await_agreement();
         self.state = State::Gather;
         self.counters.gather_entered += 1;
@@ -52,7 +55,7 @@ impl Ring {
     fn await_agreement(&mut self) {
         self.consensus.clear();
         self.consensus.push(self.me);
-        self.hearing.listen(self.now);
+        self.reception.listen(self.now);
     }
 
     /// Multicasts a join, at once or after the configured random delay.
@@ -108,6 +111,7 @@ impl Ring {
         }
         self.counters.consensus_timeouts += 1;
         if self.consensus_reached() {
+            // All have agreed, but no commit token has come. Ask again, so that a node that has died since is found.
             self.await_agreement();
             self.reset_token_timer();
             return;
@@ -205,7 +209,7 @@ impl Ring {
                 self.gather(operational);
                 true
             }
-            State::Gather if !self.proc.contains(&node) && !self.hearing.has_given_up(node) => {
+            State::Gather if !self.proc.contains(&node) && !self.reception.has_given_up(node) => {
                 self.add_proc(node);
                 self.gather(gather);
                 true

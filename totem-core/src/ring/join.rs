@@ -18,8 +18,8 @@ impl Ring {
             return;
         }
         match join.width {
-            0 => self.kin.remove(&join.system_from),
-            width => self.kin.insert(join.system_from, width),
+            0 => self.native_peers.remove(&join.system_from),
+            width => self.native_peers.insert(join.system_from, width),
         };
         // [TM-8.5] step 0: joins that waited while the driver paused are outdated.
         if self.paused_at == Some(self.now) && join.system_from != self.me {
@@ -28,11 +28,12 @@ impl Ring {
         }
         self.ring_seq_max = self.ring_seq_max.max(join.ring_seq);
         if join.system_from != self.me {
-            self.hearing.hear(self.now);
+            self.reception.hear(self.now);
         }
         match self.state {
             State::Stopped => {}
             State::Operational => {
+                // A member's join with an older sequence is a delayed one from the formation of this ring.
                 let stale = self.memb.contains(&join.system_from) && join.ring_seq < self.ring.seq;
                 if !stale && !join.failed.contains(&self.me) {
                     self.process_join(&join, leave);
@@ -44,7 +45,7 @@ impl Ring {
                 }
             }
             State::Commit => {
-                if self.concerns_new_ring(&join) || self.has_gone_on(&join) {
+                if self.concerns_new_ring(&join) || self.has_restarted_gather(&join) {
                     self.process_join(&join, leave);
                     if self.state == State::Commit {
                         self.gather(GatherReason::JoinCommit);
@@ -64,6 +65,7 @@ impl Ring {
     }
 
     fn concerns_new_ring(&self, join: &Join) -> bool {
+        // Joins from before the commit token carry a lower sequence, and must not abort the ring that they agreed to.
         self.new_memb.contains(&join.system_from) && join.ring_seq >= self.ring.seq
     }
 
@@ -71,7 +73,7 @@ impl Ring {
     /// agreed to. It is not going to pass on the commit token, so this node need not wait until the token's timer
     /// expires. The first happens when several nodes start at the same time. If the second were ignored, this node
     /// would learn too late who gave up whom, and might side with the one that does not hear.
-    fn has_gone_on(&self, join: &Join) -> bool {
+    fn has_restarted_gather(&self, join: &Join) -> bool {
         let has_news = !nodes::subset(&join.proc, &self.proc) || !nodes::subset(&join.failed, &self.failed);
         self.new_memb.contains(&join.system_from) && has_news && !self.is_late_exclusion(join)
     }
@@ -93,6 +95,7 @@ impl Ring {
             self.notice(Notice::Leave(join.system_from));
         }
         let mut merged = false;
+        // Only identical lists count as agreement. With a subset, two nodes could commit to different memberships.
         if nodes::same(&join.proc, &self.proc) && nodes::same(&join.failed, &self.failed) {
             if !leave {
                 nodes::add(&mut self.consensus, join.system_from);
@@ -125,6 +128,7 @@ impl Ring {
             self.create_commit_token();
             return true;
         }
+        // All candidates have the same lists, so exactly one of them creates the token.
         if self.candidates().iter().min() == Some(&self.me) {
             self.create_commit_token();
             return true;
@@ -143,8 +147,10 @@ impl Ring {
         }
         let excluded = join.failed.contains(&self.me);
         if excluded {
+            // No ring can contain both. Excluding the sender in return lets each side reach consensus.
             nodes::add(&mut self.failed, join.system_from);
         } else if self.memb.contains(&join.system_from) {
+            // Only members are believed, so that an outsider with a bad network cannot split a working ring.
             for &node in &join.failed {
                 if self.failed.len() < crate::wire::MAX_NODES {
                     nodes::add(&mut self.failed, node);

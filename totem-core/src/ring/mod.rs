@@ -43,18 +43,18 @@
 //!
 //! # What differs from Corosync
 //!
-//! See `docs/ring-differences.md` in the repository.
+//! See `docs/differences.md` in the repository.
 
 mod commit;
 mod config;
 mod deliver;
 mod flow;
 mod gather;
-mod hearing;
 mod join;
 mod nodes;
 mod outbox;
 mod output;
+mod reception;
 mod recovery;
 mod seq;
 mod status;
@@ -71,10 +71,10 @@ pub use status::{Counters, Status, Visit};
 use crate::packing::{Assembly, Packer};
 use crate::wire::{Body, Datagram, Header, Kind, MulticastHeader, NodeId, RingId};
 use bytes::Bytes;
-use hearing::Hearing;
 use outbox::Outbox;
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
+use reception::Reception;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use store::Store;
@@ -160,9 +160,9 @@ pub struct Ring {
     deliver_memb: Vec<NodeId>,
     leavers: Vec<NodeId>,
     consensus: Vec<NodeId>,
-    hearing: Hearing,
-    /// Nodes that run this engine, as their last join says, with the factor that they accept.
-    kin: BTreeMap<NodeId, u8>,
+    reception: Reception,
+    /// Nodes that run Metronome, as their last join says, with the factor that they accept.
+    native_peers: BTreeMap<NodeId, u8>,
     failed_to_recv: bool,
     /// When the driver called last, and when it was last found to have paused.
     last_alive: Duration,
@@ -210,8 +210,8 @@ pub struct Ring {
     // flow control
     /// The factor for the limits of flow control in this ring.
     width: u32,
-    /// Whether all members of this ring run this engine.
-    all_kin: bool,
+    /// Whether all members of this ring run Metronome.
+    all_native: bool,
     /// How many messages of a visit may follow the token.
     accelerated: u32,
     /// What this visit of the token has given numbers, and has not sent yet.
@@ -257,8 +257,8 @@ impl Ring {
             deliver_memb: Vec::new(),
             leavers: Vec::new(),
             consensus: Vec::new(),
-            hearing: Hearing::default(),
-            kin: BTreeMap::new(),
+            reception: Reception::default(),
+            native_peers: BTreeMap::new(),
             failed_to_recv: false,
             last_alive: now,
             paused_at: None,
@@ -294,7 +294,7 @@ impl Ring {
             retrans: VecDeque::new(),
             unfinished: None,
             width: 1,
-            all_kin: false,
+            all_native: false,
             accelerated: 0,
             fresh: VecDeque::new(),
             my_trc: 0,
@@ -347,14 +347,13 @@ impl Ring {
 
     /// Lets up to so many messages of each visit follow the token instead of going before it, so that the next member
     /// begins to send while this one still does: the Accelerated Ring of Babay and Amir. The order and its guarantees
-    /// stay as they are. It counts in rings whose members all run this engine; 0, the default, is the ring of Corosync.
+    /// stay as they are. It counts in rings whose members all run Metronome; 0, the default, is the ring of Corosync.
     pub fn accelerate(&mut self, messages: u32) {
         self.accelerated = messages;
     }
 
     /// Makes each ring count its messages and tokens from `first` instead of 0, so that a test reaches the
     /// wrap-around. All members need the same number, before their first timeout or datagram.
-    #[doc(hidden)]
     pub fn count_from(&mut self, first: u32) {
         self.first_seq = first;
     }
@@ -405,7 +404,8 @@ impl Ring {
         Ok(())
     }
 
-    /// Whether a message of `size` bytes would be accepted now.
+    /// Whether the queue has capacity for a message of `size` bytes now.
+    #[doc(alias = "capacity")]
     pub fn has_room(&self, size: usize) -> bool {
         if self.waiting { self.sync.has_room(size) } else { self.normal.has_room(size) }
     }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use std::fmt;
 use std::time::Duration;
 
-/// Something to carry out or to report. The order matters: an output comes before those that rely on it.
+/// An action for the driver, or a notification. The order matters: an output comes before those that rely on it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {

@@ -21,15 +21,19 @@ impl Ring {
         self.my_token_seq = first.wrapping_sub(1);
 
         let entry = |node| entries.iter().find(|m| m.0 == node).map(|m| m.1);
-        let came_along = |node| entry(node).is_some_and(|e| e.ring == self.old_ring);
-        self.trans_memb = self.memb.iter().copied().filter(|&n| came_along(n)).collect();
+        // Having been a member is not enough: a node that has installed another ring since has a different history, and
+        // must be reported as leaving and joining.
+        let survived = |node| entry(node).is_some_and(|e| e.ring == self.old_ring);
+        self.trans_memb = self.memb.iter().copied().filter(|&n| survived(n)).collect();
         self.deliver_memb.clone_from(&self.trans_memb);
-        let along = || self.trans_memb.iter().filter_map(|&n| entry(n));
+        let survivors = || self.trans_memb.iter().filter_map(|&n| entry(n));
         // If one of them has delivered a message in the old configuration, safe messages included, all of them must
         // deliver it there.
-        let delivered = along().map(|e| e.high_delivered).fold(self.my_high_delivered, max);
-        if along().any(|e| e.received == 0) {
-            let low = along().map(|e| e.aru).fold(self.old_high_seq, min);
+        let delivered = survivors().map(|e| e.high_delivered).fold(self.my_high_delivered, max);
+        if survivors().any(|e| e.received == 0) {
+            // Everything above the lowest aru may be missing somewhere. All resend what they have, because no single
+            // member needs to have all of it.
+            let low = survivors().map(|e| e.aru).fold(self.old_high_seq, min);
             self.copy_old_messages(low);
         }
         self.old_delivered = delivered;
@@ -76,10 +80,14 @@ impl Ring {
                 self.set_retrans_flg = true;
             }
         } else if token.retrans_flg != 0 && self.set_retrans_flg {
+            // Only the member that set the flag clears it. Another one with a backlog sets it again within the
+            // rotation.
             token.retrans_flg = 0;
             self.set_retrans_flg = false;
         }
         self.retrans_flg_count = if token.retrans_flg == 0 { self.retrans_flg_count.saturating_add(1) } else { 0 };
+        // Clear on two successive visits: nobody had anything left to resend for a whole rotation, so `token.seq` is
+        // the last recovery message.
         if self.retrans_flg_count == 2 {
             self.install_seq = token.seq;
         }
@@ -89,6 +97,8 @@ impl Ring {
         }
         self.rotation_count =
             if self.retrans_flg_count >= 3 && le(self.install_seq, token.aru) { self.rotation_count + 1 } else { 0 };
+        // The aru has to cover that message on two successive visits, because a member later in the rotation may still
+        // lower it. Only then do all have the same old messages to deliver.
         if self.rotation_count == 2 {
             self.install();
             (self.rotation_count, self.retrans_flg_count) = (0, 0);
@@ -100,11 +110,14 @@ impl Ring {
         self.originated_token = false;
         self.consensus.clear();
         self.old_saved = false;
+        // Before any delivery, so that all survivors deliver from the same set of messages.
         self.unwrap_recovered();
 
         let keep = std::mem::replace(&mut self.my_aru, self.old_aru);
         let left = nodes::minus(&self.memb, &self.trans_memb);
         let joined = nodes::minus(&self.new_memb, &self.trans_memb);
+        // A safe message belongs to the old configuration only if all its members had it. The evidence is that a
+        // survivor has delivered it, which all survivors read from the same commit token.
         self.safe_to = self.old_delivered;
         self.deliver(self.old_high_seq, Mode::Normal);
 
@@ -122,6 +135,7 @@ impl Ring {
         // in the new one.
         self.safe_to = self.old_high_seq;
         self.deliver(self.old_high_seq, Mode::Normal);
+        // What is still missing now, no survivor has, so all of them skip the same gaps.
         self.deliver(self.old_high_seq, Mode::Skip);
         self.my_aru = keep;
         // Only now, because safe messages of nodes that left had to be delivered before.
@@ -156,6 +170,7 @@ impl Ring {
             let inner = outer.datagram.slice(MULTICAST_LEN..);
             let Ok(header) = Header::decode(&inner) else { continue };
             let Ok(fields) = MulticastHeader::read(&inner, header.order) else { continue };
+            // Merging partitions recover on the same new ring. Sequence numbers of another old ring mean nothing here.
             if header.kind != crate::wire::Kind::Multicast || fields.ring != self.old_ring {
                 continue;
             }

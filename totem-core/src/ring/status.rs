@@ -136,9 +136,9 @@ impl Ring {
         self.visit
     }
 
-    /// Whether every member runs this engine.
+    /// Whether every member runs Metronome.
     pub fn is_of_one_kind(&self) -> bool {
-        self.all_kin
+        self.all_native
     }
 
     /// As [`Status::node`] and [`Status::ring`], without the sums over all members that a status has.

@@ -20,9 +20,11 @@ impl Ring {
             return;
         }
         let forward = self.observe(&token);
+        // Accepting a retransmitted token would put two into circulation, and assign sequence numbers twice.
         if le(token.token_seq, self.my_token_seq) {
             return; // 9: a copy
         }
+        // In RECOVERY the aru counts the new ring's messages, while the regular store still holds the old ring's.
         if self.state == State::Operational {
             self.release(token.aru); // 7
         }
@@ -149,12 +151,13 @@ impl Ring {
     fn multicast_ordered(&mut self, header: &MulticastHeader, datagram: Bytes) {
         let stored = Stored::new(datagram.clone(), ByteOrder::Little, header);
         let store = if self.state == State::Recovery { &mut self.recovery } else { &mut self.regular };
+        // Until another member has received it, only this copy can serve a retransmission request.
         store.insert(stored);
         self.my_high_seq = header.seq;
         self.fresh.push_back(datagram);
     }
 
-    /// This visit's new messages leave: all but the last so many, which follow the token.
+    /// Sends this visit's new messages, except for the last `keep`, which follow the token.
     fn send_fresh(&mut self, keep: usize) {
         while self.fresh.len() > keep
             && let Some(datagram) = self.fresh.pop_front()
@@ -163,11 +166,11 @@ impl Ring {
         }
     }
 
-    /// How many of this visit's messages follow the token ([`Ring::accelerate`]): half of them at most, so that a
-    /// single one is with the others before the token asks who has it. None in recovery, whose end the token decides by
-    /// what all have, and none beside daemons.
+    /// How many of this visit's messages follow the token ([`Ring::accelerate`]). At most half, so that a single
+    /// message arrives before the token. None in recovery, whose end depends on the aru, and none in a ring with
+    /// Corosync.
     fn after_token(&self) -> usize {
-        let may = self.state == State::Operational && self.all_kin;
+        let may = self.state == State::Operational && self.all_native;
         if may { self.fresh.len().min(2 * self.accelerated as usize) / 2 } else { 0 }
     }
 

@@ -1,8 +1,8 @@
 //! A ring that some members have installed, and others not: the token was lost in the last rotation of RECOVERY.
 //!
-//! By [TM-10] alone, the two parts come from different rings when they meet again, so each sees the other leave and
-//! join, although both were well. But a member installs a ring only after all have every message of its recovery
-//! [TM-10.2]. So whoever learns before its next COMMIT that one has, can do the same.
+//! Under [TM-10] alone, the two sides come from different rings when they meet again, so each sees the other leave and
+//! join although both were healthy. But a ring is installed only after all members have every recovery message
+//! [TM-10.2]. So a member that learns of an installation before its next COMMIT can install the ring, too.
 
 use super::seq::le;
 use super::{Ring, State, nodes};
@@ -19,6 +19,8 @@ pub(super) struct Unfinished {
 impl Ring {
     /// RECOVERY ends without a ring.
     pub(super) fn note_unfinished(&mut self) {
+        // `install_seq` is valid from the second visit with a clear flag. With a message missing, this node would
+        // deliver less than the members that have installed the ring.
         let complete = self.retrans_flg_count >= 2 && le(self.install_seq, self.my_aru);
         self.unfinished = complete.then_some(Unfinished { aru: self.my_aru, high_seq: self.my_high_seq });
     }
@@ -37,6 +39,7 @@ impl Ring {
     /// Installs the ring whose recovery was abandoned, if there is one. GATHER goes on as it stands.
     pub(super) fn install_unfinished(&mut self) {
         let Some(Unfinished { aru, high_seq }) = self.unfinished.take() else { return };
+        // `install` resets these lists, but they belong to the membership round in progress.
         let lists = (self.proc.clone(), self.failed.clone(), self.consensus.clone(), self.leavers.clone());
         (self.my_aru, self.my_high_seq) = (aru, high_seq);
         self.install();

@@ -1,14 +1,15 @@
-//! What the members of a view conclude from what each of them knows: all conclude the same. [SV-9.3] [SV-10] [SV-12.8]
+//! Decides whether a view is primary, and whose state it uses. All members compute the same result from the same
+//! `Hello`s. [SV-9.3] [SV-10] [SV-12.8]
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Primary;
-use super::ledger::{Arrival, Change, Founding, majority};
+use super::ledger::{Arrival, Bootstrap, Change, majority};
 use super::message::Hello;
 use super::screening::Screening;
 use crate::wire::{NodeId, RingId};
 
-/// The conclusion, and what has become of it since.
+/// The decision, and the progress of state transfer since.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Agreement {
     pub(super) ring: RingId,
@@ -19,18 +20,19 @@ pub(super) struct Agreement {
     pub(super) source: (NodeId, u64),
     pub(super) standing: Primary,
     voters: BTreeSet<NodeId>,
-    pub(super) unbroken: bool,
-    /// Nobody here remembers anything, and not all voters are here: the others may. Locks and events need no memory;
-    /// nothing is kept until all have been here, or those who remember are a majority.
+    pub(super) continuous: bool,
+    /// No member has state, but an absent voter may. Locks and events work. Nothing is stored until all voters have
+    /// been present, or a majority has state.
     pub(super) provisional: bool,
-    pub(super) founding: Option<Founding>,
+    pub(super) bootstrap: Option<Bootstrap>,
 }
 
 impl Agreement {
-    /// Takes what all members of a view have said; there is one at least.
+    /// Decides from the `Hello`s of all members; `None` if there are none.
     pub(super) fn of(hellos: &BTreeMap<NodeId, Hello>, screening: &Screening) -> Option<Self> {
+        // Histories compare by ring first: a long history of an old view must lose against a short one of a later view.
         let best = hellos.values().filter_map(|hello| hello.history).max();
-        // never from the list of members alone: the smallest id may have started a moment ago
+        // Choose the source by history, never by id alone: the lowest id may just have started.
         let equals = hellos.iter().filter(|(_, hello)| hello.history == best);
         let all_diverged = equals.clone().all(|(node, _)| screening.has_diverged(*node));
         let mut equals = equals.filter(|(node, _)| all_diverged || !screening.has_diverged(**node));
@@ -42,38 +44,43 @@ impl Agreement {
         let who = |test: &dyn Fn(&Hello) -> bool| -> BTreeSet<NodeId> {
             hellos.iter().filter(|(_, hello)| test(hello)).map(|(node, _)| *node).collect()
         };
+        // The voters of the best history, not the configured ones: they may have been changed since.
         let voters = &first.voters;
         let present = members.intersection(voters).count();
         let remember = who(&|hello| hello.history.is_some_and(|history| !history.is_provisional()));
         let begun = who(&|hello| hello.history.is_some());
         let needed = voters.len() / 2 + 1;
-        let decided = hellos.values().any(|hello| hello.found);
+        let decided = hellos.values().any(|hello| hello.force_bootstrap);
         let mut standing = Primary::Transferring;
-        let (mut founders, mut provisional) = (None, false);
+        let (mut bootstrap_voters, mut provisional) = (None, false);
         if let Some(blocked) = screening.blocked {
             standing = blocked;
         } else if majority(voters, &remember) {
-            founders = screening.regrant.then(|| voters.clone());
+            // This majority intersects every earlier one, so `best` has every acknowledged change. Members without
+            // state do not count: the one in the intersection may be the one that has lost its state.
+            bootstrap_voters = screening.regrant.then(|| voters.clone());
         } else {
             let all = present == voters.len();
             if remember.is_empty() && majority(voters, &begun) {
-                // what began without the others goes on, and is kept as soon as nobody can know more
+                // A provisional state continues, and becomes permanent once no absent voter can have a better one.
                 provisional = !all && !decided;
             } else if decided {
-                founders = Some(members.clone());
+                bootstrap_voters = Some(members.clone());
             } else if all || present >= needed && !first.remember {
-                // all voters together know all that is left to know
-                founders = Some(voters.clone());
+                // No better state exists, or `Recovery::Present` accepts its loss.
+                bootstrap_voters = Some(voters.clone());
             } else if present >= needed && remember.is_empty() {
-                (founders, provisional) = (Some(voters.clone()), true);
+                (bootstrap_voters, provisional) = (Some(voters.clone()), true);
             } else if present >= needed {
                 standing = Primary::NoMemory { remember: remember.intersection(voters).count(), needed };
             } else {
                 standing = Primary::NoMajority { present, needed };
             }
         }
+        // The longest wait of all members, since the timing of a forgotten holder is unknown.
         let wait = hellos.values().map(|hello| hello.timing.wait()).max().unwrap_or_default();
-        let unbroken = founders.is_none() && majority(voters, &who(&|hello| hello.unbroken));
+        // A restarted member may have been the only witness of a holder's latest ring. [SV-12.6] rule 3
+        let continuous = bootstrap_voters.is_none() && majority(voters, &who(&|hello| hello.continuous));
         let arrival = |(&node, hello): (&NodeId, &Hello)| Arrival { node, run: hello.run, timing: hello.timing };
         Some(Self {
             ring: first.ring,
@@ -81,31 +88,33 @@ impl Agreement {
             ready,
             source: (source, first.serial),
             standing,
-            voters: founders.clone().unwrap_or_else(|| voters.clone()),
-            unbroken,
+            voters: bootstrap_voters.clone().unwrap_or_else(|| voters.clone()),
+            continuous,
             provisional,
-            founding: founders.map(|voters| Founding { voters, limits: first.limits, wait }),
+            bootstrap: bootstrap_voters.map(|voters| Bootstrap { voters, limits: first.limits, wait }),
         })
     }
 
-    /// Voters that may remember something that nobody here knows.
+    /// Absent voters that may have state.
     pub(super) fn awaited(&self) -> Vec<NodeId> {
         let absent = |node: &&NodeId| !self.members.iter().any(|member| member.node == **node);
         self.voters.iter().filter(absent).filter(|_| self.provisional).copied().collect()
     }
 
-    /// Whether the state changes.
+    /// Whether the view accepts changes.
     pub(super) fn is_active(&self) -> bool {
         self.standing == Primary::Yes
     }
 
-    /// Whether there is something to wait for that this view will bring by itself.
-    pub(super) fn has_future(&self) -> bool {
+    /// Whether the view is primary, or will be after state transfer.
+    pub(super) fn is_viable(&self) -> bool {
         matches!(self.standing, Primary::Yes | Primary::Transferring)
     }
 
-    /// The change that opens the state, once enough voters have it.
+    /// The change that activates the view, once a majority of the voters has the state.
     pub(super) fn activate(&mut self) -> Option<Change> {
+        // A majority must have the state, not just be present. Otherwise the next majority might include no member that
+        // knows what this view has acknowledged.
         if self.standing != Primary::Transferring || !majority(&self.voters, &self.ready) {
             return None;
         }
@@ -114,8 +123,8 @@ impl Agreement {
             ring: self.ring,
             members: self.members.clone(),
             ready: self.ready.clone(),
-            unbroken: self.unbroken,
-            founding: self.founding.clone().map(Box::new),
+            continuous: self.continuous,
+            bootstrap: self.bootstrap.clone().map(Box::new),
         })
     }
 }

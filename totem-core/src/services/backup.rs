@@ -1,8 +1,8 @@
 //! A backup of the whole state, and the files of a new cluster that begins with it. [SV-21]
 
 use super::codec::{Malformed, Wire, take_format};
-use super::ledger::Founding;
-use super::replica::{Arriving, Record, Records, Replica, link};
+use super::ledger::Bootstrap;
+use super::replica::{Record, Records, Replica, SnapshotBuilder, link};
 use super::{ClusterId, Commit, Config, Position, Services};
 use bytes::Bytes;
 use std::fmt;
@@ -79,11 +79,11 @@ impl Restored {
         let (mut replica, digest) = read(backup)?;
         let ledger = &mut replica.ledger;
         let voters = config.voters.iter().copied().collect();
-        let founding = Founding { voters, limits: ledger.limits, wait: config.timing.wait() };
-        ledger.found(ledger.ring, &founding, &mut Vec::new());
+        let bootstrap = Bootstrap { voters, limits: ledger.limits, wait: config.timing.wait() };
+        ledger.bootstrap(ledger.ring, &bootstrap, &mut Vec::new());
         let entries = std::mem::take(&mut ledger.map).into_entries();
         ledger.map.extend(entries.into_iter().filter(|(key, _)| keep(key)));
-        replica.history.chain = link(digest, &founding.encoded());
+        replica.history.chain = link(digest, &bootstrap.encoded());
         let mut state = Vec::new();
         replica.records().for_each(|record| record.framed(&mut state));
         let (history, cluster) = (replica.history, Some(ClusterId { bits: digest as u64 }));
@@ -94,7 +94,7 @@ impl Restored {
 fn read(backup: &Bytes) -> Result<(Replica, u128), Malformed> {
     let mut rest = backup.slice_ref(backup.strip_prefix(MAGIC).ok_or(Malformed::NoBackup)?);
     take_format(&mut rest, FORMAT)?;
-    let (mut arriving, mut digest, mut complete) = (Arriving::default(), 0, false);
+    let (mut arriving, mut digest, mut complete) = (SnapshotBuilder::default(), 0, false);
     while !complete {
         let offset = backup.len() - rest.len();
         complete = arriving.add(Record::unframed(&mut rest)?.ok_or(Malformed::Damaged(offset as u64))?)?;

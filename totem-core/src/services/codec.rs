@@ -1,7 +1,7 @@
-//! How values of this room are laid out in messages, snapshots and logs.
+//! The encoding of the services' messages, snapshots and logs.
 //!
-//! Numbers are little-endian. A list, a text or a run of bytes has its length in front, as 32 bits; an optional value a
-//! byte 0 or 1; an alternative its number as one byte. Nothing is aligned, nothing is left out.
+//! Numbers are little-endian. Lists, strings and byte strings have a 32-bit length prefix, options a byte 0 or 1, and
+//! enums a one-byte tag. There is no padding, and no field is omitted.
 
 use super::{Position, Session, Token};
 use crate::wire::{NodeId, RingId};
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use thiserror::Error;
 
-/// Bytes from the network or from a disk that say nothing this version understands.
+/// Bytes from the network or from disk that this release cannot decode.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum Malformed {
@@ -28,7 +28,7 @@ pub enum Malformed {
         /// The field.
         what: &'static str,
     },
-    /// An alternative that does not exist.
+    /// An unknown enum tag.
     #[error("{found} is no {what}")]
     Unknown {
         /// What was to be read.
@@ -53,7 +53,7 @@ pub enum Malformed {
     State {
         /// Its name.
         state: String,
-        /// Its own words.
+        /// Its error message.
         reason: String,
     },
     /// A file is wrong or ends at this offset.
@@ -102,7 +102,10 @@ macro_rules! number {
             }
             #[inline]
             fn take(from: &mut Bytes) -> Result<Self, Malformed> {
-                if from.len() < size_of::<Self>() { Err(Malformed::Short { what: "a number" }) } else { Ok(from.$get()) }
+                if from.len() < size_of::<Self>() {
+                    return Err(Malformed::Short { what: "a number" });
+                }
+                Ok(from.$get())
             }
         }
     )*};
@@ -245,7 +248,7 @@ impl Wire for NodeId {
     }
 }
 
-/// A structure, field by field; or an alternative: its number, then its fields.
+/// Implements [`Wire`] for a struct, field by field, or for an enum: its tag, then its fields.
 macro_rules! wire {
     (struct $name:ident { $($field:ident),* $(,)? }) => {
         impl $crate::services::codec::Wire for $name {
@@ -258,7 +261,9 @@ macro_rules! wire {
             }
         }
     };
-    (enum $name:ident, $what:literal { $($number:literal = $variant:ident $({ $($field:ident),* $(,)? })?),* $(,)? }) => {
+    (enum $name:ident, $what:literal {
+        $($number:literal = $variant:ident $({ $($field:ident),* $(,)? })?),* $(,)?
+    }) => {
         impl $crate::services::codec::Wire for $name {
             fn put(&self, out: &mut Vec<u8>) {
                 match self {

@@ -1,4 +1,4 @@
-//! What the services are configured with, and who a member is to them.
+//! The configuration of the services, and the identity of a member.
 
 use super::codec::wire;
 use crate::config::Timers;
@@ -19,38 +19,39 @@ pub struct Config {
     pub voters: Vec<NodeId>,
     /// The length of leases, and how far clocks may be off.
     pub timing: Timing,
-    /// What to do when a majority is there but does not remember.
+    /// What to do when a majority is present but has lost its state.
     pub recovery: Recovery,
     /// A change is only done when more than half of the voters have it on disk: the driver carries out
     /// [`Output::Persist`](super::Output) and confirms it.
     pub durable: bool,
-    /// After this time a request that could not be carried out ends: refused if it was never sent, otherwise unknown.
-    /// Locks and messages that are waited for have no such end.
+    /// The request timeout. After it a request is refused if it was never sent, and otherwise has an unknown outcome.
+    /// It does not apply to waiting for locks or messages.
+    #[doc(alias = "timeout")]
     pub patience: Duration,
-    /// Bounds of the replicated state. Those of the founders count, until they are changed for all by a request.
+    /// Limits of the replicated state. Those configured at bootstrap apply until a request changes them.
     pub limits: Limits,
     /// Bytes of the state that a member sends to joiners between two visits of the token.
     pub transfer: usize,
     /// Bytes of changes that a joiner keeps until the state has arrived; beyond it the transfer starts again.
     /// A quarter as many may wait for the disk; beyond that, it gets a snapshot when it is free again.
     pub backlog: usize,
-    /// Bytes of changes that each member remembers for others that were away for a short time: they get these instead
-    /// of the whole state.
+    /// Bytes of recent changes that each member retains, so that briefly absent members need no snapshot.
     pub recall: usize,
     /// Bytes of changes after which a new snapshot replaces what is on disk.
     pub log: usize,
     /// These services join no ring and refuse all requests: a member [feeds](super::Services::feed) their copy.
     pub read_only: bool,
-    /// While a view stands whose members all have this set, one of them orders the changes and sends them to all at
-    /// once, instead of each waiting for the token. Nothing else changes for users or drivers; the name of the group
-    /// must leave room for 5 more bytes. [SV-18]
+    /// Enables the fast path: in a view whose members all have this set, a leader orders changes without waiting for
+    /// the token. Nothing else changes for users or drivers, except that the group name must be 5 bytes below its
+    /// limit. [SV-18]
+    #[doc(alias = "fast_path")]
     pub short_way: bool,
     /// How soon after a command the members compare their users' states; never unless set. One that differs
     /// [stops](super::StateFault), and one that has not registered a state gets snapshots of it. [SV-20.1]
     pub check_interval: Option<Duration>,
     /// The newest [commands](super::Request::since_version) that this member's states understand. [SV-20.2]
     pub state_version: u32,
-    /// The cluster exists: this member does not found one with others that remember nothing.
+    /// The cluster exists already, so this member never bootstraps one with other members that have no state.
     pub existing: bool,
 }
 
@@ -110,10 +111,10 @@ pub enum ConfigError {
     /// A lease of no length is never valid.
     #[error("a lease must be longer than 0")]
     Lease,
-    /// A clock that bad measures nothing.
+    /// The clock drift is too large.
     #[error("clocks that are {0} millionths off cannot carry a lease (less than 500000)")]
     Drift(u32),
-    /// Too little for a transfer to get on.
+    /// The transfer size is too small to make progress.
     #[error("{0} bytes per visit of the token are too few for a transfer (at least 4096)")]
     Transfer(usize),
     /// What was stored by an earlier run cannot be used.
@@ -128,9 +129,9 @@ pub enum ConfigError {
 pub struct Timing {
     /// L: length of the lease on the holder's clock.
     pub length: Duration,
-    /// rho, in millionths: in one true second a clock of this cluster shows a second, more or less this much.
+    /// rho: the greatest clock drift, in parts per million.
     pub drift_ppm: u32,
-    /// g: coarseness of clocks and timers.
+    /// g: the granularity of clocks and timers.
     pub grain: Duration,
     /// Overrides W, the wait of the others. Where it is shorter than [`wait`](Self::wait) computes, two members may
     /// hold one lock: for tests that must be able to fail.
@@ -156,7 +157,7 @@ impl Timing {
         Self::new(timers.token + timers.consensus + timers.hold * 2 + Duration::from_secs(1))
     }
 
-    /// W: how long others wait before they let anybody else begin. [SV-12.3]
+    /// W: how long the others wait before they grant the holder's locks again. [SV-12.3]
     pub fn wait(&self) -> Duration {
         if let Some(wait) = self.waiting {
             return wait;
@@ -170,17 +171,16 @@ impl Timing {
 
 wire!(struct Timing { length, drift_ppm, grain, waiting });
 
-/// What happens when more than half of the voters are present, but those of them that remember are not more than half.
-/// [SV-10.6]
+/// What happens when a majority of the voters is present, but no majority has state. [SV-10.6]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Recovery {
-    /// Go on from the best that is there: what only the others knew is lost. Right for caches, locks, and data that end
-    /// with their owners. Locks stay safe: the first is granted when no former holder can act any more.
+    /// Continue from the best state present, losing what only the absent voters had. Suits caches, locks and ephemeral
+    /// data. Locks stay safe: none is granted until all former leases have expired.
     Present,
-    /// Wait for more of them, or for all voters, or for [`Services::found`](super::Services::found). Right for
-    /// everything else. Where nobody remembers anything, as at the first start, locks and events work as soon as a
-    /// majority is there.
+    /// Wait for a majority with state, for all voters, or for [`Services::found`](super::Services::found). Suits
+    /// everything else. If no member has state, as at the first start, locks and events work as soon as a majority is
+    /// present.
     Remember,
 }
 
@@ -208,13 +208,14 @@ impl Default for Limits {
 
 wire!(struct Limits { entries, bytes, value, waiting });
 
-/// Who a member is.
+/// A member's identity and stored state.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Identity {
     /// The node id, as in the ring.
     pub node: NodeId,
-    /// A number that no earlier run of this node had: the time of the start in nanoseconds, or a random one.
+    /// The incarnation number, unique for each start of this node: the start time in nanoseconds, or a random number.
+    #[doc(alias = "incarnation")]
     pub run: u64,
     /// The file that [`Output::Persist`](super::Output) wrote in earlier runs; empty if there is none. A last record
     /// that was only half written is left out.

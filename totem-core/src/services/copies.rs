@@ -1,7 +1,7 @@
-//! The users' own states, by name, and what is kept for those that nobody has registered here yet.
+//! The users' states by name, and the buffered commands of those that are not registered here.
 
-use super::apart::Apart;
 use super::codec::{Malformed, wire};
+use super::external::External;
 use super::ledger::Verdict;
 use super::{Check, Context, Fingerprint, Position, Refusal, Report, Session, Snapshot, State};
 use bytes::{Bytes, BytesMut};
@@ -10,37 +10,37 @@ use std::collections::BTreeMap;
 
 /// A command that waits for its state.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Kept {
+pub(super) struct BufferedCommand {
     pub(super) at: Position,
     pub(super) from: Session,
     pub(super) number: u64,
     pub(super) command: Bytes,
 }
 
-wire!(struct Kept { at, from, number, command });
+wire!(struct BufferedCommand { at, from, number, command });
 
 /// A state that is not registered here: its last snapshot, and the commands since.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Dormant {
+pub(super) struct Buffered {
     pub(super) base: Option<Bytes>,
-    pub(super) commands: Vec<Kept>,
+    pub(super) commands: Vec<BufferedCommand>,
     /// The memory that the commands take.
     pub(super) bytes: usize,
 }
 
-impl Dormant {
+impl Buffered {
     pub(super) fn new(base: Option<Bytes>) -> Self {
         Self { base, ..Self::default() }
     }
 
-    pub(super) fn push(&mut self, kept: Kept) {
-        self.bytes += size_of::<Kept>() + kept.command.len();
+    pub(super) fn push(&mut self, kept: BufferedCommand) {
+        self.bytes += size_of::<BufferedCommand>() + kept.command.len();
         self.commands.push(kept);
     }
 
     /// Replaces the first commands with a snapshot that includes them. Returns the bytes that they took.
     pub(super) fn compact(&mut self, count: usize, snapshot: Bytes) -> usize {
-        let freed = self.commands.drain(..count).map(|kept| size_of::<Kept>() + kept.command.len()).sum();
+        let freed = self.commands.drain(..count).map(|kept| size_of::<BufferedCommand>() + kept.command.len()).sum();
         (self.base, self.bytes) = (Some(snapshot), self.bytes - freed);
         freed
     }
@@ -60,13 +60,13 @@ enum Copy {
         used: bool,
         fingerprint: Fingerprint,
     },
-    Dormant(Dormant),
-    Apart(Apart),
+    Buffered(Buffered),
+    External(External),
 }
 
 /// All of them.
 #[derive(Default)]
-pub(super) struct Copies {
+pub(super) struct States {
     copies: BTreeMap<String, Copy>,
     /// Whether a command has ever had to wait for its state.
     kept: bool,
@@ -90,18 +90,19 @@ fn verdict(reply: Result<Bytes, Bytes>) -> Verdict {
     }
 }
 
-impl Copies {
-    /// Takes a user's state in, and lets it catch up; gives the answers of the commands that waited for it.
+impl States {
+    /// Registers a state, and applies its buffered commands. Returns their results.
     pub(super) fn register(
         &mut self,
         name: &str,
         mut state: Box<dyn State>,
-    ) -> Result<Vec<(Kept, Verdict)>, Malformed> {
+    ) -> Result<Vec<(BufferedCommand, Verdict)>, Malformed> {
         let initial = whole(state.snapshot());
         let (mut answers, mut used) = (Vec::new(), false);
-        if let Some(Copy::Dormant(dormant) | Copy::Apart(Apart { kept: dormant, .. })) = self.copies.get(name) {
+        if let Some(Copy::Buffered(buffered) | Copy::External(External { kept: buffered, .. })) = self.copies.get(name)
+        {
             used = true;
-            answers = wake(name, &mut *state, dormant)?;
+            answers = wake(name, &mut *state, buffered)?;
         }
         self.copies.insert(name.to_owned(), Copy::Live { state, initial, used, fingerprint: Fingerprint::default() });
         Ok(answers)
@@ -111,22 +112,22 @@ impl Copies {
         if self.is_registered(name) {
             return false;
         }
-        let mut apart = Apart::default();
-        if let Some(Copy::Dormant(dormant)) = self.copies.remove(name) {
-            apart.replace(dormant);
+        let mut external = External::default();
+        if let Some(Copy::Buffered(buffered)) = self.copies.remove(name) {
+            external.replace(buffered);
         }
-        self.copies.insert(name.to_owned(), Copy::Apart(apart));
+        self.copies.insert(name.to_owned(), Copy::External(external));
         true
     }
 
     /// From here on the commands of a state are only kept.
     pub(super) fn unregister(&mut self, name: &str) {
-        let dormant = match self.copies.remove(name) {
-            Some(Copy::Live { state, used, .. }) => Dormant::new(used.then(|| whole(state.snapshot()))),
-            Some(Copy::Dormant(kept) | Copy::Apart(Apart { kept, .. })) => kept,
+        let buffered = match self.copies.remove(name) {
+            Some(Copy::Live { state, used, .. }) => Buffered::new(used.then(|| whole(state.snapshot()))),
+            Some(Copy::Buffered(kept) | Copy::External(External { kept, .. })) => kept,
             None => return,
         };
-        self.copies.insert(name.to_owned(), Copy::Dormant(dormant));
+        self.copies.insert(name.to_owned(), Copy::Buffered(buffered));
     }
 
     pub(super) fn registered(&self) -> Vec<String> {
@@ -142,7 +143,7 @@ impl Copies {
         self.copies.values().any(|copy| matches!(copy, Copy::Live { .. }))
     }
 
-    /// The reports of those states. The ones that are kept apart make theirs later.
+    /// The reports of those states. External states report later.
     pub(super) fn check(&mut self, check: Check) -> Vec<(String, Report)> {
         let mut reports = Vec::new();
         for (name, copy) in &mut self.copies {
@@ -150,8 +151,8 @@ impl Copies {
                 Copy::Live { state, fingerprint, .. } => {
                     reports.push((name.clone(), fingerprint.report(state.checksum(), || state.snapshot())));
                 }
-                Copy::Apart(apart) => apart.checks.push_back(check),
-                Copy::Dormant(_) => {}
+                Copy::External(external) => external.checks.push_back(check),
+                Copy::Buffered(_) => {}
             }
         }
         reports
@@ -160,44 +161,46 @@ impl Copies {
     /// Unregistered states whose commands take this much more memory than their snapshots.
     pub(super) fn overgrown(&self, bytes: usize) -> impl Iterator<Item = &str> {
         let all =
-            self.copies.iter().filter(move |(_, copy)| matches!(copy, Copy::Dormant(kept) if kept.exceeds(bytes)));
+            self.copies.iter().filter(move |(_, copy)| matches!(copy, Copy::Buffered(kept) if kept.exceeds(bytes)));
         all.map(|(name, _)| name.as_str())
     }
 
     /// The newest snapshot of a registered state, and the place up to which it includes the commands.
     pub(super) fn snapshot(&self, name: &str, now: Position) -> Option<(Position, Snapshot)> {
-        let before = |next: &Kept| Position { number: next.at.number.saturating_sub(1), ..next.at };
+        let before = |next: &BufferedCommand| Position { number: next.at.number.saturating_sub(1), ..next.at };
         match self.copies.get(name)? {
             Copy::Live { state, .. } => Some((now, state.snapshot())),
-            Copy::Apart(Apart { kept, .. }) => {
+            Copy::External(External { kept, .. }) => {
                 Some((kept.commands.first().map_or(now, before), kept.base.clone()?.into()))
             }
-            Copy::Dormant(_) => None,
+            Copy::Buffered(_) => None,
         }
     }
 
     /// Takes such a snapshot for an unregistered state, if it is newer than the last. Returns the bytes that are freed.
     pub(super) fn compact(&mut self, name: &str, at: Position, snapshot: Bytes) -> usize {
-        let Some(Copy::Dormant(kept)) = self.copies.get_mut(name) else { return 0 };
+        let Some(Copy::Buffered(kept)) = self.copies.get_mut(name) else { return 0 };
         match kept.commands.partition_point(|command| command.at <= at) {
             0 => 0,
             count => kept.compact(count, snapshot),
         }
     }
 
-    pub(super) fn apart(&mut self, name: &str) -> Option<&mut Apart> {
-        if let Copy::Apart(apart) = self.copies.get_mut(name)? { Some(apart) } else { None }
+    pub(super) fn external(&mut self, name: &str) -> Option<&mut External> {
+        if let Copy::External(external) = self.copies.get_mut(name)? { Some(external) } else { None }
     }
 
     pub(super) fn is_registered(&self, name: &str) -> bool {
-        matches!(self.copies.get(name), Some(Copy::Live { .. } | Copy::Apart(_)))
+        matches!(self.copies.get(name), Some(Copy::Live { .. } | Copy::External(_)))
     }
 
     /// Bytes of each state: what it says, or those of its last snapshot.
     pub(super) fn sizes(&self) -> Vec<(String, u64)> {
         let size = |copy: &Copy| match copy {
             Copy::Live { state, .. } => state.size_hint(),
-            Copy::Dormant(kept) | Copy::Apart(Apart { kept, .. }) => kept.base.as_ref().map(|base| base.len() as u64),
+            Copy::Buffered(kept) | Copy::External(External { kept, .. }) => {
+                kept.base.as_ref().map(|base| base.len() as u64)
+            }
         };
         self.copies.iter().filter_map(|(name, copy)| Some((name.clone(), size(copy)?))).collect()
     }
@@ -205,12 +208,12 @@ impl Copies {
     pub(super) fn get(&self, name: &str) -> Option<&dyn Any> {
         match self.copies.get(name)? {
             Copy::Live { state, .. } => Some(&**state as &dyn Any),
-            Copy::Dormant(_) | Copy::Apart(_) => None,
+            Copy::Buffered(_) | Copy::External(_) => None,
         }
     }
 
     pub(super) fn apply(&mut self, name: &str, command: Bytes, context: &Context, number: u64) -> Verdict {
-        let kept = Kept { at: context.at, from: context.from, number, command };
+        let kept = BufferedCommand { at: context.at, from: context.from, number, command };
         match self.copies.get_mut(name) {
             Some(Copy::Live { state, used, fingerprint, .. }) => {
                 *used = true;
@@ -218,11 +221,11 @@ impl Copies {
                 fingerprint.add(context, &reply);
                 return verdict(reply);
             }
-            Some(Copy::Dormant(dormant) | Copy::Apart(Apart { kept: dormant, .. })) => dormant.push(kept),
+            Some(Copy::Buffered(buffered) | Copy::External(External { kept: buffered, .. })) => buffered.push(kept),
             None => {
-                let mut dormant = Dormant::default();
-                dormant.push(kept);
-                self.copies.insert(name.to_owned(), Copy::Dormant(dormant));
+                let mut buffered = Buffered::default();
+                buffered.push(kept);
+                self.copies.insert(name.to_owned(), Copy::Buffered(buffered));
             }
         }
         self.kept = true;
@@ -236,53 +239,53 @@ impl Copies {
     /// Commands that wait for a state of this name.
     pub(super) fn waiting(&self, name: &str) -> usize {
         match self.copies.get(name) {
-            Some(Copy::Dormant(dormant)) => dormant.commands.len(),
+            Some(Copy::Buffered(buffered)) => buffered.commands.len(),
             _ => 0,
         }
     }
 
     /// What there is to be sent: name, snapshot, commands after it.
-    pub(super) fn snapshots(&self) -> Vec<(String, Option<Snapshot>, Vec<Kept>)> {
+    pub(super) fn snapshots(&self) -> Vec<(String, Option<Snapshot>, Vec<BufferedCommand>)> {
         let snapshot = |(name, copy): (&String, &Copy)| match copy {
             Copy::Live { used: false, .. } => None,
             Copy::Live { state, .. } => Some((name.clone(), Some(state.snapshot()), Vec::new())),
-            Copy::Dormant(kept) | Copy::Apart(Apart { kept, .. }) => {
+            Copy::Buffered(kept) | Copy::External(External { kept, .. }) => {
                 Some((name.clone(), kept.base.clone().map(Snapshot::from), kept.commands.clone()))
             }
         };
         self.copies.iter().filter_map(snapshot).collect()
     }
 
-    /// Takes over what others have; what they do not have is as it was in the beginning.
-    pub(super) fn replace(&mut self, mut others: BTreeMap<String, Dormant>) -> Result<(), Malformed> {
-        self.copies.retain(|_, copy| !matches!(copy, Copy::Dormant(_)));
+    /// Installs received states. Those that are missing are reset to their initial value.
+    pub(super) fn replace(&mut self, mut others: BTreeMap<String, Buffered>) -> Result<(), Malformed> {
+        self.copies.retain(|_, copy| !matches!(copy, Copy::Buffered(_)));
         for (name, copy) in &mut self.copies {
-            if let Copy::Apart(apart) = copy {
-                apart.replace(others.remove(name).unwrap_or_default());
+            if let Copy::External(external) = copy {
+                external.replace(others.remove(name).unwrap_or_default());
             }
             let Copy::Live { state, initial, used, fingerprint } = copy else { continue };
             *fingerprint = Fingerprint::default();
-            let dormant = others.remove(name);
-            if dormant.is_none() && !*used {
+            let buffered = others.remove(name);
+            if buffered.is_none() && !*used {
                 continue;
             }
-            *used = dormant.is_some();
-            let dormant = dormant.unwrap_or_default();
-            let base = dormant.base.clone().unwrap_or_else(|| initial.clone());
-            wake(name, &mut **state, &Dormant { base: Some(base), ..dormant })?;
+            *used = buffered.is_some();
+            let buffered = buffered.unwrap_or_default();
+            let base = buffered.base.clone().unwrap_or_else(|| initial.clone());
+            wake(name, &mut **state, &Buffered { base: Some(base), ..buffered })?;
         }
-        self.copies.extend(others.into_iter().map(|(name, dormant)| (name, Copy::Dormant(dormant))));
+        self.copies.extend(others.into_iter().map(|(name, buffered)| (name, Copy::Buffered(buffered))));
         Ok(())
     }
 }
 
-fn wake(name: &str, state: &mut dyn State, dormant: &Dormant) -> Result<Vec<(Kept, Verdict)>, Malformed> {
-    if let Some(base) = &dormant.base {
+fn wake(name: &str, state: &mut dyn State, buffered: &Buffered) -> Result<Vec<(BufferedCommand, Verdict)>, Malformed> {
+    if let Some(base) = &buffered.base {
         state.restore(base.clone()).map_err(|reason| Malformed::State { state: name.to_owned(), reason })?;
     }
-    let answer = |kept: &Kept| {
+    let answer = |kept: &BufferedCommand| {
         let context = Context { at: kept.at, from: kept.from };
         (kept.clone(), verdict(state.apply(kept.command.clone(), &context)))
     };
-    Ok(dormant.commands.iter().map(answer).collect())
+    Ok(buffered.commands.iter().map(answer).collect())
 }

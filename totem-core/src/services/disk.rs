@@ -1,10 +1,10 @@
-//! The copy on disk, and what the voters have there: only that survives when all end at once. [SV-10.6]
+//! Persistence of the replica, and the durable position of each voter. [SV-10.6]
 //!
-//! One file holds a copy and the changes since. When these have become many, a new copy takes the file's place; it is
-//! laid out a little with each call, so that a large state does not keep the token waiting.
+//! One file holds a snapshot and a log of later changes. When the log is long, a new snapshot replaces the file. It is
+//! encoded incrementally, so that a large state does not delay the token.
 
-use super::ledger::{Change, Laid};
-use super::message::{Message, Parcel};
+use super::ledger::{Change, EncodedChange};
+use super::message::{Message, OutgoingMessage};
 use super::replica::{FRAME, Record, Records};
 use super::{Commit, Output, Position, Services, Write};
 use crate::member::Signal;
@@ -13,16 +13,16 @@ use crate::wire::NodeId;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// Bytes of a new copy that are laid out at once.
-const AT_ONCE: usize = 1024 * 1024;
-/// A new copy is laid out this many times as fast as changes come, at least.
+/// Bytes of a snapshot that are encoded in one call.
+const ENCODE_CHUNK: usize = 1024 * 1024;
+/// A snapshot is encoded at least this many times as fast as changes arrive.
 const AHEAD: usize = 4;
 /// The first reminder comes after this part of a lease, and each further one twice as late, up to a whole lease.
-const SOON: u32 = 32;
+const REMINDER_DIVISOR: u32 = 32;
 /// The shortest time between two reminders.
-const LEAST: Duration = Duration::from_millis(1);
+const MIN_REMINDER_INTERVAL: Duration = Duration::from_millis(1);
 
-/// What was written, and what is known to be.
+/// The issued and the completed writes.
 #[derive(Default)]
 pub(super) struct Disk {
     ticket: u64,
@@ -37,16 +37,16 @@ pub(super) struct Disk {
     paused: Option<Duration>,
     /// Writes that have failed one after the other.
     failures: u32,
-    /// Bytes of changes behind the copy in the file; 0 if the file is none of this copy.
+    /// Bytes of log after the snapshot; 0 if the file does not belong to this replica's history.
     log: usize,
     /// Bytes of commands in the file that a snapshot of their state has replaced.
     obsolete: usize,
     saving: Option<Saving>,
     stored: Position,
-    /// What the others were told, and whether that is still under way.
+    /// The position last announced, and whether that message is in flight.
     announced: Position,
     announcing: bool,
-    /// What others have told in this era.
+    /// The durable positions reported in this era.
     voters: BTreeMap<NodeId, Position>,
     direct: Option<Direct>,
 }
@@ -65,10 +65,10 @@ impl Disk {
     }
 }
 
-/// In an open term, only the sender of a command hears of the disks that have it. [SV-18.6]
+/// In an open term, durable positions are reported only to the senders of commands. [SV-18.6]
 #[derive(Default)]
 struct Direct {
-    /// How far this member's disk was when it last said so.
+    /// The durable position last reported.
     reported: Position,
     /// The members with commands behind that, each with its last one.
     waiting: BTreeMap<NodeId, Position>,
@@ -83,7 +83,7 @@ struct Reminder {
     after: Duration,
 }
 
-/// A copy that is being laid out.
+/// A snapshot that is being encoded.
 struct Saving {
     records: Records,
     file: Vec<u8>,
@@ -93,7 +93,7 @@ struct Saving {
 
 impl Services {
     /// A change that was just applied.
-    pub(super) fn persist(&mut self, Laid { change, bytes: layout }: &Laid) {
+    pub(super) fn persist(&mut self, EncodedChange { change, bytes: layout }: &EncodedChange) {
         if !self.config.durable || self.provisional {
             return;
         }
@@ -109,9 +109,12 @@ impl Services {
         // with the record's kind and length
         let mut bytes = Vec::with_capacity(FRAME + 5 + layout.len());
         Record::Change { bytes: layout.clone() }.framed(&mut bytes);
+        // A snapshot in progress does not include this change, and will replace the file that it is appended to.
         if let Some(saving) = &mut self.disk.saving {
             saving.since.extend_from_slice(&bytes);
         }
+        // Never append to the file of another history, or after a skipped change: replay would build a state that never
+        // existed.
         if self.disk.log > 0 {
             self.disk.log += bytes.len();
             self.write(Write::Append(bytes.into()));
@@ -122,8 +125,8 @@ impl Services {
         }
     }
 
-    /// The file is that of another copy.
-    pub(super) fn persist_anew(&mut self) {
+    /// Rewrites the file after the replica was replaced.
+    pub(super) fn rewrite_file(&mut self) {
         self.abandon_file();
         self.save_if_due();
     }
@@ -156,7 +159,7 @@ impl Services {
         let is_due = disk.log == 0 || disk.log.max(disk.obsolete) > self.config.log;
         // One snapshot at a time is in memory.
         let is_free = disk.saving.is_none() && disk.paused.is_none() && disk.last_snapshot <= disk.done();
-        if is_due && is_free && self.config.durable && !self.provisional && self.remembers {
+        if is_due && is_free && self.config.durable && !self.provisional && self.initialised {
             self.disk.obsolete = 0;
             self.save();
         }
@@ -180,10 +183,10 @@ impl Services {
         self.save_more();
     }
 
-    /// Lays out more of the new copy; the last part brings it to the disk.
+    /// Encodes more of the snapshot, and writes it when it is complete.
     fn save_more(&mut self) {
         let Some(saving) = &mut self.disk.saving else { return };
-        let enough = saving.file.len() + AT_ONCE;
+        let enough = saving.file.len() + ENCODE_CHUNK;
         while saving.file.len() < enough {
             let Some(record) = saving.records.next() else {
                 let (mut file, since) = (std::mem::take(&mut saving.file), std::mem::take(&mut saving.since));
@@ -219,10 +222,11 @@ impl Services {
             && let Some(write) = self.disk.pending.pop_front()
         {
             self.disk.pending_bytes -= write.bytes;
+            // The position recorded with the write, not the current one: later changes are not durable yet.
             (self.disk.stored, self.disk.failures) = (write.commit.history.at, 0);
             self.save_if_due();
         }
-        self.tell_stored();
+        self.report_stored();
     }
 
     /// The commit record for a write; `None` if the write is no longer wanted. To have damage noticed and repaired, a
@@ -237,12 +241,14 @@ impl Services {
     /// the next [`Write::Replace`], which comes after a second, or up to eight after further failures.
     pub fn handle_store_failed(&mut self, now: Duration) {
         self.enter(now);
+        // After a failed sync, a later successful one says nothing about the earlier data. So no pending write may be
+        // acknowledged, and the file is rewritten from memory.
         self.pause_writing(self.now.saturating_add(Duration::from_secs(1 << self.disk.failures.min(3))));
         self.disk.pending.clear();
         (self.disk.pending_bytes, self.disk.failures) = (0, self.disk.failures.saturating_add(1));
     }
 
-    /// Whether the file is one of this copy, if one is needed.
+    /// Whether this replica's first snapshot is durable, or none is needed.
     pub(super) fn is_stored(&self) -> bool {
         let is_written = self.disk.first_snapshot.is_some_and(|ticket| ticket <= self.disk.done());
         is_written || !self.config.durable || self.provisional
@@ -252,41 +258,42 @@ impl Services {
         Some(self.disk.pending.front()?.since)
     }
 
-    /// How far this member's disk is, if that means something to the others.
+    /// This member's durable position, if it is valid in this view.
     fn stored(&self) -> Option<Position> {
+        // A position from an earlier ring may belong to a history that this view has discarded.
         let opened = self.replica.ledger.ring.seq == self.disk.stored.ring;
         (self.config.durable && opened && self.is_open()).then_some(self.disk.stored)
     }
 
-    /// Says how far this member's disk is: in an open term to those whose answers wait for it, and otherwise to all.
-    /// [SV-18.6]
-    pub(super) fn tell_stored(&mut self) {
+    /// Reports the durable position: in an open term to the members that wait for it, otherwise to all. [SV-18.6]
+    pub(super) fn report_stored(&mut self) {
         let stored = self.stored();
         let (Some(term), Some(direct)) = (self.term, &mut self.disk.direct) else { return self.announce_stored() };
         let Some(at) = stored.filter(|at| *at > direct.reported) else { return };
         direct.reported = at;
         direct.waiting.retain(|&to, last| {
             if to != self.me {
-                self.sends.push_back(Parcel::signal(Signal::Stored { term, to, number: at.number }));
+                self.sends.push_back(OutgoingMessage::signal(Signal::Stored { term, to, number: at.number }));
             }
             *last > at
         });
         self.note_stored(self.me, at);
-        self.pour();
+        self.send_pending();
     }
 
-    /// A message has come the short way, so all members know it. Each of them may still wait for an earlier change.
-    pub(super) fn tell_stores_directly(&mut self) {
+    /// A fast path message has arrived, so all members support direct reports. Each may still wait for an earlier
+    /// change.
+    pub(super) fn enable_direct_reports(&mut self) {
         if self.config.durable && self.disk.direct.is_none() {
             let members = self.agreement.iter().flat_map(|agreement| &agreement.members);
             let waiting = members.map(|member| (member.node, self.replica.history.at)).collect();
             self.disk.direct = Some(Direct { waiting, ..Direct::default() });
-            self.tell_stored();
+            self.report_stored();
             self.answer();
         }
     }
 
-    /// Tells all how far this member's disk is, in the order, one message at a time.
+    /// Announces the durable position in the total order, with one message in flight at most.
     pub(super) fn announce_stored(&mut self) {
         if let Some(at) = self.stored().filter(|at| *at > self.disk.announced && !self.disk.announcing) {
             (self.disk.announced, self.disk.announcing) = (at, true);
@@ -295,27 +302,29 @@ impl Services {
     }
 
     pub(super) fn on_stored(&mut self, from: NodeId, era: u64, at: Position) {
+        // A report from another era may describe a file that has been replaced since.
         if era != self.replica.ledger.era || !self.is_open() {
             return;
         }
         self.note_stored(from, at);
         if from == self.me {
             self.disk.announcing = false;
-            self.tell_stored();
+            self.report_stored();
         }
     }
 
     fn note_stored(&mut self, node: NodeId, at: Position) {
         let known = self.disk.voters.entry(node).or_default();
+        // Direct reports bypass the total order, and may arrive out of order.
         *known = at.max(*known);
         self.answer();
     }
 
-    /// The next answer waits for the disks to reach this place, or none does.
+    /// Sets the position that must become durable for the next answer.
     pub(super) fn await_stores(&mut self, place: Option<Position>) {
         let Some(Direct { reminder, .. }) = &mut self.disk.direct else { return };
         if reminder.as_ref().map(|reminder| reminder.place) != place {
-            let after = self.config.timing.length / SOON;
+            let after = self.config.timing.length / REMINDER_DIVISOR;
             *reminder = place.map(|place| Reminder { place, due: self.now.saturating_add(after), after });
         }
     }
@@ -325,26 +334,27 @@ impl Services {
         Some(self.disk.direct.as_ref()?.reminder.as_ref()?.due)
     }
 
-    /// Asks for what the others may have said in vain.
+    /// Asks the others to repeat reports that may have been lost.
     pub(super) fn remind(&mut self) {
         let reminder = self.disk.direct.as_mut().and_then(|direct| direct.reminder.as_mut());
         if let (Some(term), Some(reminder)) = (self.term, reminder.filter(|reminder| reminder.due <= self.now)) {
-            reminder.after = reminder.after.saturating_mul(2).min(self.config.timing.length).max(LEAST);
+            reminder.after = reminder.after.saturating_mul(2).min(self.config.timing.length).max(MIN_REMINDER_INTERVAL);
             reminder.due = self.now.saturating_add(reminder.after);
-            self.sends.push_back(Parcel::signal(Signal::Remind(term)));
+            self.sends.push_back(OutgoingMessage::signal(Signal::Remind(term)));
         }
     }
 
-    /// What was told in the last view does not count in the next.
+    /// Discards the reports of the last view.
     pub(super) fn forget_stores(&mut self) {
         self.disk.voters.clear();
         (self.disk.announcing, self.disk.announced, self.disk.direct) = (false, Position::default(), None);
     }
 
-    /// Whether what stands here survives: more than half of the voters have it, on disk if that is asked for. What a
-    /// view does that keeps nothing need not.
+    /// Whether a majority of the voters has this position on disk. Always true without durability, and in a provisional
+    /// view.
     pub(super) fn is_safe(&self, at: Position) -> bool {
         let voters = &self.replica.ledger.voters;
+        // Only voters count: a majority of them is what every later primary view intersects.
         let having = self.disk.voters.iter().filter(|(node, stored)| **stored >= at && voters.contains(node));
         !self.config.durable || self.provisional || having.count() * 2 > voters.len()
     }

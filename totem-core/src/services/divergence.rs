@@ -1,4 +1,4 @@
-//! Finds users' states that differ between members, by comparing digests at one place of the order. [SV-20.1]
+//! Finds users' states that differ between members, by comparing digests at one position in the total order. [SV-20.1]
 
 use super::codec::{Wire, wire};
 use super::extension::Extension;
@@ -68,9 +68,9 @@ impl Fingerprint {
 
 /// Ignores the order of the bytes, because equal states may list their entries in the order of a hash map.
 fn digest(snapshot: Snapshot) -> Option<u64> {
-    let (mut counts, mut room) = (vec![0_u32; 256], LARGEST_SNAPSHOT);
+    let (mut counts, mut capacity) = (vec![0_u32; 256], LARGEST_SNAPSHOT);
     for piece in snapshot {
-        room = room.checked_sub(piece.len())?;
+        capacity = capacity.checked_sub(piece.len())?;
         piece.iter().for_each(|&byte| counts[usize::from(byte)] += 1);
     }
     Some(link(0, &counts.encoded()) as u64)
@@ -146,7 +146,7 @@ impl Services {
         }
     }
 
-    /// The answer of a state that is kept apart to [`Step::Check`](super::Step::Check).
+    /// The answer of an external state to [`Step::Check`](super::Step::Check).
     pub fn handle_report(&mut self, state: &str, check: Check, report: Report) {
         if self.is_open() && self.replica.copies.is_registered(state) {
             let report = Report { state_version: self.config.state_version, ..report };

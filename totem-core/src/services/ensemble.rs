@@ -31,7 +31,7 @@ pub enum StartError {
     Group(CsError),
 }
 
-/// A [`Member`] with [`Services`] beside it: the same verbs, and nothing to forget in between.
+/// A [`Member`] and its [`Services`], wired together behind one interface.
 pub struct Ensemble {
     member: Member,
     services: Services,
@@ -63,9 +63,9 @@ impl Ensemble {
         self.settle(now);
     }
 
-    /// Time has passed.
+    /// Handles expired timers.
     pub fn handle_timeout(&mut self, now: Duration) {
-        // first the member: what it has to say may end a wait
+        // The member first: its outputs may end a wait.
         self.member.handle_timeout(now);
         self.settle(now);
         self.services.handle_timeout(now);
@@ -79,14 +79,14 @@ impl Ensemble {
         id
     }
 
-    /// Anything else that the services are asked or told.
+    /// Calls the services directly.
     pub fn with_services<T>(&mut self, now: Duration, f: impl FnOnce(&mut Services) -> T) -> T {
         let result = f(&mut self.services);
         self.settle(now);
         result
     }
 
-    /// Anything else that the member is asked or told.
+    /// Calls the member directly.
     pub fn with_member<T>(&mut self, now: Duration, f: impl FnOnce(&mut Member) -> T) -> T {
         let result = f(&mut self.member);
         self.settle(now);
@@ -103,17 +103,17 @@ impl Ensemble {
         [self.member.poll_timeout(), self.services.poll_timeout()].into_iter().flatten().min()
     }
 
-    /// A look at the member.
+    /// The member.
     pub fn member(&self) -> &Member {
         &self.member
     }
 
-    /// A look at the services.
+    /// The services.
     pub fn services(&self) -> &Services {
         &self.services
     }
 
-    /// Carries messages between the two until neither has more to say.
+    /// Passes messages between the two until both are drained.
     fn settle(&mut self, now: Duration) {
         loop {
             while let Some(output) = self.member.poll_output() {

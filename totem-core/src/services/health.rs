@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use thiserror::Error;
 
-/// A member is behind if it comes to a token this part of a lease after its arrival.
+/// A member is lagging if it handles a token this fraction of a lease after its arrival.
 const BEHIND: u32 = 8;
 
 /// Why a user's state has stopped at this member, until it is restarted.
@@ -27,7 +27,7 @@ pub enum StateFault {
     Failed(String),
 }
 
-/// How a member is, from [`Services::health`].
+/// A member's health, from [`Services::health`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Health {
@@ -61,11 +61,11 @@ pub(super) struct Faults {
 }
 
 impl Services {
-    /// What keeps this member from its work.
+    /// This member's health issues.
     pub fn health(&self) -> Health {
         let differing = self.checks.differing.clone().into_iter().filter(|(_, members)| !members.is_empty());
         Health {
-            caught_up: self.in_step && self.session.is_some() && self.is_stored(),
+            caught_up: self.up_to_date && self.session.is_some() && self.is_stored(),
             cluster: self.cluster,
             foreign: self.screening.foreign.clone(),
             defect: self.defect,
@@ -80,7 +80,7 @@ impl Services {
     pub fn has_state(&self) -> bool {
         // After a restart nobody knows which of the states has diverged.
         let has_diverged = self.faults.diverged && self.faults.stopped.is_empty();
-        self.remembers && self.defect.is_none() && !has_diverged && self.screening.blocked != Some(Primary::Foreign)
+        self.initialised && self.defect.is_none() && !has_diverged && self.screening.blocked != Some(Primary::Foreign)
     }
 
     /// Checks that a state has not stopped at this member.
@@ -93,14 +93,14 @@ impl Services {
     }
 
     /// Why a state cannot be registered.
-    pub(super) fn bar_to_registering(&mut self, state: &str) -> Option<String> {
+    pub(super) fn registration_error(&mut self, state: &str) -> Option<String> {
         if let Some(fault) = self.outdated(&self.replica.ledger.map) {
             self.stop_state(state, fault);
         }
         self.faults.stopped.get(state).map(StateFault::to_string)
     }
 
-    /// A state that is kept apart cannot go on.
+    /// An external state cannot go on.
     pub fn handle_state_failed(&mut self, now: Duration, state: &str, reason: String) {
         self.enter(now);
         self.stop_state(state, StateFault::Failed(reason));
@@ -129,7 +129,7 @@ impl Services {
     pub(super) fn resign(&mut self) {
         self.faults.resigning = false;
         self.withdraw_all();
-        self.begin_anew(link(0, &self.run.to_le_bytes()) as u64);
+        self.restart_session(link(0, &self.run.to_le_bytes()) as u64);
     }
 
     /// A member that falls further and further behind could never use its lease, so the senders wait for it.
@@ -146,7 +146,7 @@ impl Services {
     pub(super) fn on_behind(&mut self, from: NodeId, behind: bool) {
         if !behind {
             self.faults.behind.remove(&from);
-            return self.pour();
+            return self.send_pending();
         }
         self.faults.behind.insert(from);
         // It has applied everything that was ordered before its own message.

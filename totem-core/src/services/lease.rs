@@ -1,7 +1,7 @@
-//! The lease of this member, and the waits for those of others: everything that counts time. [SV-12]
+//! This member's lease, and the waits for the leases of others to expire. [SV-12]
 
-use super::ledger::{Change, Ending};
-use super::message::{Message, Parcel};
+use super::ledger::{Change, LeaseWait};
+use super::message::{Message, OutgoingMessage};
 use super::{Services, Session};
 use crate::link::Lapse;
 use crate::member::Signal;
@@ -14,17 +14,17 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Rings whose last token is remembered.
 const RINGS: usize = 64;
 
-/// Moments on this member's clock.
+/// All times are on this member's clock.
 #[derive(Default)]
 pub(super) struct Lease {
-    /// End of the own lease.
+    /// End of the local lease.
     pub(super) until: Option<Duration>,
     /// From when it counts.
     proven: Option<Duration>,
     /// How long it is.
     length: Duration,
-    /// What was before this does not count: the clock may have stood.
-    floor: Duration,
+    /// Earlier token visits do not count, because the clock may have stopped.
+    valid_from: Duration,
     /// Number of the last visit of the token.
     seen: u64,
     /// When the last token of each ring had certainly been taken from the network.
@@ -32,20 +32,22 @@ pub(super) struct Lease {
     /// The last token, until a later reading of the clock: a driver may have read it long before it read its sockets.
     /// [SV-12.11]
     unstamped: Option<(RingId, Duration)>,
-    /// The last moment that was noted below, until a later reading of the clock takes its place.
+    /// The latest time written to `ring_at` or `gone`, until a later clock reading replaces it.
     noted: Option<Duration>,
     /// When the present ring began.
     ring_at: Duration,
-    /// Since when nodes are gone that were seen before.
+    /// When each former member left.
     gone: BTreeMap<NodeId, Duration>,
-    /// Nodes that were switched off since.
+    /// Nodes that were fenced after they left.
     fenced: BTreeSet<NodeId>,
-    /// Ends that were told in this era.
+    /// Expiries that this member has proposed, with their era.
     proposed: BTreeSet<(u64, Option<Session>)>,
 }
 
 impl Lease {
     pub(super) fn enter(&mut self, now: Duration) {
+        // Waits for other members' leases must not start early. A clock reading may predate the event that it came
+        // with, if the process was paused in between. The next, later reading cannot. [SV-12.11]
         if let Some(noted) = self.noted.take_if(|noted| now > *noted) {
             let moments = self.gone.values_mut().chain([&mut self.ring_at]);
             moments.filter(|moment| **moment == noted).for_each(|moment| *moment = now);
@@ -70,10 +72,12 @@ impl Lease {
         Some(visit)
     }
 
-    /// The lease counts from the visit **before** the last one: only then does the last one prove that all others heard
-    /// of this member after the moment from which it counts. [SV-12.3]
+    /// The lease counts from the **previous** visit: the current one proves only that all other members accepted the
+    /// token after that time. [SV-12.3]
     pub(super) fn renew(&mut self, visit: Visit, length: Duration) {
-        if let Some(before) = visit.before.filter(|before| *before >= self.floor) {
+        // Counting from `visit.at` would be unsafe: the token may have waited in the socket while this process was
+        // paused, and the others may have moved on. [SV-12.5]
+        if let Some(before) = visit.before.filter(|before| *before >= self.valid_from) {
             self.until = self.until.max(Some(before.saturating_add(length)));
             (self.proven, self.length) = (self.proven.max(Some(before)), length);
         }
@@ -95,71 +99,73 @@ impl Lease {
         }
     }
 
-    /// When nobody can act any more under a lease that was last renewed in that ring. [SV-12.6] rules 2 and 3
-    fn ends(&self, ending: Ending, node: Option<NodeId>, ring: RingId, unbroken: bool) -> Duration {
+    /// When a lease that was last renewed in that ring has certainly expired. [SV-12.6] rules 2 and 3
+    fn ends(&self, ending: LeaseWait, node: Option<NodeId>, ring: RingId, continuous: bool) -> Duration {
         if node.is_some_and(|node| self.fenced.contains(&node)) {
             return Duration::ZERO;
         }
         let left = node.and_then(|node| self.gone.get(&node)).copied().unwrap_or_default();
-        let anew = self.ring_at.max(left);
+        // Always safe: the holder cannot have renewed after it left, or after this ring was installed without it.
+        let latest = self.ring_at.max(left);
         let stamped = self.unstamped.is_none_or(|(ring, _)| ring != ending.renewed);
-        let last = self.tokens.get(&ending.renewed).filter(|_| unbroken && stamped && ending.renewed != ring);
-        last.map_or(anew, |last| anew.min(*last)).saturating_add(ending.wait)
+        // The last token of the holder's ring is an earlier bound. It is valid only if that ring has ended, its last
+        // token has a timestamp, and a majority that never restarted confirms that the holder saw no later ring.
+        let last = self.tokens.get(&ending.renewed).filter(|_| continuous && stamped && ending.renewed != ring);
+        last.map_or(latest, |last| latest.min(*last)).saturating_add(ending.wait)
     }
 }
 
 impl Services {
-    /// End of this member's lease on its own clock, while it has one: what it does under its locks must have its effect
-    /// before. It moves on with each visit of the token; read it after each call.
+    /// When this member's lease expires, on its own clock. Work under its locks must take effect before then. Each
+    /// token visit extends it, so read it after each call.
     pub fn lease(&self) -> Option<Duration> {
         self.lease.until
     }
 
-    /// The last moment on this member's clock after which every other member is known to have met it in the ring.
+    /// The latest time on this member's clock after which every other member is known to have been in a ring with it.
     pub fn proven(&self) -> Option<Duration> {
         self.lease.proven
     }
 
-    /// Makes the token come soon, on a quiet ring too: then [`proven`](Self::proven) moves on, if the others still know
-    /// this member.
+    /// Requests the token, even on an idle ring. [`proven`](Self::proven) then advances if this node is still a member.
     pub fn call_token(&mut self, now: Duration) {
         self.enter(now);
         if self.term.is_some() {
-            return self.sends.push_back(Parcel::signal(Signal::Call));
+            return self.sends.push_back(OutgoingMessage::signal(Signal::Call));
         }
-        // No copy has this number, so the message means nothing to anybody. But the token does not rest while there are
-        // messages.
+        // No transfer has this serial, so the message is a no-op. It only ends the token hold.
         self.send(&Message::Ready { serial: 0 }, Guarantee::Agreed);
     }
 
-    /// The clock may have stood, but it is more likely that it has not: the calendar was set, say. The others are
-    /// asked, and have a quarter of the lease to show that they still know this member. So the lease ends early only if
-    /// they do not.
+    /// Reports a suspected VM pause, such as a step of the wall clock. The lease is cut to a quarter of its length and
+    /// the token is requested, so it expires early only if the others do not renew it.
+    #[doc(alias = "vm_pause")]
     pub fn handle_doubt(&mut self, now: Duration) {
         self.call_token(now);
         let soon = self.now + self.lease.length / 4;
-        (self.lease.until, self.lease.floor) = (self.lease.until.map(|until| until.min(soon)), self.now);
+        // Visits from before the suspected pause must not extend the lease again.
+        (self.lease.until, self.lease.valid_from) = (self.lease.until.map(|until| until.min(soon)), self.now);
     }
 
-    /// The clock may have stood: the machine was suspended, or paused by its host. Ends the lease until the token shows
-    /// again that the others know this member. [SV-12.10]
+    /// Reports that the machine was suspended or paused, so that its clock may have stopped. Ends the lease until the
+    /// token renews it. [SV-12.10]
     pub fn handle_suspended(&mut self, now: Duration) {
         self.enter(now);
-        (self.lease.until, self.lease.floor) = (None, self.now);
+        (self.lease.until, self.lease.valid_from) = (None, self.now);
     }
 
-    /// What this machine went through, as its links have noticed
-    /// ([`Member::take_lapse`](crate::member::Member::take_lapse)).
+    /// Reports a VM pause or snapshot rollback, from [`Member::take_lapse`](crate::member::Member::take_lapse).
     ///
-    /// A standstill is what the clock of one other member shows, and that may be wrong: the others are asked, as by
-    /// [`handle_doubt`](Self::handle_doubt). A machine that was set back has forgotten what the others know: it gets
-    /// the state from them again, and a new session. What it held is lost.
+    /// A pause is inferred from one peer's clock, which may be wrong, so it is treated as in
+    /// [`handle_doubt`](Self::handle_doubt). After a rollback the member gets the state again and a new session, and
+    /// loses its locks.
+    #[doc(alias = "vm_pause", alias = "snapshot_rollback")]
     pub fn handle_lapse(&mut self, now: Duration, lapse: Lapse) {
         match lapse {
             Lapse::Standstill(_) => self.handle_doubt(now),
             Lapse::SetBack(run) => {
                 self.handle_suspended(now);
-                self.begin_anew(run);
+                self.restart_session(run);
             }
         }
     }
@@ -168,6 +174,7 @@ impl Services {
     /// node had gone before that, nobody waits for its lease any more. Returns whether that was so.
     pub fn handle_fenced(&mut self, now: Duration, node: NodeId, requested: Duration) -> bool {
         self.enter(now);
+        // A node that was fenced before it left may have rebooted and obtained a new lease in between.
         let gone = self.lease.gone.get(&node).is_some_and(|gone| requested >= *gone);
         if gone {
             self.lease.fenced.insert(node);
@@ -176,49 +183,52 @@ impl Services {
         gone
     }
 
-    /// Sessions of members that are not here, and when each is over.
+    /// The sessions of absent members, and when each expires.
     fn ends(&self) -> impl Iterator<Item = (Option<Session>, Duration)> {
         let ledger = &self.replica.ledger;
-        let unbroken = self.agreement.as_ref().is_some_and(|agreement| agreement.unbroken);
-        let absent = ledger
-            .sessions
-            .iter()
-            .filter(|(_, seat)| !seat.present)
-            .map(|(session, seat)| (Some(*session), Ending { renewed: seat.renewed, wait: seat.timing.wait() }));
-        let all = absent.chain(ledger.past.map(|past| (None, past))).filter(|_| self.is_open());
+        let continuous = self.agreement.as_ref().is_some_and(|agreement| agreement.continuous);
+        let absent = ledger.sessions.iter().filter(|(_, session_state)| !session_state.present).map(
+            |(session, session_state)| {
+                (Some(*session), LeaseWait { renewed: session_state.renewed, wait: session_state.timing.wait() })
+            },
+        );
+        let all = absent
+            .chain(ledger.unknown_holders.map(|unknown_holders| (None, unknown_holders)))
+            .filter(|_| self.is_open());
         all.filter(|(session, _)| !self.lease.proposed.contains(&(ledger.era, *session))).map(
             move |(session, ending)| {
-                (session, self.lease.ends(ending, session.map(|session| session.node), self.ring, unbroken))
+                (session, self.lease.ends(ending, session.map(|session| session.node), self.ring, continuous))
             },
         )
     }
 
-    /// When the lease of a session that is not here is over for certain, on this member's clock; `None` for one that is
-    /// here. Without a session: the same for holders that nobody remembers, before which no lock is granted. For
-    /// showing, not for acting.
+    /// When the lease of an absent session has certainly expired, on this member's clock; `None` for a present one.
+    /// Without a session: the same for unknown holders from before the bootstrap, until when no lock is granted. For
+    /// display only.
     pub fn lease_ends(&self, session: Option<Session>) -> Option<Duration> {
         let ledger = &self.replica.ledger;
-        let absent = |session| ledger.sessions.get(&session).is_some_and(|seat| !seat.present);
+        let absent = |session| ledger.sessions.get(&session).is_some_and(|session_state| !session_state.present);
         let end = || self.ends().find(|(other, _)| *other == session).map_or(self.now, |(_, at)| at);
-        session.map_or(ledger.past.is_some(), absent).then(end)
+        session.map_or(ledger.unknown_holders.is_some(), absent).then(end)
     }
 
     pub(super) fn next_end(&self) -> Option<Duration> {
         let ledger = &self.replica.ledger;
         let members = self.agreement.as_ref()?.members.len();
         // In an open state each member has a session, so none is left for an absent one.
-        if !self.is_open() || ledger.past.is_none() && ledger.sessions.len() == members {
+        if !self.is_open() || ledger.unknown_holders.is_none() && ledger.sessions.len() == members {
             return None;
         }
         self.ends().map(|(_, at)| at).min()
     }
 
-    /// Tells the others of each session that is over by this member's clock. The first who does decides.
+    /// Proposes the end of each session that has expired on this member's clock. The first proposal delivered decides.
     pub(super) fn end_absent(&mut self) {
         let over: Vec<_> = self.ends().filter(|(_, at)| *at <= self.now).map(|(session, _)| session).collect();
         let era = self.replica.ledger.era;
         for session in over {
             self.lease.proposed.insert((era, session));
+            // Clocks differ, so expiry takes effect through the total order, at the same position for all.
             self.send(&Message::Propose { change: Change::Over { session, era } }, Guarantee::Safe);
         }
     }

@@ -1,16 +1,16 @@
-//! The machine: what it is told, and how it applies changes.
+//! The state machine of the services: its inputs, and how it applies changes.
 
-use super::agenda::Agenda;
 use super::agreement::Agreement;
 use super::codec::Malformed;
 use super::compaction::Compaction;
 use super::disk::Disk;
 use super::divergence::Checks;
+use super::expiries::Expiries;
 use super::health::Faults;
 use super::jobs::Jobs;
 use super::lease::Lease;
-use super::ledger::{Answer, Change, Effect, Laid, Verdict};
-use super::message::{Hello, Message, Messages, Parcel, Way};
+use super::ledger::{Answer, Change, Effect, EncodedChange, Verdict};
+use super::message::{Hello, Message, Messages, OutgoingMessage, Route};
 use super::mirror::Mirror;
 use super::replica::Replica;
 use super::request::Operation;
@@ -31,7 +31,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
 
-/// Transfers that failed one after the other until a member stays out instead of serving.
+/// Consecutive failed transfers after which a member stops retrying.
 const FAILURES: u32 = 2;
 
 /// Replicated state, locks, queues, events and timers beside a [`Member`].
@@ -51,18 +51,18 @@ pub struct Services {
     pub(super) now: Duration,
     connection: Option<ConnectionId>,
     pub(super) outputs: VecDeque<Output>,
-    pub(super) sends: VecDeque<Parcel>,
+    pub(super) sends: VecDeque<OutgoingMessage>,
     /// The ring did not take it yet.
     pub(super) refused: Option<(Bytes, Guarantee)>,
 
     // the view
     pub(super) ring: RingId,
     pub(super) synchronised: bool,
-    /// Between the two changes of the ring: what is delivered here is not known to be delivered elsewhere.
-    pub(super) stretch: bool,
-    /// The name under which this agreement uses the short way, if the members can.
+    /// In a transitional configuration, where delivery here does not imply delivery at all old members.
+    pub(super) transitional: bool,
+    /// The name of this view's fast path term.
     pub(super) term: Option<u64>,
-    /// That term is over, and the same holds for its last changes.
+    /// The term has ended, and its remaining changes may be missing at other members.
     pub(super) unsettled: bool,
     pub(super) participants: BTreeSet<NodeId>,
     pub(super) serial: u64,
@@ -76,22 +76,22 @@ pub struct Services {
     pub(super) agreement: Option<Agreement>,
     /// Members of the last view that was told.
     pub(super) last_members: Vec<Participant>,
-    pub(super) found: bool,
+    pub(super) force_bootstrap: bool,
 
     // the state
     pub(super) replica: Replica,
-    /// The copy is one: it was founded, received or read.
-    pub(super) remembers: bool,
-    /// Why this member does not vouch for it.
+    /// The replica holds a state: bootstrapped, received, or read from disk.
+    pub(super) initialised: bool,
+    /// Why the stored state is not trusted.
     pub(super) defect: Option<Defect>,
     pub(super) cluster: Option<ClusterId>,
     pub(super) nonce: u64,
-    /// The copy is at the present place of the order.
-    pub(super) in_step: bool,
-    /// It was begun by a majority that remembered nothing, and nothing of it is kept yet.
+    /// The replica has applied everything that was delivered.
+    pub(super) up_to_date: bool,
+    /// The state was started by a majority without state, and is not stored yet.
     pub(super) provisional: bool,
     /// This run has taken part in a primary view.
-    pub(super) unbroken: bool,
+    pub(super) continuous: bool,
     /// Effects of changes that are not known to every member of a primary view.
     pub(super) tentative: Vec<(Position, Effect)>,
     pub(super) jobs: Jobs,
@@ -103,7 +103,7 @@ pub struct Services {
     pub(super) session: Option<Session>,
     pub(super) requests: Requests,
     pub(super) lease: Lease,
-    pub(super) agenda: Agenda,
+    pub(super) expiries: Expiries,
     pub(super) watches: Watches,
     pub(super) mirror: Mirror,
     pub(super) faults: Faults,
@@ -140,7 +140,7 @@ impl Services {
             refused: None,
             ring: RingId::default(),
             synchronised: false,
-            stretch: false,
+            transitional: false,
             term: None,
             unsettled: false,
             participants: BTreeSet::new(),
@@ -151,15 +151,15 @@ impl Services {
             screening: Screening::default(),
             agreement: None,
             last_members: Vec::new(),
-            found: false,
+            force_bootstrap: false,
             replica: Replica::default(),
-            remembers: false,
+            initialised: false,
             defect: None,
             cluster: None,
             nonce: identity.nonce,
-            in_step: false,
+            up_to_date: false,
             provisional: false,
-            unbroken: false,
+            continuous: false,
             tentative: Vec::new(),
             jobs: Jobs::default(),
             inbound: None,
@@ -169,7 +169,7 @@ impl Services {
             session: None,
             requests: Requests::default(),
             lease: Lease::default(),
-            agenda: Agenda::default(),
+            expiries: Expiries::default(),
             watches: Watches::default(),
             mirror: Mirror::default(),
             faults: Faults::default(),
@@ -186,26 +186,26 @@ impl Services {
         if found.defect.is_some() && !identity.commits {
             return Err(Malformed::Digest { what: "a stored record" });
         }
-        (self.remembers, self.defect) = (found.remembers, found.defect);
+        (self.initialised, self.defect) = (found.initialised, found.defect);
         if let Some(commit) = found.commit {
             (self.cluster, self.faults.diverged) = (commit.cluster, commit.diverged);
         }
-        self.agenda.reset(self.now, self.replica.ledger.dues());
+        self.expiries.reset(self.now, self.replica.ledger.dues());
         Ok(())
     }
 
-    /// Takes in a state of the user's own, under a name that is the same at all members. It may come late: commands for
-    /// it wait here, and it catches up.
+    /// Registers a user's state under a name that is the same at all members. Commands delivered earlier are buffered,
+    /// and applied now.
     ///
     /// # Errors
     /// If the state does not take the snapshot that others made of it.
     pub fn register(&mut self, name: &str, state: impl State) -> Result<(), Malformed> {
-        if let Some(reason) = self.bar_to_registering(name) {
+        if let Some(reason) = self.registration_error(name) {
             return Err(Malformed::State { state: name.to_owned(), reason });
         }
         for (kept, verdict) in self.replica.copies.register(name, Box::new(state))? {
-            if let Some(seat) = self.replica.ledger.sessions.get_mut(&kept.from)
-                && let Some(answer) = seat.answers.get_mut(kept.number)
+            if let Some(session_state) = self.replica.ledger.sessions.get_mut(&kept.from)
+                && let Some(answer) = session_state.answers.get_mut(kept.number)
             {
                 *answer = Answer { at: kept.at, verdict };
             }
@@ -221,9 +221,12 @@ impl Services {
     pub fn join(&mut self, member: &mut Member) -> Result<(), CsError> {
         let group = self.config.group.clone();
         // Members write a change when they apply it, and the answer waits for that.
-        let leisurely = !self.config.durable;
-        self.connection =
-            Some(if self.config.short_way { member.join_led(group, leisurely) } else { member.join(group) }?);
+        let batch_announcements = !self.config.durable;
+        self.connection = Some(if self.config.short_way {
+            member.join_with_fast_path(group, batch_announcements)
+        } else {
+            member.join(group)
+        }?);
         Ok(())
     }
 
@@ -234,34 +237,34 @@ impl Services {
         self.lease.enter(self.now);
     }
 
-    /// One output of the member, in order. Outputs that do not concern these services are passed over.
+    /// One output of the member, in order. Outputs that do not concern these services are ignored.
     pub fn handle_output(&mut self, now: Duration, output: &member::Output) {
         self.enter(now);
         match output {
             member::Output::Configuration(change) => self.on_configuration(change),
             member::Output::Synchronized(ring) if *ring == self.ring => {
                 self.synchronised = true;
-                self.gather();
+                self.start_view_change();
             }
             member::Output::Group(change) if Some(change.to) == self.connection => {
                 let participants: BTreeSet<_> = change.members.iter().map(|member| member.node).collect();
                 if participants != self.participants || self.synchronised {
                     self.lease.note_absence(self.now, &self.participants, &participants);
                     self.participants = participants;
-                    self.gather();
+                    self.start_view_change();
                 }
             }
             member::Output::Message { to, from, payload, .. } if Some(*to) == self.connection => {
                 if let Err(error) = self.on_payload(*from, payload) {
-                    self.tell(Event::Malformed { from: *from, error });
+                    self.emit(Event::Malformed { from: *from, error });
                 }
             }
             _ => {}
         }
     }
 
-    /// After the outputs of the member: looks at its last token, and gives it what is to be sent. True if it took
-    /// something: then it has new outputs.
+    /// Call this after the member's outputs. Reads its last token visit and submits pending messages. Returns true if
+    /// it accepted any, in which case it has new outputs.
     ///
     /// A driver whose member lives in another thread uses the halves of this: [`handle_visit`](Self::handle_visit) and
     /// [`poll_send`](Self::poll_send).
@@ -296,11 +299,10 @@ impl Services {
         self.on_visit(visit);
     }
 
-    /// The next message for the member's [`multicast`](Member::multicast), to be sent as it is, in this order, in
-    /// whatever ring there is by then. Take no more while many wait for the ring: what is left here is chosen later,
-    /// and better.
+    /// The next message for [`Member::multicast`]. Send it unchanged and in order, even if the ring has changed. Stop
+    /// polling while the ring is backlogged: messages that stay here can still be batched.
     pub fn poll_send(&mut self) -> Option<(Bytes, Guarantee)> {
-        self.refused.take().or_else(|| self.sends.pop_front().map(Parcel::close))
+        self.refused.take().or_else(|| self.sends.pop_front().map(OutgoingMessage::close))
     }
 
     /// The connection over which the member sends and receives for these services, once they have [joined](Self::join).
@@ -308,12 +310,12 @@ impl Services {
         self.connection
     }
 
-    /// Time has passed.
+    /// Handles expired timers.
     pub fn handle_timeout(&mut self, now: Duration) {
         self.enter(now);
         self.end_absent();
         self.fire();
-        self.lose_patience();
+        self.expire_requests();
         self.remind();
         self.continue_saving();
         if self.next_check().is_some_and(|due| due <= self.now) {
@@ -328,8 +330,8 @@ impl Services {
     pub fn poll_timeout(&self) -> Option<Duration> {
         earliest(&[
             self.next_end(),
-            self.agenda.next(),
-            self.requests.patience_ends(),
+            self.expiries.next(),
+            self.requests.next_timeout(),
             self.next_reminder(),
             self.next_save(),
             self.next_check(),
@@ -342,31 +344,32 @@ impl Services {
         self.outputs.pop_front()
     }
 
-    /// A majority is lost for good: whoever is in this view goes on, with the best state that is left, and as the only
-    /// voters. **Make sure first that the others are off**: if they live, there are two clusters. Does nothing where a
-    /// majority is there that remembers. Where a majority is there and nobody remembers anything, it only ends the wait
-    /// for those who might ([`View::awaited`](super::View::awaited)).
+    /// Forces a bootstrap after a majority is permanently lost: the members of this view become the only voters, and
+    /// continue from the best remaining state. **First make sure that the others are off**, or there will be two
+    /// clusters. Does nothing if a majority has state. If a majority is present and no member has state, it only ends
+    /// the wait for [`View::awaited`](super::View::awaited).
+    #[doc(alias = "bootstrap")]
     pub fn found(&mut self, now: Duration) {
         self.enter(now);
-        self.found = true;
-        self.send(&Message::Again, Guarantee::Safe);
+        self.force_bootstrap = true;
+        self.send(&Message::ViewChange, Guarantee::Safe);
     }
 
     // ---- outputs -----------------------------------------------------------------------------------------------
 
-    pub(super) fn tell(&mut self, event: Event) {
+    pub(super) fn emit(&mut self, event: Event) {
         self.outputs.push_back(Output::Event(event));
     }
 
     pub(super) fn send(&mut self, message: &Message, guarantee: Guarantee) {
-        let way = match (message, self.term) {
+        let route = match (message, self.term) {
             (Message::Propose { .. } | Message::Stored { .. } | Message::Piece { serial: 0, .. }, Some(term)) => {
-                Way::Short(term)
+                Route::FastPath(term)
             }
-            _ => Way::Ring(guarantee),
+            _ => Route::Ring(guarantee),
         };
-        if !self.sends.back_mut().is_some_and(|last| last.add(message, way)) {
-            self.sends.push_back(Parcel::new(message, way));
+        if !self.sends.back_mut().is_some_and(|last| last.add(message, route)) {
+            self.sends.push_back(OutgoingMessage::new(message, route));
         }
     }
 
@@ -381,14 +384,14 @@ impl Services {
         let read = self.on_messages(from, payload);
         // Any message of the ring ends a term, not only one that asks for it.
         if self.unsettled {
-            self.gather();
+            self.start_view_change();
         }
         read
     }
 
     pub(super) fn on_messages(&mut self, from: NodeId, messages: &Bytes) -> Result<(), Malformed> {
-        // A copy that is on its way keeps the changes for later.
-        for read in Messages::read(messages, !self.in_step)? {
+        // During a state transfer the changes are buffered.
+        for read in Messages::read(messages, !self.up_to_date)? {
             let (message, layout) = read?;
             self.on_message(from, message, layout);
         }
@@ -399,14 +402,14 @@ impl Services {
         match message {
             Message::Hello { hello } => self.on_hello(from, *hello),
             Message::Propose { change } => {
-                // behind the number of its kind
+                // Skip the message tag.
                 layout.advance(1);
-                self.on_proposal(from, Laid { change, bytes: layout });
+                self.on_proposal(from, EncodedChange { change, bytes: layout });
             }
             Message::Piece { serial: 0, records, .. } => self.on_extension(from, records),
             Message::Piece { serial, number, records, digest } => self.on_piece(from, serial, number, records, digest),
             Message::Ready { serial } => self.on_ready(from, serial),
-            Message::Again => self.gather(),
+            Message::ViewChange => self.start_view_change(),
             Message::Stored { era, at } => self.on_stored(from, era, at),
         }
     }
@@ -415,53 +418,55 @@ impl Services {
 
     /// Whether changes take effect now, and here.
     pub(super) fn is_open(&self) -> bool {
-        self.in_step && self.is_certain() && self.agreement.as_ref().is_some_and(Agreement::is_active)
+        self.up_to_date && self.is_certain() && self.agreement.as_ref().is_some_and(Agreement::is_active)
     }
 
     /// Whether every member has what is delivered now.
     fn is_certain(&self) -> bool {
-        !self.stretch && !self.unsettled
+        !self.transitional && !self.unsettled
     }
 
-    fn on_proposal(&mut self, from: NodeId, proposal: Laid) {
-        let honest = match &proposal.change {
+    fn on_proposal(&mut self, from: NodeId, proposal: EncodedChange) {
+        let valid = match &proposal.change {
             Change::Command(command) => command.session.node == from,
             Change::Over { .. } | Change::Due { .. } => true,
-            // what members conclude for themselves, nobody proposes
+            // Each member derives these locally. They are never proposed.
             Change::Activate { .. } | Change::Ready { .. } => false,
         };
-        if honest && self.agreement.as_ref().is_some_and(Agreement::is_active) {
+        if valid && self.agreement.as_ref().is_some_and(Agreement::is_active) {
             self.step(proposal);
         }
     }
 
-    /// One change at its place in the order.
-    pub(super) fn step(&mut self, next: Laid) {
-        if !self.in_step {
+    /// One change at its position in the total order.
+    pub(super) fn step(&mut self, next: EncodedChange) {
+        if !self.up_to_date {
             self.queue(next);
             return;
         }
         self.advance(&next);
         let opened = matches!(next.change, Change::Activate { .. });
+        // In a transitional configuration the change is applied, because another member may have answered it. It is not
+        // shown to users, because the next primary view may not have it.
         if self.is_certain() {
             self.confirm(opened, &next.change);
         }
     }
 
-    /// Applies a change to the copy. What it means to users waits until it is certain.
-    pub(super) fn advance(&mut self, next: &Laid) {
+    /// Applies a change to the replica. Its effects are withheld from users until all members are known to have it.
+    pub(super) fn advance(&mut self, next: &EncodedChange) {
         let mut effects = Vec::new();
         self.apply(next, &mut effects);
         let at = self.replica.history.at;
-        self.remembers = true;
+        self.initialised = true;
         self.persist(next);
         if let Change::Due { due } = &next.change {
-            self.agenda.forget(due);
+            self.expiries.forget(due);
         }
         self.tentative.extend(effects.into_iter().map(|effect| (at, effect)));
     }
 
-    pub(super) fn apply(&mut self, next: &Laid, effects: &mut Vec<Effect>) {
+    pub(super) fn apply(&mut self, next: &EncodedChange, effects: &mut Vec<Effect>) {
         self.replica.apply(next, effects, self.config.recall);
         let Change::Command(command) = &next.change else { return };
         match command.operation {
@@ -480,80 +485,79 @@ impl Services {
         } else if matches!(change, Change::Command(command) if Some(command.session) == self.session) {
             self.answer();
         }
-        self.tell_effects();
+        self.emit_effects();
         if let Change::Command(command) = change {
             self.warn_unregistered(command);
         }
     }
 
-    pub(super) fn tell_effects(&mut self) {
+    pub(super) fn emit_effects(&mut self) {
         for (at, effect) in std::mem::take(&mut self.tentative) {
-            self.carry_out(at, effect);
+            self.emit_effect(at, effect);
         }
     }
 
     /// This member has the state of a primary view.
     pub(super) fn take_part(&mut self) {
-        self.unbroken = true;
+        self.continuous = true;
         self.check_now();
         self.resume();
     }
 
-    /// Another copy took the place of what was here: what the old one meant and was not certain never happened.
+    /// A snapshot has replaced the replica, so the tentative effects of the old one are void.
     pub(super) fn replaced(&mut self) {
         self.tentative.clear();
-        self.remembers = true;
-        self.persist_anew();
-        self.agenda.reset(self.now, self.replica.ledger.dues());
+        self.initialised = true;
+        self.rewrite_file();
+        self.expiries.reset(self.now, self.replica.ledger.dues());
     }
 
-    /// The copy has come to the present place of the order.
+    /// State transfer is complete.
     pub(super) fn catch_up(&mut self) {
-        self.in_step = true;
+        self.up_to_date = true;
         self.failures = 0;
         if self.is_open() {
             self.take_part();
-            self.tell_effects();
+            self.emit_effects();
         }
     }
 
-    /// A transfer failed: the members agree anew, or this one stays out.
+    /// A transfer has failed. Retries with a view change, up to a limit.
     pub(super) fn fail(&mut self, from: NodeId, error: Malformed) {
-        self.tell(Event::Malformed { from, error: error.clone() });
+        self.emit(Event::Malformed { from, error: error.clone() });
         self.inbound = None;
         self.failures += 1;
         if self.failures < FAILURES {
-            self.send(&Message::Again, Guarantee::Safe);
+            self.send(&Message::ViewChange, Guarantee::Safe);
         } else if let Malformed::State { state, reason } = error {
             self.stop_state(&state, StateFault::Failed(format!("it refuses its snapshot: {reason}")));
         }
     }
 
-    /// The copy is one of the past, and so are the numbers of this session's requests: the members agree anew, and this
-    /// one is there under another session.
-    pub(super) fn begin_anew(&mut self, run: u64) {
-        (self.run, self.unbroken) = (run, false);
-        self.disperse();
-        self.send(&Message::Again, Guarantee::Safe);
+    /// Rejoins with a new session, because the replica and the session's request numbers may be stale.
+    pub(super) fn restart_session(&mut self, run: u64) {
+        (self.run, self.continuous) = (run, false);
+        self.end_view();
+        self.send(&Message::ViewChange, Guarantee::Safe);
     }
 
     /// The copy cannot be used any more.
     pub(super) fn forget(&mut self) {
-        (self.remembers, self.in_step, self.provisional) = (false, false, false);
+        (self.initialised, self.up_to_date, self.provisional) = (false, false, false);
         self.replica.reset();
         self.abandon_file();
     }
 
-    // ---- what comes due ----------------------------------------------------------------------------------------
+    // ---- deadlines ---------------------------------------------------------------------------------------------
 
-    /// Sends what has come due: one member does it for all. [SV-1.4] rule 2
+    /// Proposes expired deadlines. One member does so for all. [SV-1.4] rule 2
     fn fire(&mut self) {
         let ledger = &self.replica.ledger;
-        self.agenda.advance(self.now, |due| ledger.pends(due));
+        self.expiries.advance(self.now, |due| ledger.is_pending(due));
         if !self.is_open() || self.replica.ledger.ready.first() != Some(&self.me) {
             return;
         }
-        while let Some(due) = self.agenda.take_late() {
+        while let Some(due) = self.expiries.take_late() {
             self.send(&Message::Propose { change: Change::Due { due } }, Guarantee::Safe);
         }
     }
@@ -563,32 +567,35 @@ impl Services {
         self.replica.ledger.sessions.get(&self.session?)?.answers.get(number)
     }
 
-    /// Whether this view only does what needs no memory.
-    pub(super) fn keeps_nothing(&self) -> bool {
+    /// Whether this view is provisional, and offers only locks and events.
+    pub(super) fn is_provisional_view(&self) -> bool {
         self.agreement.as_ref().is_some_and(|agreement| agreement.provisional)
     }
 
     /// Whether changes can be made here, or soon.
-    pub(super) fn has_future(&self) -> bool {
-        self.agreement.as_ref().is_none_or(Agreement::has_future)
+    pub(super) fn is_viable(&self) -> bool {
+        self.agreement.as_ref().is_none_or(Agreement::is_viable)
     }
 
     fn on_visit(&mut self, visit: Visit) {
         let Some(fresh) = self.lease.visit(visit) else { return };
         self.note_delay(fresh);
-        self.pour();
-        self.tell_stored();
+        self.send_pending();
+        self.report_stored();
+        // A token alone proves nothing: a minority has one, too. Only a token of the primary view's own ring shows that
+        // the members that could end this session still count it as present.
         if !self.is_open() || fresh.ring != self.ring || !self.faults.stopped.is_empty() {
             return;
         }
-        let seat = self.session.and_then(|session| self.replica.ledger.sessions.get(&session));
-        if let Some(seat) = seat.filter(|seat| seat.present) {
-            self.lease.renew(fresh, seat.timing.length);
+        let session_state = self.session.and_then(|session| self.replica.ledger.sessions.get(&session));
+        if let Some(session_state) = session_state.filter(|session_state| session_state.present) {
+            // The length recorded in the session, not the configured one: the others compute their wait from it.
+            self.lease.renew(fresh, session_state.timing.length);
         }
     }
 }
 
-/// What an answer of the ledger means to whoever asked.
+/// The caller's view of a recorded result.
 impl From<Answer> for super::Outcome {
     fn from(answer: Answer) -> Self {
         match answer.verdict {

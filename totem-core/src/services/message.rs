@@ -1,9 +1,8 @@
 //! What members send each other.
 //!
-//! What the ring carries is the format number (1), then one message or several that were sent together: each its
-//! length, the number of its kind, and its fields as the codec of this room lays them out. Members refuse formats they
-//! do not know, and tell their users who speaks them. Fields are never added to a format: a member that needs more
-//! sends the next one, once all members say that they read it.
+//! A payload is the format number (1) and a batch of messages, each with its length, tag and [encoded](super::codec)
+//! fields. Members refuse unknown formats and report the sender. Fields are never added to a format: the next format is
+//! used once all members support it.
 
 use super::codec::{Malformed, Wire, wire};
 use super::ledger::{Change, Command, LARGE};
@@ -29,8 +28,8 @@ pub(super) enum Message {
     Piece { serial: u64, number: u64, records: Vec<Record>, digest: Option<u128> },
     /// The sender has got the state.
     Ready { serial: u64 },
-    /// The members are to agree anew: a transfer failed, or an administrator decided.
-    Again,
+    /// Starts a view change, after a failed transfer or an administrator's decision.
+    ViewChange,
     /// The sender has everything up to here on disk.
     Stored { era: u64, at: Position },
 }
@@ -40,7 +39,7 @@ wire!(enum Message, "message" {
     1 = Propose { change },
     2 = Piece { serial, number, records, digest },
     3 = Ready { serial },
-    4 = Again,
+    4 = ViewChange,
     5 = Stored { era, at },
 });
 
@@ -51,44 +50,43 @@ impl Message {
     }
 }
 
-/// Messages that travel as one, as long as they are no more bytes than this: what the ring does for a message costs
-/// more than what it carries.
-const TOGETHER: usize = 16 * 1024;
-/// Room that a parcel begins with.
-const BEGINNING: usize = 1024;
-/// So few bytes are copied without a look whether they need it.
-const FEW: usize = 512;
+/// Messages are batched up to this many bytes, because the ring's cost is mostly per message.
+const MAX_BATCH: usize = 16 * 1024;
+/// The initial capacity of a batch.
+const INITIAL_CAPACITY: usize = 1024;
+/// Payloads up to this size are always copied.
+const ALWAYS_COPIED: usize = 512;
 /// Bytes of the length before each message.
 const LENGTH: usize = 4;
 
 /// How messages travel.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Way {
+pub(super) enum Route {
     Ring(Guarantee),
-    /// The short way of this term. Where not all members know it, the ring delivers them as safe.
-    Short(u64),
+    /// The fast path of this term. If not all members support it, the ring delivers them as safe messages.
+    FastPath(u64),
 }
 
-/// Messages on their way to the member.
-pub(super) struct Parcel {
+/// Messages queued for the member.
+pub(super) struct OutgoingMessage {
     bytes: Vec<u8>,
-    /// `None` for a signal, which takes nothing along.
-    way: Option<Way>,
+    /// `None` for a signal, which is never batched.
+    route: Option<Route>,
 }
 
-impl Parcel {
-    pub(super) fn new(message: &Message, way: Way) -> Self {
-        let mut parcel = Self { bytes: Vec::with_capacity(BEGINNING), way: Some(way) };
-        if let Way::Short(term) = way {
-            Signal::Led(term).put(&mut parcel.bytes);
+impl OutgoingMessage {
+    pub(super) fn new(message: &Message, route: Route) -> Self {
+        let mut outgoing = Self { bytes: Vec::with_capacity(INITIAL_CAPACITY), route: Some(route) };
+        if let Route::FastPath(term) = route {
+            Signal::Led(term).put(&mut outgoing.bytes);
         }
-        parcel.bytes.push(FORMAT);
-        parcel.put(message);
-        parcel
+        outgoing.bytes.push(FORMAT);
+        outgoing.put(message);
+        outgoing
     }
 
     pub(super) fn signal(signal: Signal) -> Self {
-        Self { bytes: signal.encoded().into(), way: None }
+        Self { bytes: signal.encoded().into(), route: None }
     }
 
     fn put(&mut self, message: &Message) {
@@ -100,16 +98,16 @@ impl Parcel {
         self.bytes[begin..begin + LENGTH].copy_from_slice(&len.to_le_bytes());
     }
 
-    /// Takes another message along; `false` if that has to travel by itself.
-    pub(super) fn add(&mut self, message: &Message, way: Way) -> bool {
+    /// Adds a message to the batch; `false` if it has to be sent separately.
+    pub(super) fn add(&mut self, message: &Message, route: Route) -> bool {
         let before = self.bytes.len();
-        if Some(way) != self.way || before > TOGETHER {
+        if Some(route) != self.route || before > MAX_BATCH {
             return false;
         }
-        // Where one has followed, many do.
-        self.bytes.reserve_exact(TOGETHER + 2 * BEGINNING - before);
+        // A second message suggests that more will follow.
+        self.bytes.reserve_exact(MAX_BATCH + 2 * INITIAL_CAPACITY - before);
         self.put(message);
-        let fits = self.bytes.len() <= TOGETHER;
+        let fits = self.bytes.len() <= MAX_BATCH;
         if !fits {
             self.bytes.truncate(before);
         }
@@ -117,18 +115,17 @@ impl Parcel {
     }
 
     pub(super) fn close(self) -> (Bytes, Guarantee) {
-        let guarantee = match self.way {
-            Some(Way::Ring(guarantee)) => guarantee,
-            Some(Way::Short(_)) => Guarantee::Safe,
+        let guarantee = match self.route {
+            Some(Route::Ring(guarantee)) => guarantee,
+            Some(Route::FastPath(_)) => Guarantee::Safe,
             None => Guarantee::Agreed,
         };
         (self.bytes.into(), guarantee)
     }
 }
 
-/// The messages that came together, in order, each with its layout. Nothing follows one that cannot be read. They have
-/// memory of their own, so that what is remembered keeps no datagram. Only small commands need none: their states get a
-/// copy.
+/// The messages of a batch, each with its encoding, up to the first malformed one. They are copied, so that retained
+/// changes do not pin a datagram. Small commands are not, since their states get a copy.
 pub(super) struct Messages {
     rest: Bytes,
     copied: bool,
@@ -139,7 +136,7 @@ impl Messages {
     pub(super) fn read(bytes: &Bytes, kept: bool) -> Result<Self, Malformed> {
         match bytes.first() {
             None => Err(Malformed::Short { what: "a message" }),
-            Some(&FORMAT) if kept || bytes.len() <= FEW => {
+            Some(&FORMAT) if kept || bytes.len() <= ALWAYS_COPIED => {
                 Ok(Self { rest: Bytes::copy_from_slice(&bytes[1..]), copied: true })
             }
             Some(&FORMAT) => Ok(Self { rest: bytes.slice(1..), copied: false }),
@@ -177,10 +174,10 @@ impl Iterator for Messages {
     }
 }
 
-/// What a member knows when a view begins. The state stands still until all have said it.
+/// A member's input to a view change. No change is applied until all are delivered.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Hello {
-    /// The view it is about: one that was meant for another is passed over.
+    /// The view it is about: one that was meant for another is ignored.
     pub(super) ring: RingId,
     pub(super) members: BTreeSet<NodeId>,
     /// Names this message among those of its sender.
@@ -190,19 +187,21 @@ pub(super) struct Hello {
     pub(super) limits: Limits,
     /// The voters by its copy of the state, or by its configuration if it has none.
     pub(super) voters: BTreeSet<NodeId>,
-    /// Its copy; `None` if it remembers nothing.
+    /// The history of its replica; `None` if it has no state.
     pub(super) history: Option<History>,
     /// It has run since it last took part in a primary view.
-    pub(super) unbroken: bool,
-    /// It rather waits than goes on without what others remember.
+    pub(super) continuous: bool,
+    /// It is configured with `Recovery::Remember`.
     pub(super) remember: bool,
     /// An administrator says that those who are not here will not come back.
-    pub(super) found: bool,
+    pub(super) force_bootstrap: bool,
     /// Transfers to it that failed since the last good one: another member sends the next.
     pub(super) failures: u32,
 }
 
-wire!(struct Hello { ring, members, serial, run, timing, limits, voters, history, unbroken, remember, found, failures });
+wire!(struct Hello {
+    ring, members, serial, run, timing, limits, voters, history, continuous, remember, force_bootstrap, failures
+});
 
 #[cfg(test)]
 mod tests {
@@ -210,7 +209,7 @@ mod tests {
     use crate::services::ledger::Due;
     use std::time::Duration;
 
-    const SAFE: Way = Way::Ring(Guarantee::Safe);
+    const SAFE: Route = Route::Ring(Guarantee::Safe);
 
     fn samples() -> Vec<Message> {
         let hello = Hello {
@@ -222,9 +221,9 @@ mod tests {
             limits: Limits::default(),
             voters: [NodeId(1)].into(),
             history: Some(History::default()),
-            unbroken: true,
+            continuous: true,
             remember: false,
-            found: false,
+            force_bootstrap: false,
             failures: 0,
         };
         let due = Due::Timer { name: "t".to_owned(), version: Position::default() };
@@ -234,7 +233,7 @@ mod tests {
             Message::Propose { change: Change::Due { due } },
             Message::Piece { serial: 1, number: 2, records, digest: Some(5) },
             Message::Ready { serial: 7 },
-            Message::Again,
+            Message::ViewChange,
             Message::Stored { era: 1, at: Position::default() },
         ]
     }
@@ -246,7 +245,7 @@ mod tests {
     #[test]
     fn messages_are_read_as_they_were_written() {
         for message in samples() {
-            let (bytes, _) = Parcel::new(&message, SAFE).close();
+            let (bytes, _) = OutgoingMessage::new(&message, SAFE).close();
             assert_eq!(read(bytes), Ok(vec![message]));
         }
         assert_eq!(read(Bytes::from_static(&[2, 4])), Err(Malformed::Format { found: 2, known: 1 }));
@@ -255,19 +254,19 @@ mod tests {
 
     #[test]
     fn messages_travel_together_up_to_a_size_and_with_one_guarantee() {
-        let mut parcel = Parcel::new(&Message::Again, SAFE);
+        let mut outgoing = OutgoingMessage::new(&Message::ViewChange, SAFE);
         let all = samples();
-        assert!(all.iter().all(|message| parcel.add(message, SAFE)));
-        assert!(!parcel.add(&Message::Again, Way::Ring(Guarantee::Agreed)));
-        let large = Record::Part { part: vec![0; TOGETHER].into() };
+        assert!(all.iter().all(|message| outgoing.add(message, SAFE)));
+        assert!(!outgoing.add(&Message::ViewChange, Route::Ring(Guarantee::Agreed)));
+        let large = Record::Part { part: vec![0; MAX_BATCH].into() };
         let large = Message::Piece { serial: 1, number: 1, records: vec![large], digest: None };
-        assert!(!parcel.add(&large, SAFE));
-        assert!(!Parcel::new(&large, SAFE).add(&Message::Again, SAFE));
-        let (bytes, _) = parcel.close();
+        assert!(!outgoing.add(&large, SAFE));
+        assert!(!OutgoingMessage::new(&large, SAFE).add(&Message::ViewChange, SAFE));
+        let (bytes, _) = outgoing.close();
         let layouts: Vec<_> = Messages::read(&bytes, false).unwrap().map(|read| read.unwrap().1).collect();
-        let sent = std::iter::once(&Message::Again).chain(&all).map(Wire::encoded);
+        let sent = std::iter::once(&Message::ViewChange).chain(&all).map(Wire::encoded);
         assert!(sent.eq(layouts.iter().map(|layout| layout.to_vec())));
-        assert_eq!(read(bytes), Ok([vec![Message::Again], all].concat()));
+        assert_eq!(read(bytes), Ok([vec![Message::ViewChange], all].concat()));
     }
 
     #[test]
@@ -283,22 +282,22 @@ mod tests {
             (command(9), false, [true; 3]),
             (command(9), true, [false; 3]),
             (command(LARGE), false, [true, false, false]),
-            (Message::Again, false, [true, false, false]),
+            (Message::ViewChange, false, [true, false, false]),
         ] {
-            let mut parcel = Parcel::new(&command(FEW), SAFE);
-            assert!(parcel.add(&second, SAFE) && parcel.add(&command(1), SAFE));
-            let (bytes, _) = parcel.close();
+            let mut outgoing = OutgoingMessage::new(&command(ALWAYS_COPIED), SAFE);
+            assert!(outgoing.add(&second, SAFE) && outgoing.add(&command(1), SAFE));
+            let (bytes, _) = outgoing.close();
             let (read, layouts): (Vec<_>, Vec<_>) = Messages::read(&bytes, kept).unwrap().map(Result::unwrap).unzip();
-            assert_eq!(read, [command(FEW), second, command(1)]);
+            assert_eq!(read, [command(ALWAYS_COPIED), second, command(1)]);
             assert!(layouts.iter().map(|layout| bytes.as_ptr_range().contains(&layout.as_ptr())).eq(shared));
         }
     }
 
-    /// Whatever a bit or an end does to messages: they are read as some messages, or refused.
+    /// Corrupted or truncated input is either decoded or refused.
     #[test]
     fn damaged_messages_are_refused_or_harmless() {
         for message in samples() {
-            let (bytes, _) = Parcel::new(&message, SAFE).close();
+            let (bytes, _) = OutgoingMessage::new(&message, SAFE).close();
             (2..bytes.len()).for_each(|len| assert!(read(bytes.slice(..len)).is_err()));
             for bit in 0..bytes.len() * 8 {
                 let mut damaged = bytes.to_vec();

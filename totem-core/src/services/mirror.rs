@@ -1,8 +1,8 @@
-//! Copies outside of the ring: a member feeds them with what is certain, and they change nothing. [SV-17.6]
+//! Read-only replicas outside the ring. A member streams committed changes to them. [SV-17.6]
 
 use super::codec::{Malformed, Wire};
-use super::ledger::{Change, Laid};
-use super::replica::{Arriving, History, Record, Records};
+use super::ledger::{Change, EncodedChange};
+use super::replica::{History, Record, Records, SnapshotBuilder};
 use super::{Event, Participant, Primary, Services};
 use bytes::Bytes;
 use std::time::Duration;
@@ -40,7 +40,7 @@ pub struct Portion {
 /// The mirror's side.
 #[derive(Default)]
 pub(super) struct Mirror {
-    arriving: Arriving,
+    arriving: SnapshotBuilder,
     /// The era whose members its users know.
     shown_era: Option<u64>,
 }
@@ -75,8 +75,7 @@ impl Services {
         if self.needs_snapshot() { History::UNKNOWN } else { self.replica.history }.encoded().into()
     }
 
-    /// Takes the next [`Portion`]. Only services that are [`read_only`](super::Config::read_only) do; others pass it
-    /// over.
+    /// Takes the next [`Portion`]. Only services that are [`read_only`](super::Config::read_only) do; others ignore it.
     ///
     /// # Errors
     /// It cannot be read, or a state refuses its snapshot. Begin another [`Feed`].
@@ -88,33 +87,35 @@ impl Services {
         while !records.is_empty() {
             match Record::take(&mut records)? {
                 Record::Change { bytes } => {
-                    self.advance(&Laid { change: Change::decoded(bytes.clone())?, bytes });
-                    self.tell_effects();
+                    self.advance(&EncodedChange { change: Change::decoded(bytes.clone())?, bytes });
+                    self.emit_effects();
                 }
                 record => {
                     if self.mirror.arriving.add(record)? {
                         let copy = std::mem::take(&mut self.mirror).arriving;
-                        self.take_over(copy, Vec::new())?;
+                        self.install_snapshot(copy, Vec::new())?;
                     }
                 }
             }
         }
         let ledger = &self.replica.ledger;
         if complete && self.mirror.shown_era.replace(ledger.era) != Some(ledger.era) {
-            let present = ledger.sessions.iter().filter(|(_, seat)| seat.present);
-            let members = present.map(|(session, seat)| Participant { node: session.node, run: seat.run }).collect();
+            let present = ledger.sessions.iter().filter(|(_, session_state)| session_state.present);
+            let members = present
+                .map(|(session, session_state)| Participant { node: session.node, run: session_state.run })
+                .collect();
             let view = self.next_view(ledger.ring, members, Primary::Yes, Vec::new());
-            self.tell(Event::View(view));
+            self.emit(Event::View(view));
         }
         Ok(())
     }
 
-    /// No member feeds this mirror any more: its view is empty, and its copy grows old.
+    /// The mirror has lost its source: its view is empty, and its replica becomes stale.
     pub fn handle_unfed(&mut self) {
         if std::mem::take(&mut self.mirror).shown_era.is_some() {
             let standing = Primary::NoMajority { present: 0, needed: self.voters().len() / 2 + 1 };
             let view = self.next_view(self.replica.ledger.ring, Vec::new(), standing, Vec::new());
-            self.tell(Event::View(view));
+            self.emit(Event::View(view));
         }
     }
 }

@@ -1,8 +1,7 @@
-//! What is built on ordered messages: exactly one, replicated state, locks, queues, events, timers, membership.
+//! Services on top of ordered messages: leader election, replicated state, locks, queues, events, timers, membership.
 //!
-//! [`Services`] is one machine that stands beside a [`Member`](crate::member::Member); [`Ensemble`] is the two
-//! together. Its users ask with [`Request`]s, are answered with one of three [`Outcome`]s, and look at the copy of the
-//! state that their own member has.
+//! [`Services`] is a state machine that runs alongside a [`Member`](crate::member::Member); [`Ensemble`] combines the
+//! two. Users submit [`Request`]s, get one of three [`Outcome`]s, and read their member's replica.
 //!
 //! ```
 //! use std::time::Duration;
@@ -24,7 +23,7 @@
 //!             _ => {}
 //!         }
 //!     }
-//!     // look at the clock each time: the answer is old when it is read
+//!     // read the clock each time: the lease may have expired
 //!     if let Standing::Held { token, until, .. } = one.services().standing(now, billing) {
 //!         assert!(now < until);
 //!         break token;
@@ -32,21 +31,21 @@
 //!     now = one.poll_timeout().unwrap().max(now);
 //!     one.handle_timeout(now);
 //! };
-//! // whoever comes later has a greater token: this write is refused once another holds the lock
+//! // a later holder has a greater token: this write is refused once another holds the lock
 //! one.request(now, Request::write(Batch::new().put("invoice/1", "paid")).under("billing", token));
 //! ```
 //!
 //! Built on these requests are [`Sharding`], the [`IdempotencyTable`], and job queues ([`Services::poll_job`]).
 //!
-//! # What is promised
+//! # Guarantees
 //!
-//! - **Exactly one**: of all who ask for a lock, one at most acts at any moment of true time, as long as clocks are no
-//!   further off than [`Timing::drift_ppm`] says: also over pauses, partitions, merges and restarts, without any switch
-//!   for power. The holder's lease ends by its own clock before others begin. [SV-12] What a thread has begun, or a
-//!   network still carries, no lease can call back: whatever is acted upon compares the [`Token`]. [SV-13]
-//! - **Replicated state**: a request that was answered with [`Outcome::Done`] is in every later state of the cluster,
-//!   one that was refused in none, and each takes effect once at most, in the order in which its member asked. With
-//!   [`Config::durable`] this holds when all members end at once.
+//! - **Mutual exclusion**: at most one holder of a lock acts at any instant, as long as clock drift stays within
+//!   [`Timing::drift_ppm`]. This holds across pauses, partitions, merges and restarts, without power fencing: a lease
+//!   expires on the holder's clock before the next holder starts. [SV-12] A lease cannot recall operations in flight,
+//!   so the protected resource has to check the [`Token`]. [SV-13]
+//! - **Replicated state**: a request answered with [`Outcome::Done`] is in every later state of the cluster, and a
+//!   refused one in none. Each takes effect at most once, in its member's order. With [`Config::durable`] this holds
+//!   even if all members crash at once.
 //! - **Only a majority changes anything**, counted by the services themselves over a fixed set of voters, whatever the
 //!   ring's quorum says. [SV-12.8]
 //! - **Members that join** get the state while the others work on. [SV-9]
@@ -55,44 +54,43 @@
 //!
 //! | AIS | call | here |
 //! |---|---|---|
-//! | CLM | ClusterTrack, ClusterNodeGet | [`Event::View`]: members with their runs, who came and went, whether the view is primary |
-//! | CKPT | CheckpointOpen, SectionCreate | [`Batch::if_absent`], [`Batch::put`]: the map has no parts that are opened |
+//! | CLM | ClusterTrack, ClusterNodeGet | [`Event::View`]: members, joins, leaves, and whether it is primary |
+//! | CKPT | CheckpointOpen, SectionCreate | [`Batch::if_absent`], [`Batch::put`]: nothing is opened |
 //! | | SectionOverwrite, CheckpointWrite | [`Batch::put`], [`Batch::if_version`]; several keys together |
 //! | | SectionDelete, SectionExpirationTimeSet | [`Batch::delete`], [`Batch::for_time`], [`Batch::with_session`] |
-//! | | CheckpointRead, SectionIterationInitialize | [`Services::get`], [`Services::entries`]; after [`Request::current`] they are current |
+//! | | CheckpointRead, SectionIterationInitialize | [`Services::get`], [`Services::entries`], [`Request::current`] |
 //! | | CheckpointSynchronize, ActiveReplicaSet | not needed: all copies are alike |
 //! | EVT | ChannelOpen, EventSubscribe | [`Services::subscribe`], by the beginning of a topic |
 //! | | EventPublish | [`Request::publish`] |
 //! | | "events were lost" | [`Event::Gap`], with both ends |
-//! | | retention | [`Services::watch`] on the map: who comes late needs the present state |
+//! | | retention | [`Services::watch`] on the map: late subscribers need the present state |
 //! | LCK | ResourceOpen | not needed: a name is enough |
-//! | | ResourceLock, with NO_QUEUE | [`Request::lock`], [`Request::shared`], [`Request::locks`], with [`Request::at_once`] |
-//! | | granted, ORPHANED | [`Services::standing`]: the token, the end of the lease, and `poisoned` after a holder that died |
+//! | | ResourceLock | [`Request::lock`], [`Request::shared`], [`Request::locks`] |
+//! | | NO_QUEUE | [`Request::at_once`] |
+//! | | granted, ORPHANED | [`Services::standing`]: token, lease expiry, and `poisoned` if a holder died |
 //! | | waiter callback | [`Event::Wanted`] |
-//! | | ResourceUnlock, LockPurge | [`Request::release`]; the next holder gets the mark with the lock, and clears it when it gives the lock up |
+//! | | ResourceUnlock, LockPurge | [`Request::release`]; a release by the next holder clears the poison |
 //! | MSG | QueueOpen, MessageGet | [`Request::receive`], then [`Event::Taken`] |
 //! | | MessageSend | [`Request::send`]; a full queue refuses |
-//! | | (lost with the receiver) | [`Request::confirm`], [`Request::give_back`]: what was not confirmed comes again, with a count of attempts |
+//! | | (lost with the receiver) | [`Request::confirm`], [`Request::give_back`]: redelivered until confirmed |
 //! | | QueueGroupCreate | several members receive from one queue |
-//! | TMR | TimerStart, periodic | [`Request::timer`], [`Request::again_and_again`]: a message in a queue, whoever lives |
+//! | TMR | TimerStart, periodic | [`Request::timer`], [`Request::again_and_again`]: sends to a queue |
 //! | | TimerCancel | [`Request::cancel_timer`] |
 //!
 //! # After a loss
 //!
-//! | What happened | What to do |
-//! |---|---|
-//! | fewer voters than a majority are here | nothing: it goes on when more of them are back |
-//! | a node is gone for good | [`Request::add_voter`] for the new one, then [`Request::remove_voter`] for the old one |
-//! | [`Primary::NoMemory`]: enough are here, but most have forgotten | start those that remember; or, if they will not come back, [`Services::found`] |
-//! | [`View::awaited`] is not empty: a majority is here, and nobody remembers anything | start those that are awaited; or, if they will not come, [`Services::found`] |
-//! | [`Primary::Damaged`]: most voters have lost what they had stored | begin anew with a [`Backup`]; or accept the loss with [`Services::found`] |
-//! | [`Primary::Foreign`]: members have the states of different clusters | give each the right files, or none |
-//! | a majority is gone for good | make sure that its machines are off, then [`Services::found`] at one of the others |
-//! | a machine that held locks was switched off by fencing | [`Services::handle_fenced`]: nobody waits for its lease |
+//! - No majority of the voters is present: wait for more of them.
+//! - A node is permanently lost: [`Request::add_voter`] for the new one, then [`Request::remove_voter`] for the old.
+//! - [`Primary::NoMemory`], most present voters have lost their state: start those that have it, or call
+//!   [`Services::found`] if they will not return.
+//! - [`View::awaited`] is not empty, no member has state: start the awaited voters, or call [`Services::found`].
+//! - [`Primary::Damaged`], most voters have damaged storage: restore a [`Backup`], or accept the loss with
+//!   [`Services::found`].
+//! - [`Primary::Foreign`], members have the states of different clusters: give each the right files, or none.
+//! - A majority is permanently lost: make sure that its machines are off, then call [`Services::found`] on a survivor.
+//! - A lock holder was fenced: call [`Services::handle_fenced`], so that nobody waits for its lease.
 
-mod agenda;
 mod agreement;
-mod apart;
 mod backup;
 mod bounds;
 mod codec;
@@ -102,7 +100,9 @@ mod copies;
 mod disk;
 mod divergence;
 mod ensemble;
+mod expiries;
 mod extension;
+mod external;
 mod health;
 mod idempotency;
 mod jobs;
@@ -129,12 +129,12 @@ mod versions;
 mod view_change;
 mod watch;
 
-pub use apart::Step;
 pub use backup::{Backup, Restored};
 pub use codec::Malformed;
 pub use config::{Config, ConfigError, Identity, Limits, Recovery, Timing};
 pub use divergence::{Check, Fingerprint, Report};
 pub use ensemble::{Ensemble, StartError, Told};
+pub use external::Step;
 pub use health::{Health, StateFault};
 pub use idempotency::IdempotencyTable;
 pub use jobs::{AttemptEnd, JobClaim, Retry, StoredJob};

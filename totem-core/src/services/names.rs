@@ -1,16 +1,16 @@
-//! The names of things that all members agree on: places in the order, sessions, fencing tokens.
+//! Identifiers that all members agree on: positions, sessions, fencing tokens.
 
 use crate::wire::NodeId;
 use std::fmt;
 
-/// A place in the order of changes: the same for every member, and greater for each later change, also after merges and
-/// restarts.
+/// A position in the total order of changes: the same for every member, and greater for each later change, also after
+/// merges and restarts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 #[non_exhaustive]
 pub struct Position {
     /// Sequence of the primary ring in which the change was made.
     pub ring: u64,
-    /// How many changes the state has seen since it was founded.
+    /// How many changes the state has seen since it was bootstrapped.
     pub number: u64,
 }
 
@@ -20,8 +20,8 @@ impl fmt::Display for Position {
     }
 }
 
-/// A fencing token: grows with every grant, also if the replicated state was lost. Whoever is acted upon keeps the
-/// highest token it has seen, in the same atomic step as the data, and refuses requests with a lower one. [SV-13]
+/// A fencing token. It grows with every grant, even if the replicated state was lost. The protected resource stores the
+/// highest token it has seen, atomically with the data, and refuses requests with a lower one. [SV-13]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 #[non_exhaustive]
 pub struct Token {
@@ -40,7 +40,7 @@ impl Token {
     /// The token as a signed 64-bit number that rises with every grant, for a `bigint` of SQL: `ring` × 2²¹ + `grant`.
     ///
     /// As long as the state lives, `grant` rises and `ring` never falls, so the sum rises, however many grants there
-    /// are. If the state is lost, `grant` begins anew, and `ring` makes up for it: the members of a fleet take it from
+    /// are. If the state is lost, `grant` begins again, and `ring` makes up for it: the members of a fleet take it from
     /// the calendar when they start, and each millisecond is worth two million grants. That fits until the year 2109;
     /// from then on the number stays at `i64::MAX`. [SV-13.5] has the proof.
     ///
@@ -65,8 +65,7 @@ impl fmt::Display for Token {
     }
 }
 
-/// What locks, taken messages and entries bound to a member belong to: one run of one member, as long as the cluster
-/// knows it.
+/// The owner of locks, taken messages and ephemeral entries: one incarnation of a member, until its lease expires.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[non_exhaustive]
 pub struct Session {

@@ -1,11 +1,11 @@
-//! What the services tell their driver and their users, in order.
+//! The outputs of the services, for the driver and for users.
 
 use super::{Malformed, Outcome, Position, RequestId, Session, Token};
 use crate::wire::{NodeId, RingId};
 use bytes::Bytes;
 use std::time::Duration;
 
-/// One thing to carry out or to tell.
+/// An action for the driver, or a notification.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Output {
@@ -35,7 +35,7 @@ pub enum Output {
 pub enum Write {
     /// These bytes go to the end.
     Append(Bytes),
-    /// These bytes take the place of everything: write a new file, and give it the old one's name.
+    /// Replace the file atomically: write these bytes to a new file, and rename it.
     Replace(Bytes),
 }
 
@@ -45,8 +45,8 @@ pub enum Write {
 pub enum Event {
     /// The members changed, and have agreed on what they know: one event for each view.
     View(View),
-    /// Look at [`Services::standing`](super::Services::standing) of this lock request: it was granted, or lost. That a
-    /// lease runs out is told by no event: compare its end with the clock.
+    /// This lock request was granted or lost: see [`Services::standing`](super::Services::standing). There is no event
+    /// for the expiry of a lease: compare its end with the clock.
     Standing(RequestId),
     /// Somebody waits for this lock. Nothing is forced.
     Wanted(RequestId),
@@ -61,8 +61,7 @@ pub enum Event {
         /// Where in the order.
         at: Position,
     },
-    /// This member took over the state of others, which its own is not a beginning of. The differences follow as
-    /// [`Event::Changed`].
+    /// A snapshot from another member has replaced this member's state. The differences follow as [`Event::Changed`].
     Replaced {
         /// What it had.
         from: Position,
@@ -80,14 +79,14 @@ pub enum Event {
         /// Where in the order.
         at: Position,
     },
-    /// Whatever was published between these two places, this member has not heard.
+    /// This member has missed the events published between these positions.
     Gap {
         /// Last place before the gap.
         from: Position,
         /// First place behind it.
         to: Position,
     },
-    /// A member sent something that cannot be read: it runs another version, or is not one of us.
+    /// A member sent a message that cannot be decoded: it runs another version, or another program.
     Malformed {
         /// The node.
         from: NodeId,
@@ -124,9 +123,9 @@ pub struct View {
     pub went: Vec<NodeId>,
     /// Whether anything can change here.
     pub standing: Primary,
-    /// Voters that have to be here once before anything is kept; none as a rule. Most voters are here, and none of them
-    /// remembers anything, but these may: so locks and events work, and everything else is refused with
-    /// [`Refusal::Unfounded`](super::Refusal). [SV-10.6]
+    /// The voters that the bootstrap waits for; usually none. A majority is present without state, but these may have
+    /// some. Locks and events work, and everything else is refused with [`Refusal::Unfounded`](super::Refusal).
+    /// [SV-10.6]
     pub awaited: Vec<NodeId>,
 }
 
@@ -145,10 +144,10 @@ pub enum Primary {
         /// Voters needed.
         needed: usize,
     },
-    /// Enough voters are present, but too few of them remember. More of them, all voters, or
-    /// [`Services::found`](super::Services::found) help.
+    /// Enough voters are present, but too few have state. It takes more of those, all voters, or
+    /// [`Services::found`](super::Services::found).
     NoMemory {
-        /// Voters that remember.
+        /// Voters that have state.
         remember: usize,
         /// Voters needed.
         needed: usize,
@@ -172,7 +171,8 @@ pub enum Primary {
 pub struct Participant {
     /// Its node.
     pub node: NodeId,
-    /// Its run: another number after a restart.
+    /// Its incarnation number, which changes with each restart.
+    #[doc(alias = "incarnation")]
     pub run: u64,
 }
 
@@ -184,7 +184,7 @@ pub struct Entry {
     pub value: Bytes,
     /// Where in the order it was written: its version.
     pub version: Position,
-    /// Whose end it shares.
+    /// The session with which it is deleted.
     pub owner: Option<Session>,
     /// How long it lives after it was written.
     pub lifetime: Option<Duration>,
@@ -206,29 +206,29 @@ pub struct Taken {
     pub payload: Bytes,
 }
 
-/// How a lock request stands at one moment. [SV-12.13]
+/// The status of a lock request at one instant. [SV-12.13]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
+#[doc(alias = "LockStatus")]
 pub enum Standing {
     /// Not granted yet.
     Waiting,
-    /// Held: what is begun must have its effect before the clock shows `until`, which moves on with each visit of the
-    /// token.
+    /// Held. Operations must take effect before `until`, which each token visit extends.
     Held {
-        /// For whatever is acted upon.
+        /// The fencing token, for the protected resource.
         token: Token,
         /// End of the lease on this member's clock.
         until: Duration,
         /// The former holder ended without giving the lock up: what it guards may be half changed.
         poisoned: Option<Token>,
     },
-    /// The lease has run out, and nobody else is known to have the lock: stop acting, keep the preparation. It is held
-    /// again with the next token of a primary view, or lost.
+    /// The lease has expired, but no other holder is known: stop acting, and stay ready. The lock is either held again
+    /// with the next token of a primary view, or lost.
     Doubtful {
         /// The token it was held under.
         token: Token,
     },
-    /// Given up, or given to somebody else: for good.
+    /// Released, or granted to another member. This is final.
     Lost,
 }
 

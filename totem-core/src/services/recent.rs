@@ -1,4 +1,4 @@
-//! The last changes of a copy: whoever was away for a short time gets these instead of everything.
+//! The log of recent changes, from which briefly absent members catch up without a snapshot.
 
 use super::replica::History;
 use bytes::Bytes;
@@ -15,16 +15,16 @@ pub(super) struct Recent {
 }
 
 impl Recent {
-    /// Adds a change, and forgets the oldest ones until all are `room` bytes at most.
-    pub(super) fn push(&mut self, before: History, change: &[u8], room: usize) {
-        let Some(left) = room.checked_sub(change.len()) else { return *self = Self::default() };
+    /// Adds a change, and forgets the oldest ones until all are `capacity` bytes at most.
+    pub(super) fn push(&mut self, before: History, change: &[u8], capacity: usize) {
+        let Some(left) = capacity.checked_sub(change.len()) else { return *self = Self::default() };
         while self.changes.front().is_some_and(|(_, begin)| self.end - begin > left as u64) {
             self.changes.pop_front();
         }
         let kept = self.changes.front().map_or(0, |(_, begin)| (self.end - begin) as usize);
         self.bytes.drain(..self.bytes.len() - kept);
         if kept + change.len() > self.bytes.capacity() {
-            self.bytes.reserve_exact((kept + change.len()).saturating_mul(2).min(room) - kept);
+            self.bytes.reserve_exact((kept + change.len()).saturating_mul(2).min(capacity) - kept);
         }
         self.bytes.extend(change);
         self.changes.push_back((before, self.end));
@@ -63,18 +63,18 @@ mod tests {
 
     #[test]
     fn the_last_changes_that_fit_are_remembered_whole() {
-        const ROOM: usize = 100;
+        const CAPACITY: usize = 100;
         let place = |number| History { at: Position { ring: 1, number }, chain: number.into() };
         let (mut recent, mut expected) = (Recent::default(), VecDeque::new());
         for number in 0..500 {
             let change: Vec<u8> =
                 (0..1 + number * 37 % if number % 50 == 7 { 150 } else { 40 }).map(|n| (n + number) as u8).collect();
-            recent.push(place(number), &change, ROOM);
+            recent.push(place(number), &change, CAPACITY);
             expected.push_back((number, change));
-            while expected.iter().map(|(_, change)| change.len()).sum::<usize>() > ROOM {
+            while expected.iter().map(|(_, change)| change.len()).sum::<usize>() > CAPACITY {
                 expected.pop_front();
             }
-            assert!(recent.len() == expected.len() && recent.bytes.capacity() <= ROOM);
+            assert!(recent.len() == expected.len() && recent.bytes.capacity() <= CAPACITY);
             for (index, (number, change)) in expected.iter().enumerate() {
                 assert_eq!((recent.find(place(*number)), &recent.change(index)[..]), (Some(index), &change[..]));
             }

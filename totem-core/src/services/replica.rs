@@ -1,8 +1,8 @@
-//! One member's copy of everything, with the history that tells whose copy is the right one.
+//! One member's replica of the state, with the history that ranks it against others.
 
 use super::codec::{Malformed, Wire, wire};
-use super::copies::{Copies, Dormant, Kept};
-use super::ledger::{Change, Effect, Laid, Ledger, Map};
+use super::copies::{Buffered, BufferedCommand, States};
+use super::ledger::{Change, Effect, EncodedChange, Ledger, Map};
 use super::recent::Recent;
 use super::{Entry, Position, Snapshot};
 use bytes::Bytes;
@@ -14,8 +14,8 @@ const PART: usize = 32 * 1024;
 /// Bytes before a stored record.
 pub(super) const FRAME: usize = 12;
 
-/// What a copy has lived through. The greater one wins at a merge: any two primary views share a member, which carried
-/// every change that was answered into the later one. [SV-10.3] Equal ones stand for equal copies.
+/// Identifies the changes that a replica has applied; equal histories mean equal replicas. The greater one wins a
+/// merge: any two primary views share a member, which carries every acknowledged change into the later one. [SV-10.3]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(super) struct History {
     /// Last change, with the last primary ring that began with this copy.
@@ -27,11 +27,10 @@ pub(super) struct History {
 wire!(struct History { at, chain });
 
 impl History {
-    /// That of no copy, not even the empty one.
+    /// Matches no replica, not even the empty one.
     pub(super) const UNKNOWN: Self = Self { at: Position { ring: 0, number: 0 }, chain: 1 };
 
-    /// The same of a copy that a majority has begun without knowing what the others remember: it comes behind every
-    /// other one. No ring has the number 0.
+    /// The history of a provisional replica. It ranks below all others, because no ring has the number 0.
     pub(super) fn provisional(self) -> Self {
         Self { at: Position { ring: 0, ..self.at }, ..self }
     }
@@ -40,36 +39,36 @@ impl History {
         self.at.ring == 0
     }
 
-    /// The history with one change more, which is laid out in these bytes.
+    /// The history with one change more, which is encoded in these bytes.
     pub(super) fn after(self, change: &Change, bytes: &[u8]) -> Self {
         let ring = if let Change::Activate { ring, .. } = change { ring.seq } else { self.at.ring };
         Self { at: Position { ring, number: self.at.number + 1 }, chain: link(self.chain, bytes) }
     }
 }
 
-/// The digest of what came before and these bytes: XXH3, with half of the digest before as its seed. It tells copies
-/// and records apart that differ by chance; members trust each other.
+/// Extends a hash chain: XXH3, seeded with half of the previous digest. It detects accidental differences only; members
+/// trust each other.
 pub(super) fn link(chain: u128, bytes: &[u8]) -> u128 {
     XxHash3_128::oneshot_with_seed(chain as u64, bytes)
 }
 
-/// A copy.
+/// The whole replicated state at one member.
 #[derive(Default)]
 pub(super) struct Replica {
     pub(super) history: History,
     pub(super) ledger: Ledger,
-    pub(super) copies: Copies,
+    pub(super) copies: States,
     recent: Recent,
 }
 
-/// A part of a copy, as it travels and as it is stored.
+/// A part of a snapshot or log, on the wire and on disk.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Record {
-    /// Begins a copy.
+    /// Begins a snapshot.
     Head {
         history: History,
     },
-    /// More of the ledger, laid out without its map.
+    /// More of the ledger, encoded without its map.
     Core {
         part: Bytes,
     },
@@ -86,16 +85,16 @@ pub(super) enum Record {
         part: Bytes,
     },
     /// A command that it has still to apply.
-    Kept {
-        kept: Kept,
+    BufferedCommand {
+        kept: BufferedCommand,
     },
-    /// The copy is complete.
+    /// Ends a snapshot.
     End,
     /// A change after it.
     Change {
         bytes: Bytes,
     },
-    /// Changes follow that begin at this place: those who have been there go on from where they are.
+    /// Begins an incremental transfer: the changes after this history follow.
     Follow {
         from: History,
     },
@@ -107,7 +106,7 @@ wire!(enum Record, "record" {
     2 = Entries { entries },
     3 = State { name, snapshot },
     4 = Part { part },
-    5 = Kept { kept },
+    5 = BufferedCommand { kept },
     6 = End,
     7 = Change { bytes },
     8 = Follow { from },
@@ -138,15 +137,15 @@ impl Record {
 }
 
 impl Replica {
-    /// Applies a change at the next place of the order, and remembers it among the last `recall` bytes.
-    pub(super) fn apply(&mut self, next: &Laid, effects: &mut Vec<Effect>, recall: usize) {
-        let (Laid { change, bytes }, before) = (next, self.history);
+    /// Applies a change at the next position in the total order, and remembers it among the last `recall` bytes.
+    pub(super) fn apply(&mut self, next: &EncodedChange, effects: &mut Vec<Effect>, recall: usize) {
+        let (EncodedChange { change, bytes }, before) = (next, self.history);
         self.history = before.after(change, bytes);
         self.ledger.apply(self.history.at, change, &mut self.copies, effects);
         self.recent.push(before, bytes, recall);
     }
 
-    /// The changes since these places, if all of them lie on the way of this copy and are remembered.
+    /// The changes since the earliest of these histories, if all of them are in the recent log.
     pub(super) fn since(&self, places: impl Iterator<Item = Option<History>>) -> Option<Vec<Record>> {
         let mut begin = self.recent.len();
         for place in places {
@@ -163,14 +162,14 @@ impl Replica {
         Some((self.recent.change(index), self.recent.before(index + 1).unwrap_or(self.history)))
     }
 
-    /// As it was before anything was known. States that do not take their own beginning back stay as they are, and out
-    /// of the way: what comes next replaces them.
+    /// Returns to the initial state. A user's state that refuses its initial snapshot stays as it is until the next
+    /// transfer replaces it.
     pub(super) fn reset(&mut self) {
         (self.history, self.ledger, self.recent) = (History::default(), Ledger::default(), Recent::default());
         let _ = self.copies.replace(BTreeMap::new());
     }
 
-    /// The whole copy as it is now, made piece by piece while the copy itself goes on.
+    /// A snapshot of the current state. It is encoded lazily, while the replica keeps changing.
     pub(super) fn records(&self) -> Records {
         let mut ledger = self.ledger.clone();
         let map = std::mem::take(&mut ledger.map);
@@ -186,13 +185,13 @@ impl Replica {
     }
 }
 
-/// The records of a copy.
+/// The records of a snapshot.
 pub(super) struct Records {
     head: Option<Record>,
     core: Bytes,
     entries: std::collections::btree_map::IntoIter<Bytes, Entry>,
     /// Each with its name until that has been told.
-    states: VecDeque<(Option<String>, Option<Snapshot>, std::vec::IntoIter<Kept>)>,
+    states: VecDeque<(Option<String>, Option<Snapshot>, std::vec::IntoIter<BufferedCommand>)>,
     part: Bytes,
     ended: bool,
 }
@@ -226,7 +225,7 @@ impl Records {
             if let Some(part) = snapshot.as_mut().and_then(Iterator::next) {
                 self.part = part;
             } else if let Some(kept) = commands.next() {
-                return Some(Record::Kept { kept });
+                return Some(Record::BufferedCommand { kept });
             } else {
                 self.states.pop_front();
             }
@@ -243,18 +242,18 @@ impl Iterator for Records {
     }
 }
 
-/// A copy that is arriving.
+/// A snapshot that is being received.
 #[derive(Default)]
-pub(super) struct Arriving {
+pub(super) struct SnapshotBuilder {
     history: Option<History>,
     core: Vec<u8>,
     pub(super) map: Map,
-    states: BTreeMap<String, Dormant>,
+    states: BTreeMap<String, Buffered>,
     name: Option<String>,
     parts: Vec<u8>,
 }
 
-impl Arriving {
+impl SnapshotBuilder {
     /// Adds the next record; true when the copy is complete.
     pub(super) fn add(&mut self, record: Record) -> Result<bool, Malformed> {
         match record {
@@ -264,13 +263,13 @@ impl Arriving {
             Record::State { name, snapshot } => {
                 self.close();
                 let base = snapshot.then(Bytes::new);
-                self.states.insert(name.clone(), Dormant::new(base));
+                self.states.insert(name.clone(), Buffered::new(base));
                 self.name = Some(name);
             }
             Record::Part { part } => self.parts.extend_from_slice(&part),
-            Record::Kept { kept } => {
-                if let Some(dormant) = self.name.as_ref().and_then(|name| self.states.get_mut(name)) {
-                    dormant.push(kept);
+            Record::BufferedCommand { kept } => {
+                if let Some(buffered) = self.name.as_ref().and_then(|name| self.states.get_mut(name)) {
+                    buffered.push(kept);
                 }
             }
             Record::End if self.history.is_none() => return Err(Malformed::Short { what: "a copy of the state" }),
@@ -288,15 +287,16 @@ impl Arriving {
     fn close(&mut self) {
         let parts = std::mem::take(&mut self.parts);
         let current = self.name.take().and_then(|name| self.states.get_mut(&name));
-        if let Some(Dormant { base: Some(base), .. }) = current {
+        if let Some(Buffered { base: Some(base), .. }) = current {
             *base = parts.into();
         }
     }
 
-    /// Takes the place of what a member had.
+    /// Replaces the replica.
     pub(super) fn install(self, replica: &mut Replica) -> Result<(), Malformed> {
         let history = self.history.ok_or(Malformed::Short { what: "a copy of the state" })?;
         let ledger = Ledger { map: self.map, ..Ledger::decoded(self.core.into())? };
+        // The last step that can fail comes first, so that the history never claims a state that was not installed.
         replica.copies.replace(self.states)?;
         (replica.history, replica.ledger, replica.recent) = (history, ledger, Recent::default());
         Ok(())

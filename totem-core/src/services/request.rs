@@ -1,4 +1,4 @@
-//! What users may ask for, and what they are answered.
+//! Requests and their outcomes.
 
 use super::codec::wire;
 use super::label::Label;
@@ -34,8 +34,8 @@ impl From<Operation> for Request {
 }
 
 impl Request {
-    /// Nothing but an answer: whoever has it has seen every change that was done before the question. A local look
-    /// after it is current.
+    /// A read barrier: after its answer, local reads include every change that was done before the request.
+    #[doc(alias = "read_barrier")]
     pub fn current() -> Self {
         Operation::Nothing.into()
     }
@@ -89,13 +89,13 @@ impl Request {
         Self { what: What::Release(request), guard: None, version: 0 }
     }
 
-    /// Gives up everything that this member holds, waits for, or has bound to itself: before it ends in order. Others
-    /// need not wait for its lease then. **Stop acting first**, and leave the ring after the answer. [SV-12.14]
+    /// Releases all locks, waits and ephemeral entries of this member for a graceful shutdown, so that others need not
+    /// wait for its lease. **Stop acting first**, and leave the ring after the answer. [SV-12.14]
     pub fn leave() -> Self {
         Operation::Leave.into()
     }
 
-    /// An event for all who subscribed to a beginning of its topic.
+    /// Publishes an event to all subscribers of a prefix of its topic.
     pub fn publish(topic: impl Into<String>, payload: impl Into<Bytes>) -> Self {
         Operation::Publish { topic: topic.into(), payload: payload.into() }.into()
     }
@@ -121,19 +121,20 @@ impl Request {
         Operation::Settle { queue: queue.into(), message, done: false }.into()
     }
 
-    /// After this time, whoever lives, a message is put into a queue. A timer of the same name is replaced.
+    /// Puts a message into a queue after this time, even if this member has failed. Replaces a timer of the same name.
     pub fn timer(
         name: impl Into<String>,
         after: Duration,
         queue: impl Into<String>,
         payload: impl Into<Bytes>,
     ) -> Self {
-        let timer = Alarm { after, again: false, queue: queue.into(), payload: payload.into() };
+        let timer = TimerSpec { after, again: false, queue: queue.into(), payload: payload.into() };
         Operation::Timer { name: name.into(), timer: Some(Box::new(timer)) }.into()
     }
 
-    /// Lets a timer begin anew each time it has ended.
+    /// Makes a timer periodic.
     #[must_use]
+    #[doc(alias = "periodic")]
     pub fn again_and_again(mut self) -> Self {
         if let What::Operation(Operation::Timer { timer: Some(timer), .. }) = &mut self.what {
             timer.again = true;
@@ -151,7 +152,7 @@ impl Request {
         Operation::Voter { node, votes: true, after: Position::default() }.into()
     }
 
-    /// One voter less: a node that is gone for good, or was replaced by one that was added before.
+    /// One voter less: a node that is permanently lost, or was replaced by one that was added before.
     pub fn remove_voter(node: NodeId) -> Self {
         Operation::Voter { node, votes: false, after: Position::default() }.into()
     }
@@ -212,7 +213,7 @@ impl Request {
         }
     }
 
-    /// Whether it asks for what is kept, or keeps something: more than locks and events do.
+    /// Whether it reads or writes stored data, which locks and events do not.
     pub fn needs_memory(&self) -> bool {
         use Operation::{Leave, Lock, Publish, Receive, Release};
         let fleeting = matches!(
@@ -232,7 +233,7 @@ impl Request {
     }
 }
 
-/// What travels, and is applied by every member.
+/// The replicated part of a request, which every member applies.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Operation {
     Nothing,
@@ -269,7 +270,7 @@ pub(super) enum Operation {
     },
     Timer {
         name: String,
-        timer: Option<Box<Alarm>>,
+        timer: Option<Box<TimerSpec>>,
     },
     /// `after`: the last change of voters that the sender knows to be done.
     Voter {
@@ -302,16 +303,16 @@ wire!(enum Operation, "operation" {
 
 /// A cluster timer.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Alarm {
+pub(super) struct TimerSpec {
     pub(super) after: Duration,
     pub(super) again: bool,
     pub(super) queue: String,
     pub(super) payload: Bytes,
 }
 
-wire!(struct Alarm { after, again, queue, payload });
+wire!(struct TimerSpec { after, again, queue, payload });
 
-/// Changes of the map that are made together, if all that they expect is so.
+/// Changes of the map that are applied atomically if all their preconditions hold.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Batch {
     pub(super) expected: Vec<(Bytes, Expected)>,
@@ -374,7 +375,7 @@ impl Batch {
         self
     }
 
-    /// Binds the entry written last to this member: it goes when the cluster gives the member's session up.
+    /// Makes the last written entry ephemeral: it is deleted when this member's session ends.
     #[must_use]
     pub fn with_session(mut self) -> Self {
         if let Some((_, Some(content))) = self.changes.last_mut() {
@@ -383,8 +384,9 @@ impl Batch {
         self
     }
 
-    /// Lets the entry written last go after this time, unless it is written again.
+    /// Gives the last written entry a time to live, which applies until it is written again.
     #[must_use]
+    #[doc(alias = "ttl")]
     pub fn for_time(mut self, lifetime: Duration) -> Self {
         if let Some((_, Some(content))) = self.changes.last_mut() {
             content.lifetime = Some(lifetime);
@@ -419,10 +421,10 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// The answer, for whoever goes on only if it was done: `map.put("tea", "3").await.done()?`.
+    /// Converts the outcome to a `Result`: `map.put("tea", "3").await.done()?`.
     ///
     /// # Errors
-    /// It was not, or nobody can say: look which, before it is done again.
+    /// The request was refused, or its outcome is unknown. Check which before retrying.
     pub fn done(self) -> Result<Bytes, NotDone> {
         match self {
             Self::Done { reply, .. } => Ok(reply),
@@ -432,7 +434,7 @@ impl Outcome {
     }
 }
 
-/// What is to be told of a request that was not certainly done.
+/// The error for a request that is not known to be done.
 #[derive(Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum NotDone {
@@ -490,26 +492,27 @@ pub enum Refusal {
         /// Why.
         reason: String,
     },
-    /// More than half of the voters are not here, or do not remember enough.
+    /// No majority of the voters is present and has state.
     #[error("no majority of the members is present; the view says who is missing")]
     NoMajority,
     /// Too many requests of this member wait already.
     #[error("{} requests of this member wait already, and no more may", super::requests::WAITING)]
     Busy,
-    /// It was not sent within the patience of the configuration.
+    /// It was not sent within the request timeout.
     #[error("no majority came together in time")]
     TimedOut,
     /// It was withdrawn before it was sent.
     #[error("withdrawn: it was given up, or this member has left")]
     Withdrawn,
-    /// Nobody here remembers anything, but voters that are not here may: nothing is kept before they have been here, or
-    /// [`Services::found`](super::Services::found) says that they will not come. It never travels.
+    /// The cluster is not bootstrapped: no present member has state, but absent voters may. Nothing is stored until
+    /// they have joined, or [`Services::found`](super::Services::found) is called. Never sent on the wire.
     #[error("nothing can be kept yet: members that have not been here since the state began may remember more")]
+    #[doc(alias = "NotBootstrapped")]
     Unfounded,
-    /// This member only has a copy to read. It never travels.
-    #[error("this member is read_only: it changes nothing, and gets no turns, locks or messages")]
+    /// This member only has a copy to read. Never sent on the wire.
+    #[error("this member is read_only: it changes nothing, and gets no leases, locks or messages")]
     ReadOnly,
-    /// A lock did not come before its deadline. It never travels.
+    /// A lock did not come before its deadline. Never sent on the wire.
     #[error("gave up after {waited:?}: {why}")]
     #[non_exhaustive]
     Overdue {
@@ -545,14 +548,14 @@ impl Refusal {
     }
 }
 
-/// The sentence: this is what a `main` prints that returns it.
+/// The same as `Display`, because this is what `main` prints for a returned error.
 impl fmt::Debug for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
 }
 
-/// The sentence, as for [`Refusal`].
+/// The same as `Display`, as for [`Refusal`].
 impl fmt::Debug for NotDone {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)

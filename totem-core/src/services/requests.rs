@@ -15,7 +15,7 @@ pub(super) const WAITING: usize = 65_536;
 /// Bytes of names and contents in one request.
 const LARGEST: u64 = 16 * 1024 * 1024;
 /// Requests that are under way at most.
-const UNDER_WAY: usize = 1024;
+const MAX_IN_FLIGHT: usize = 1024;
 
 struct Pending {
     id: RequestId,
@@ -43,16 +43,16 @@ pub(super) struct Requests {
     last_id: u64,
     /// Numbered ones first, in order.
     pending: VecDeque<Pending>,
-    under_way: usize,
+    in_flight: usize,
     last_number: u64,
     interests: BTreeMap<RequestId, Interest>,
     by_number: BTreeMap<u64, RequestId>,
-    patience_ends: Option<Duration>,
+    next_timeout: Option<Duration>,
 }
 
 impl Requests {
-    pub(super) fn patience_ends(&self) -> Option<Duration> {
-        self.patience_ends
+    pub(super) fn next_timeout(&self) -> Option<Duration> {
+        self.next_timeout
     }
 
     fn forget(&mut self, id: RequestId) {
@@ -92,10 +92,10 @@ impl Services {
         }
         if !request.waits() {
             let ends = self.now.saturating_add(self.config.patience);
-            self.requests.patience_ends.get_or_insert(ends);
+            self.requests.next_timeout.get_or_insert(ends);
         }
         self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, abandoned: false });
-        self.pour();
+        self.send_pending();
         id
     }
 
@@ -109,7 +109,7 @@ impl Services {
         self.requests.last_id += 1;
         let id = RequestId(self.requests.last_id);
         self.requests.pending.push_back(Pending { id, request, number: None, since: self.now, abandoned: true });
-        self.pour();
+        self.send_pending();
     }
 
     fn admit(&self, request: &Request) -> Result<(), Refusal> {
@@ -120,16 +120,16 @@ impl Services {
         if let Some(state) = self.faults.stopped.keys().next().filter(|_| claims) {
             self.ensure_running(state)?;
         }
-        if !request.waits() && !self.has_future() {
+        if !request.waits() && !self.is_viable() {
             return Err(Refusal::NoMajority);
         }
-        if request.needs_memory() && self.keeps_nothing() {
+        if request.needs_memory() && self.is_provisional_view() {
             return Err(Refusal::Unfounded);
         }
         if self.requests.pending.len() >= WAITING {
             return Err(Refusal::Busy);
         }
-        // the limits of the state count where a request takes effect, but what is too large need not travel there
+        // Limits are enforced when a request is applied. This only avoids sending one that is too large.
         let sets_limits = |pending: &Pending| matches!(pending.request.what, What::Operation(Operation::Limits { .. }));
         if let What::Operation(operation) = &request.what
             && let Err(refusal) = bounds::content(operation, &self.limits())
@@ -153,7 +153,7 @@ impl Services {
     pub(super) fn withdraw_all(&mut self) {
         for id in self.requests.interests.keys().copied().collect::<Vec<_>>() {
             self.withdraw(id);
-            self.tell(Event::Standing(id));
+            self.emit(Event::Standing(id));
         }
     }
 
@@ -163,7 +163,7 @@ impl Services {
         self.request_quietly(Request::give_back(queue, message));
     }
 
-    /// The holder stops here and now, whenever the others hear of it. True if there is nothing to tell them.
+    /// Withdraws a request locally, with immediate effect. Returns true if nothing has to be sent.
     fn withdraw(&mut self, id: RequestId) -> bool {
         let Some(interest) = self.requests.interests.get_mut(&id) else { return true };
         interest.released = true;
@@ -186,14 +186,14 @@ impl Services {
 
     // ---- sending -----------------------------------------------------------------------------------------------
 
-    /// Sends what waits, as far as there is room.
-    pub(super) fn pour(&mut self) {
-        self.ship();
+    /// Sends queued requests as far as the window allows.
+    pub(super) fn send_pending(&mut self) {
+        self.send_chunks();
         if !self.is_open() || self.session.is_none() {
             return;
         }
-        while self.requests.under_way < UNDER_WAY.min(self.requests.pending.len()) {
-            let place = self.requests.under_way;
+        while self.requests.in_flight < MAX_IN_FLIGHT.min(self.requests.pending.len()) {
+            let place = self.requests.in_flight;
             if !self.faults.behind.is_empty() && self.requests.pending[place].request.state_name().is_some() {
                 return;
             }
@@ -217,7 +217,7 @@ impl Services {
                 interest.number = Some(number);
                 self.requests.by_number.insert(number, pending.id);
             }
-            self.requests.under_way += 1;
+            self.requests.in_flight += 1;
             self.send_request(place);
         }
     }
@@ -242,37 +242,40 @@ impl Services {
         self.send(&Message::Propose { change }, Guarantee::Safe);
     }
 
-    /// The state is open, and this member has it: what was under way is looked up, or sent again. Its numbers keep it
-    /// from being done twice.
+    /// The view is active: requests in flight are answered from the state, or resent. Their numbers prevent double
+    /// execution.
     pub(super) fn resume(&mut self) {
         let session = self.replica.ledger.session(self.me, self.run);
         if session != self.session {
             self.session = session;
             self.begin_session();
         }
-        self.agenda.tell_again();
+        self.expiries.propose_again();
         self.answer();
         let ids: Vec<_> = self.requests.interests.keys().copied().collect();
-        ids.into_iter().for_each(|id| self.look_after(id));
+        ids.into_iter().for_each(|id| self.refresh_lock(id));
         if let Some(session) = self.session {
             let taken: Vec<_> =
                 self.replica.ledger.queues.taken_by(session).map(|(c, q, m)| (c, q.clone(), m)).collect();
             taken.into_iter().for_each(|(claim, queue, message)| self.take(claim, &queue, message));
         }
-        let done = self.session.and_then(|s| self.replica.ledger.sessions.get(&s)).map_or(0, |seat| seat.last);
-        for place in 0..self.requests.under_way {
+        let done = self
+            .session
+            .and_then(|s| self.replica.ledger.sessions.get(&s))
+            .map_or(0, |session_state| session_state.last);
+        for place in 0..self.requests.in_flight {
             if self.requests.pending[place].number > Some(done) {
                 self.send_request(place);
             }
         }
-        self.pour();
+        self.send_pending();
     }
 
-    /// The cluster had given this member up: what it held is lost, what it waited for is asked for again, and nobody
-    /// can say what has become of the rest. [SV-10.4]
+    /// The old session has expired. Its locks are lost, its waits are requested again, and its other requests have an
+    /// unknown outcome. [SV-10.4]
     fn begin_session(&mut self) {
         let requests = &mut self.requests;
-        (requests.last_number, requests.under_way) = (0, 0);
+        (requests.last_number, requests.in_flight) = (0, 0);
         requests.by_number.clear();
         let mut events = Vec::new();
         for (id, interest) in &mut requests.interests {
@@ -293,7 +296,7 @@ impl Services {
                 unknown.push(pending.id);
             }
         }
-        // those that stood in a queue already have been answered
+        // Requests that were already queued have been answered.
         let asked: BTreeSet<_> = again.iter().map(|pending| pending.id).collect();
         for (id, interest) in &mut requests.interests {
             interest.number = None;
@@ -304,29 +307,34 @@ impl Services {
         }
         requests.pending = again;
         unknown.into_iter().for_each(|id| self.conclude(id, Outcome::Unknown));
-        events.into_iter().for_each(|id| self.tell(Event::Standing(id)));
+        events.into_iter().for_each(|id| self.emit(Event::Standing(id)));
     }
 
     // ---- answers -----------------------------------------------------------------------------------------------
 
     /// Answers what has taken effect, or never will.
     pub(super) fn answer(&mut self) {
-        let Some(seat) = self.session.and_then(|session| self.replica.ledger.sessions.get(&session)) else { return };
-        let last = seat.last;
+        let Some(session_state) = self.session.and_then(|session| self.replica.ledger.sessions.get(&session)) else {
+            return;
+        };
+        let last = session_state.last;
         while let Some(&Pending { id, number: Some(number), abandoned, .. }) = self.requests.pending.front()
             && number <= last
         {
             let answer = self.answer_of(number).cloned();
+            // Refusals wait for the disks too: they reveal a state that a power failure could still undo.
             if let Some(answer) = answer.as_ref().filter(|answer| !self.is_safe(answer.at)) {
                 return self.await_stores(Some(answer.at));
             }
-            self.requests.under_way -= 1;
+            self.requests.in_flight -= 1;
             let request = self.requests.pending.pop_front().map(|pending| pending.request.what);
             let outcome = match (answer, &request) {
                 (
                     Some(Answer { at, verdict: Verdict::Unread }),
                     Some(What::Operation(Operation::Apply { state, .. })),
-                ) if self.replica.copies.apart(state.as_str()).is_some() => Outcome::Done { at, reply: Bytes::new() },
+                ) if self.replica.copies.external(state.as_str()).is_some() => {
+                    Outcome::Done { at, reply: Bytes::new() }
+                }
                 (answer, _) => answer.map_or(Outcome::Unknown, Outcome::from),
             };
             if let Some(What::Release(of)) = request {
@@ -342,22 +350,22 @@ impl Services {
         self.await_stores(None);
     }
 
-    /// Ends requests that could not be carried out for too long.
-    pub(super) fn lose_patience(&mut self) {
-        if self.requests.patience_ends.is_none_or(|ends| ends > self.now) {
+    /// Ends requests that have timed out.
+    pub(super) fn expire_requests(&mut self) {
+        if self.requests.next_timeout.is_none_or(|ends| ends > self.now) {
             return;
         }
         let patience = self.config.patience;
         self.give_up(|pending, now| pending.since.saturating_add(patience) <= now, &Refusal::TimedOut);
         let waiting = self.requests.pending.iter().filter(|pending| !pending.abandoned && !pending.request.waits());
-        self.requests.patience_ends = waiting.map(|pending| pending.since.saturating_add(patience)).min();
+        self.requests.next_timeout = waiting.map(|pending| pending.since.saturating_add(patience)).min();
     }
 
     /// What this view will not do is refused, unless it was sent. [SV-1.4] rule 4
     pub(super) fn refuse_unsent(&mut self) {
-        if !self.has_future() {
+        if !self.is_viable() {
             self.give_up(|pending, _| pending.number.is_none(), &Refusal::NoMajority);
-        } else if self.keeps_nothing() {
+        } else if self.is_provisional_view() {
             let kept = |pending: &Pending, _| pending.number.is_none() && pending.request.needs_memory();
             self.give_up(kept, &Refusal::Unfounded);
         }
@@ -387,20 +395,20 @@ impl Services {
 
     // ---- locks and messages ------------------------------------------------------------------------------------
 
-    /// How a lock request stands **now**. Look again before each thing that relies on it: the answer is old when it is
-    /// read.
+    /// The status of a lock request **now**. Check it again before each action that relies on the lock.
     pub fn standing(&self, now: Duration, request: RequestId) -> Standing {
         let Some(interest) = self.requests.interests.get(&request).filter(|i| !i.released) else {
             return Standing::Lost;
         };
         let Some(token) = interest.token else { return Standing::Waiting };
+        // Compare with the caller's clock: after a pause the replica may still show a grant that has moved on.
         match self.lease.until.filter(|until| now < *until) {
             Some(until) => Standing::Held { token, until, poisoned: interest.poisoned },
             None => Standing::Doubtful { token },
         }
     }
 
-    /// Who holds a lock, by the last state that this member knows: for showing, not for acting. The holder itself asks
+    /// Who holds a lock, by the last state that this member knows: for display only. The holder itself asks
     /// [`standing`](Self::standing).
     pub fn holders(&self, lock: &str) -> Vec<Holder> {
         let holder = |(claim, hold): (Claim, &Hold)| {
@@ -414,13 +422,13 @@ impl Services {
     }
 
     /// Compares what is known of a lock request with the state.
-    fn look_after(&mut self, id: RequestId) {
+    fn refresh_lock(&mut self, id: RequestId) {
         let (Some(session), Some(interest)) = (self.session, self.requests.interests.get_mut(&id)) else { return };
         let Some(number) = interest.number else { return };
         let Some(hold) = self.replica.ledger.locks.hold(Claim { session, number }) else { return };
         if hold.token != interest.token && !interest.released {
             (interest.token, interest.poisoned) = (hold.token, hold.poisoned);
-            self.tell(Event::Standing(id));
+            self.emit(Event::Standing(id));
         }
     }
 
@@ -434,29 +442,29 @@ impl Services {
             self.give_back_unseen(queue, message);
         } else {
             let queue = queue.to_owned();
-            self.tell(Event::Taken(Taken { request: id, queue, message, attempts, payload }));
+            self.emit(Event::Taken(Taken { request: id, queue, message, attempts, payload }));
         }
     }
 
     /// Tells this member's users what a change means to them.
-    pub(super) fn carry_out(&mut self, at: super::Position, effect: Effect) {
+    pub(super) fn emit_effect(&mut self, at: super::Position, effect: Effect) {
         match effect {
             Effect::Lock(claim) => {
                 if let Some(id) = self.mine(claim) {
-                    self.look_after(id);
+                    self.refresh_lock(id);
                 }
             }
             Effect::Wanted(claim) => {
                 if let Some(id) = self.mine(claim)
                     && self.requests.interests.get(&id).is_some_and(|interest| !interest.released)
                 {
-                    self.tell(Event::Wanted(id));
+                    self.emit(Event::Wanted(id));
                 }
             }
             Effect::Taken { claim, queue, message } => self.take(claim, &queue, message),
-            Effect::Armed { due, after } => self.agenda.arm(due, self.now.saturating_add(after)),
-            Effect::Entry(key) => self.tell_entry(key, at),
-            Effect::Published { topic, payload, from } => self.tell_published(topic, payload, from, at),
+            Effect::Armed { due, after } => self.expiries.arm(due, self.now.saturating_add(after)),
+            Effect::Entry(key) => self.emit_entry(key, at),
+            Effect::Published { topic, payload, from } => self.emit_published(topic, payload, from, at),
         }
     }
 
@@ -467,7 +475,7 @@ impl Services {
             && self.replica.copies.have_kept()
             && self.replica.copies.waiting(state.as_str()) % 10_000 == 1_000
         {
-            self.tell(Event::Unregistered { state: state.as_str().to_owned() });
+            self.emit(Event::Unregistered { state: state.as_str().to_owned() });
         }
     }
 }

@@ -13,9 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct Details {
     pub(super) cluster: Option<ClusterId>,
-    /// Its share of the identity, if the cluster is founded now.
+    /// Its share of the identity, if the cluster is bootstrapped now.
     pub(super) nonce: u64,
-    /// A copy that it has, and does not vouch for. Its `Hello` has none then.
+    /// A copy that it has, and does not trust. Its `Hello` has none then.
     pub(super) unverified: Option<History>,
     /// It has lost something that it had acknowledged.
     pub(super) damaged: bool,
@@ -23,7 +23,7 @@ pub(super) struct Details {
     pub(super) diverged: bool,
     /// It applies commands too slowly to catch up with them.
     pub(super) slow: bool,
-    /// It takes no part in founding a cluster.
+    /// It takes no part in bootstrapping a cluster.
     pub(super) existing: bool,
     pub(super) state_version: u32,
 }
@@ -42,11 +42,11 @@ pub(super) struct Screening {
     pub(super) foreign: Vec<(NodeId, ClusterId)>,
     /// Why the view must not act, whatever the histories say.
     pub(super) blocked: Option<Primary>,
-    /// Tokens may have been granted that the state does not know, so all locks are granted anew.
+    /// Tokens may have been granted that the state does not know, so all locks are granted again.
     pub(super) regrant: bool,
 }
 
-fn remembers(hello: &Hello) -> bool {
+fn has_history(hello: &Hello) -> bool {
     hello.history.is_some_and(|history| !history.is_provisional())
 }
 
@@ -89,9 +89,9 @@ impl Screening {
     /// A majority that has kept running has everything that was acknowledged, because it shares a member with every
     /// primary view. So a copy from a later ring is unfinished or foreign. Returns whether there is such a majority.
     fn prefer_running(&mut self, hellos: &mut Hellos) -> bool {
-        let remembering = nodes(hellos, remembers).len();
+        let remembering = nodes(hellos, has_history).len();
         let running = hellos.values().find_map(|first| {
-            let group = nodes(hellos, |hello| hello.unbroken && remembers(hello) && hello.voters == first.voters);
+            let group = nodes(hellos, |hello| hello.continuous && has_history(hello) && hello.voters == first.voters);
             let ring = group.iter().filter_map(|node| Some(hellos[node].history?.at.ring)).max()?;
             (majority(&first.voters, &group) && group.len() * 2 > remembering).then(|| (ring, first.voters.clone()))
         });
@@ -113,19 +113,19 @@ impl Screening {
     }
 
     fn has_copy(&self, hellos: &Hellos, node: NodeId) -> bool {
-        remembers(&hellos[&node]) || (self.details[&node].unverified.is_some() && !self.details[&node].damaged)
+        has_history(&hellos[&node]) || (self.details[&node].unverified.is_some() && !self.details[&node].damaged)
     }
 
     fn distrust(&mut self, hellos: &mut Hellos, node: NodeId) {
         if let Some((hello, details)) = hellos.get_mut(&node).zip(self.details.get_mut(&node)) {
-            (details.unverified, hello.unbroken) = (hello.history.take().or(details.unverified), false);
+            (details.unverified, hello.continuous) = (hello.history.take().or(details.unverified), false);
         }
     }
 
     fn decide(&mut self, hellos: &mut Hellos) {
         let rank = |(node, hello): &(&NodeId, &Hello)| {
             (
-                hello.history.filter(|_| remembers(hello)),
+                hello.history.filter(|_| has_history(hello)),
                 self.has_copy(hellos, **node),
                 self.details[*node].cluster,
                 self.details[*node].unverified,
@@ -133,9 +133,9 @@ impl Screening {
             )
         };
         let Some(best) = hellos.iter().rev().max_by_key(rank).map(|(_, hello)| hello.clone()) else { return };
-        let decided = hellos.values().any(|hello| hello.found);
+        let decided = hellos.values().any(|hello| hello.force_bootstrap);
         let is_complete = decided || best.voters.iter().all(|voter| hellos.contains_key(voter));
-        if !majority(&best.voters, &nodes(hellos, remembers)) {
+        if !majority(&best.voters, &nodes(hellos, has_history)) {
             self.blocked = self.obstacle(hellos, &best).filter(|_| !decided);
             if self.blocked.is_none() {
                 self.use_unverified(hellos, &best.voters, decided);
@@ -150,15 +150,15 @@ impl Screening {
         }
     }
 
-    /// What keeps a view from acting in which no majority vouches for its copies.
+    /// What keeps a view from acting in which no majority trusts its copies.
     fn obstacle(&self, hellos: &Hellos, best: &Hello) -> Option<Primary> {
         let count = |test: &dyn Fn(&Hello, &Details) -> bool| {
             let voters = hellos.iter().filter(|(node, _)| best.voters.contains(*node));
             voters.filter(|(node, hello)| test(hello, &self.details[*node])).count()
         };
         let (present, needed) = (count(&|_, _| true), best.voters.len() / 2 + 1);
-        let remember = count(&|hello, _| remembers(hello));
-        let lost = count(&|hello, details| details.damaged || !(remembers(hello) || details.unverified.is_some()));
+        let remember = count(&|hello, _| has_history(hello));
+        let lost = count(&|hello, details| details.damaged || !(has_history(hello) || details.unverified.is_some()));
         let any = |test: fn(&Details) -> bool| self.details.values().any(test);
         let waits_for_all = best.remember && present < best.voters.len();
         if present < needed {

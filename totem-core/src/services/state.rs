@@ -1,12 +1,11 @@
-//! What a user brings to have it replicated.
+//! The interface of a user's replicated state machine.
 
 use super::{Position, Session};
 use bytes::Bytes;
 use std::any::Any;
 use std::fmt;
 
-/// State of a user's own that all members keep equal: it changes by commands only, which every member applies in the
-/// same order.
+/// A replicated state machine. It changes only through commands, which every member applies in the same order.
 ///
 /// ```
 /// use bytes::Bytes;
@@ -34,21 +33,20 @@ use std::fmt;
 ///
 /// # Rules [SV-1.4]
 ///
-/// The same commands give the same state and the same answers everywhere: no clock, no random numbers, no setting of
-/// one node, no order of a hash map. All members begin with the same value. Commands are small; what is large travels
-/// beside the ring and is named.
+/// `apply` must be deterministic: no clock, random numbers, node-local settings or hash map iteration order. All
+/// members start from the same value. Keep commands small: transfer large data separately, and refer to it by name.
 pub trait State: Any + Send + Sync {
-    /// Carries out a command, and answers whoever sent it.
+    /// Applies a command, and returns the reply for its sender.
     ///
     /// # Errors
-    /// A refusal, in words or bytes of the state's own. It has left the state as it was.
+    /// An application-defined refusal. The state must be unchanged.
     fn apply(&mut self, command: Bytes, context: &Context) -> Result<Bytes, Bytes>;
 
     /// The whole state, for members that join and for the disk. Large states give it [in pieces](Snapshot::pieces),
     /// made when they are sent.
     fn snapshot(&self) -> Snapshot;
 
-    /// Takes the place of whatever was here.
+    /// Replaces the state with a snapshot.
     ///
     /// # Errors
     /// If the bytes are no snapshot of such a state; the reason is shown to administrators.
@@ -66,11 +64,11 @@ pub trait State: Any + Send + Sync {
     }
 }
 
-/// Where a command stands.
+/// The position and the sender of a command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Context {
-    /// Its place in the order of all changes.
+    /// Its position in the total order of all changes.
     pub at: Position,
     /// Who sent it.
     pub from: Session,

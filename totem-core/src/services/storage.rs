@@ -5,8 +5,8 @@
 //! told.
 
 use super::codec::{Malformed, Wire, wire};
-use super::ledger::{Change, Laid};
-use super::replica::{Arriving, FRAME, History, Record, Replica, link};
+use super::ledger::{Change, EncodedChange};
+use super::replica::{FRAME, History, Record, Replica, SnapshotBuilder, link};
 use bytes::Bytes;
 use std::fmt;
 use thiserror::Error;
@@ -18,7 +18,7 @@ const COMMIT_LEN: usize = 128;
 /// Bytes of the checksum at its end.
 const CHECKSUM_LEN: usize = 16;
 
-/// The random identity that a cluster gets when it is founded.
+/// The random identity that a cluster gets when it is bootstrapped.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ClusterId {
     pub(super) bits: u64,
@@ -59,7 +59,7 @@ impl Commit {
     }
 }
 
-/// Why a member does not vouch for what it has stored. It gets the state from the others.
+/// Why a member does not trust its stored state. It gets the state from the others.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum Defect {
@@ -78,7 +78,7 @@ pub enum Defect {
 #[derive(Default, Debug)]
 pub(super) struct Recovered {
     /// The replica holds a state.
-    pub(super) remembers: bool,
+    pub(super) initialised: bool,
     pub(super) commit: Option<Commit>,
     pub(super) defect: Option<Defect>,
 }
@@ -116,16 +116,19 @@ pub(super) fn recover(
             None => (!state.is_empty() && replay.looks_damaged()).then_some(damage),
         },
         (Some(_), None) => Some(Defect::Commit),
+        // Anything broken after the committed position was never acknowledged. But copied files may be an old backup,
+        // and their owner may have acknowledged more since.
         (Some((_, here)), Some((_, there))) if replay.reached_commit => (here != there).then_some(Defect::Unverified),
+        // A crash between replacing the file and writing its commit record.
         (Some(_), Some((commit, _))) if is_newer(commit) => Some(Defect::Unverified),
         (Some(_), Some(_)) => Some(damage),
     };
-    Ok(Recovered { remembers: replay.snapshot.is_some(), commit: decoded.map(|(commit, _)| commit), defect })
+    Ok(Recovered { initialised: replay.snapshot.is_some(), commit: decoded.map(|(commit, _)| commit), defect })
 }
 
 impl Replay {
     fn run(&mut self, replica: &mut Replica, committed: Option<History>, recall: usize) -> Result<(), Malformed> {
-        let mut arriving = Arriving::default();
+        let mut arriving = SnapshotBuilder::default();
         let mut rest = self.rest.clone();
         while let Some(record) = Record::unframed(&mut rest)? {
             if self.snapshot.is_some() {
@@ -135,11 +138,12 @@ impl Replay {
                 if self.reached_commit && !replica.ledger.may_follow(&change) {
                     break;
                 }
-                replica.apply(&Laid { change, bytes }, &mut Vec::new(), recall);
+                replica.apply(&EncodedChange { change, bytes }, &mut Vec::new(), recall);
             } else if arriving.add(record)? {
                 std::mem::take(&mut arriving).install(replica)?;
                 self.snapshot = Some(replica.history);
             }
+            // Compare the digest too: a file of another history may pass through the same position.
             self.reached_commit |= self.snapshot.is_some() && committed == Some(replica.history);
             self.rest = rest.clone();
         }
@@ -176,7 +180,7 @@ mod tests {
         let (mut replica, mut file) = (Replica::default(), Vec::new());
         replica.records().for_each(|record| record.framed(&mut file));
         let write = |node| {
-            let next = Laid::from(Change::Ready { node: NodeId(node) });
+            let next = EncodedChange::from(Change::Ready { node: NodeId(node) });
             replica.apply(&next, &mut Vec::new(), 0);
             Record::Change { bytes: next.bytes }.framed(&mut file);
             (file.len(), Commit { history: replica.history, cluster: None, diverged: false }.encode(1).into())

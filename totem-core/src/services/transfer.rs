@@ -1,14 +1,13 @@
-//! How the state reaches members that lack it: cut and queue. [SV-9.3]
+//! State transfer to members that are behind. [SV-9.3]
 //!
-//! The cut is the place where the members of a view have agreed. One of those who have the best copy sends it as it is
-//! there, piece by piece between visits of the token, while changes go on. Who lacks it keeps the changes from the cut
-//! on, puts the copy together, applies them, and says that it is ready. Where all who lack something were there a short
-//! time ago, they get the changes since instead, and apply them to what they have.
+//! One member with the best history sends a snapshot as of the view change, in chunks between token visits, while
+//! changes continue. Receivers buffer those changes, install the snapshot, apply them, and send `Ready`. If the recent
+//! log covers all receivers, they get only the changes that they lack.
 
 use super::codec::{Malformed, Wire};
-use super::ledger::{Change, Laid};
+use super::ledger::{Change, EncodedChange};
 use super::message::Message;
-use super::replica::{Arriving, History, Record, link};
+use super::replica::{History, Record, SnapshotBuilder, link};
 use super::{Event, Services};
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
@@ -17,7 +16,7 @@ use std::iter::Peekable;
 /// Bytes of records in one message.
 const PIECE: usize = 60 * 1024;
 
-/// A copy on its way out.
+/// The sender's side of a transfer.
 pub(super) struct Outbound {
     serial: u64,
     records: Peekable<Box<dyn Iterator<Item = Record> + Send + Sync>>,
@@ -25,29 +24,29 @@ pub(super) struct Outbound {
     digest: u128,
 }
 
-/// A copy on its way in.
+/// The receiver's side of a transfer.
 pub(super) struct Inbound {
     source: (NodeId, u64),
     number: u64,
     digest: u128,
-    copy: Arriving,
-    /// Where the changes stand that come instead of a copy.
+    copy: SnapshotBuilder,
+    /// The position of an incremental transfer.
     following: Option<History>,
-    /// Changes since the cut.
-    queue: Vec<Laid>,
+    /// Changes since the view change.
+    queue: Vec<EncodedChange>,
     bytes: usize,
 }
 
 impl Services {
-    /// Where the members have agreed, the state is cut.
+    /// Starts a transfer of the state as of the view change.
     pub(super) fn begin_transfer(&mut self) {
-        let Some(agreement) = self.agreement.as_ref().filter(|agreement| agreement.has_future()) else { return };
+        let Some(agreement) = self.agreement.as_ref().filter(|agreement| agreement.is_viable()) else { return };
         let source = agreement.source;
         if agreement.ready.len() == agreement.members.len() {
             return;
         }
-        if !self.in_step {
-            let (copy, queue) = (Arriving::default(), Vec::new());
+        if !self.up_to_date {
+            let (copy, queue) = (SnapshotBuilder::default(), Vec::new());
             self.inbound = Some(Inbound { source, number: 0, digest: 0, copy, following: None, queue, bytes: 0 });
         } else if source.0 == self.me {
             let behind = self.hellos.iter().filter(|(node, _)| !agreement.ready.contains(node));
@@ -59,13 +58,13 @@ impl Services {
                 None => Box::new(self.replica.records()),
             };
             self.outbound = Some(Outbound { serial: source.1, records: records.peekable(), number: 0, digest: 0 });
-            self.ship();
+            self.send_chunks();
         }
     }
 
     /// Sends the next pieces, as many as one visit of the token may carry.
-    pub(super) fn ship(&mut self) {
-        if self.stretch || self.outbound.is_none() || !self.is_free_to_send() {
+    pub(super) fn send_chunks(&mut self) {
+        if self.transitional || self.outbound.is_none() || !self.is_free_to_send() {
             return;
         }
         let mut sent = 0;
@@ -107,7 +106,7 @@ impl Services {
         let mut complete = false;
         for record in records {
             inbound.digest = link(inbound.digest, &record.encoded());
-            match self.take_in(&mut inbound, record) {
+            match self.receive_record(&mut inbound, record) {
                 Ok(end) => complete |= end,
                 Err(error) => return self.fail(from, error),
             }
@@ -121,7 +120,7 @@ impl Services {
         }
     }
 
-    fn take_in(&mut self, inbound: &mut Inbound, record: Record) -> Result<bool, Malformed> {
+    fn receive_record(&mut self, inbound: &mut Inbound, record: Record) -> Result<bool, Malformed> {
         let Some(place) = &mut inbound.following else {
             if let Record::Follow { from } = record {
                 inbound.following = Some(from);
@@ -131,44 +130,51 @@ impl Services {
         };
         let Record::Change { bytes } = record else { return Ok(record == Record::End) };
         let change = Change::decoded(bytes.clone())?;
+        // The stream starts at the member that is furthest behind. Apply only what directly follows this replica's own
+        // history, digest included.
         let here = *place == self.replica.history;
         *place = place.after(&change, &bytes);
         if here {
-            self.advance(&Laid { change, bytes });
+            self.advance(&EncodedChange { change, bytes });
         }
         Ok(false)
     }
 
     /// A change that this member cannot apply yet.
-    pub(super) fn queue(&mut self, next: Laid) {
+    pub(super) fn queue(&mut self, next: EncodedChange) {
         let Some(inbound) = &mut self.inbound else { return };
-        inbound.bytes += size_of::<Laid>() + next.bytes.len();
+        inbound.bytes += size_of::<EncodedChange>() + next.bytes.len();
         inbound.queue.push(next);
         if inbound.bytes > self.config.backlog {
-            // it never drops one: the state is cut again
+            // Dropping a change would leave a gap, so restart with a newer snapshot.
             self.inbound = None;
-            self.send(&Message::Again, Guarantee::Safe);
+            self.send(&Message::ViewChange, Guarantee::Safe);
         }
     }
 
     fn install(&mut self, inbound: Inbound) {
         let Inbound { source, copy, queue, following, .. } = inbound;
-        self.provisional = self.keeps_nothing();
+        self.provisional = self.is_provisional_view();
         self.adopt_cluster();
         if let Some(place) = following {
             if place != self.replica.history {
                 return self.fail(source.0, Malformed::Digest { what: "the changes since this member was away" });
             }
             queue.iter().for_each(|next| self.advance(next));
-        } else if let Err(error) = self.take_over(copy, queue) {
+        } else if let Err(error) = self.install_snapshot(copy, queue) {
             return self.fail(source.0, error);
         }
+        // Only after the installation: `Ready` counts this member towards the majority that activates the view.
         self.send(&Message::Ready { serial: source.1 }, Guarantee::Safe);
         self.catch_up();
     }
 
-    /// A whole copy and the changes since take the place of what was here.
-    pub(super) fn take_over(&mut self, copy: Arriving, since: Vec<Laid>) -> Result<(), Malformed> {
+    /// Replaces the replica with a snapshot and the changes since.
+    pub(super) fn install_snapshot(
+        &mut self,
+        copy: SnapshotBuilder,
+        since: Vec<EncodedChange>,
+    ) -> Result<(), Malformed> {
         self.stop_states(self.outdated(&copy.map));
         let (from, map) = (self.replica.history.at, std::mem::take(&mut self.replica.ledger.map));
         copy.install(&mut self.replica).inspect_err(|_| self.forget())?;
@@ -178,8 +184,8 @@ impl Services {
         }
         self.replaced();
         let to = self.replica.history.at;
-        self.tell(Event::Replaced { from, to });
-        self.tell_differences(&map, from, to);
+        self.emit(Event::Replaced { from, to });
+        self.emit_differences(&map, from, to);
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! How much the state holds, and who stands before whom: for showing, not for acting.
+//! The size of the state and the queues of locks, for display only.
 
 use super::{Limits, Services, Session};
 
@@ -43,6 +43,9 @@ impl Services {
     /// Who waits for a lock and is here, in the order in which they will get it.
     pub fn waiters(&self, lock: &str) -> impl Iterator<Item = Session> {
         let ledger = &self.replica.ledger;
-        ledger.locks.waiters(lock).filter(|session| ledger.sessions.get(session).is_some_and(|seat| seat.present))
+        ledger
+            .locks
+            .waiters(lock)
+            .filter(|session| ledger.sessions.get(session).is_some_and(|session_state| session_state.present))
     }
 }

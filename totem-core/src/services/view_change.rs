@@ -1,4 +1,4 @@
-//! A view change: the members tell each other what they know, and open the state when enough of them have it.
+//! View change: the members exchange their histories, and activate the view when a majority has the best state.
 
 use super::agreement::Agreement;
 use super::compaction::Compaction;
@@ -14,21 +14,22 @@ use std::collections::VecDeque;
 impl Services {
     pub(super) fn on_configuration(&mut self, change: &ConfigurationChange) {
         if change.kind == ConfigurationKind::Transitional {
-            self.stretch = true;
+            self.transitional = true;
             return;
         }
         self.ring = change.ring;
         self.synchronised = false;
-        self.disperse();
-        self.stretch = false;
+        self.end_view();
+        self.transitional = false;
         self.lease.enter_ring(self.now);
     }
 
     /// The view is over: nothing changes until the members of the next one have agreed.
-    pub(super) fn disperse(&mut self) {
+    pub(super) fn end_view(&mut self) {
         (self.agreement, self.term, self.unsettled) = (None, None, false);
         self.hellos.clear();
         self.hello_details.clear();
+        // Unsent messages belong to the old view. Pending requests are resent when the next one is active.
         (self.refused, self.sends) = (None, VecDeque::new());
         (self.inbound, self.outbound) = (None, None);
         self.forget_stores();
@@ -37,18 +38,19 @@ impl Services {
         self.faults.behind.clear();
     }
 
-    /// Tells the others what this member knows.
-    pub(super) fn gather(&mut self) {
+    /// Starts a view change by sending this member's `Hello`.
+    pub(super) fn start_view_change(&mut self) {
         if !self.synchronised {
             return;
         }
-        self.disperse();
+        // Stop applying changes before reading the history, or the `Hello` would be stale when it is delivered.
+        self.end_view();
         if !self.participants.contains(&self.me) {
             return;
         }
         self.serial += 1;
         let ledger = &self.replica.ledger;
-        let (voters, limits) = match self.remembers {
+        let (voters, limits) = match self.initialised {
             true => (ledger.voters.clone(), ledger.limits),
             false => (self.config.voters.iter().copied().collect(), self.config.limits),
         };
@@ -62,16 +64,17 @@ impl Services {
             timing: self.config.timing,
             limits,
             voters,
-            history: (self.remembers && self.defect.is_none()).then_some(history),
-            unbroken: self.unbroken,
+            // A damaged replica may lack changes that it has acknowledged, so it must not count towards a majority.
+            history: (self.initialised && self.defect.is_none()).then_some(history),
+            continuous: self.continuous,
             remember: self.config.recovery == super::Recovery::Remember,
-            found: self.found,
+            force_bootstrap: self.force_bootstrap,
             failures: self.failures,
         };
         let details = Details {
             cluster: self.cluster,
             nonce: self.nonce,
-            unverified: (self.remembers && self.defect.is_some()).then_some(history),
+            unverified: (self.initialised && self.defect.is_some()).then_some(history),
             damaged: self.is_damaged(),
             diverged: self.faults.diverged,
             slow: self.faults.slow,
@@ -90,27 +93,28 @@ impl Services {
         }
         self.hellos.insert(from, hello);
         self.hello_details.insert(from, details.map(|(_, details)| details));
+        // Wait for all, not for a majority: each member computes the agreement by itself, and needs the same input.
         if self.hellos.len() < self.participants.len() {
             return;
         }
         let Some(agreement) = self.agree() else { return };
-        self.in_step = agreement.has_future() && agreement.ready.contains(&self.me);
+        self.up_to_date = agreement.is_viable() && agreement.ready.contains(&self.me);
         self.agreement = Some(agreement);
         self.refuse_unsent();
         self.activate();
         self.begin_transfer();
-        self.tell_view();
+        self.emit_view();
         self.begin_term();
     }
 
-    /// All members have said what they know.
+    /// Decides once all `Hello`s are delivered.
     fn agree(&mut self) -> Option<Agreement> {
         let details: Option<_> = self.hello_details.iter().map(|(node, details)| Some((*node, (*details)?))).collect();
         let is_screened = details.is_some();
         self.screening = details.map(|all| Screening::of(self.me, &mut self.hellos, all)).unwrap_or_default();
         let mut agreement = Agreement::of(&self.hellos, &self.screening)?;
         // Older releases take this member for one without memory, and would go on without what it has.
-        if !is_screened && self.defect.is_some() && agreement.founding.is_some() {
+        if !is_screened && self.defect.is_some() && agreement.bootstrap.is_some() {
             agreement.standing = Primary::NoMemory { remember: 0, needed: self.voters().len() / 2 + 1 };
         }
         Some(agreement)
@@ -124,19 +128,19 @@ impl Services {
     pub(super) fn adopt_cluster(&mut self) {
         let own = self.screening.details.get(&self.me).and_then(|details| details.unverified);
         let best = self.hellos.values().filter_map(|hello| hello.history).max();
-        if self.is_damaged() || (!self.in_step && own > best) {
-            self.tell(Event::Discarded);
+        if self.is_damaged() || (!self.up_to_date && own > best) {
+            self.emit(Event::Discarded);
         }
         (self.defect, self.cluster) = (None, self.screening.cluster.or(self.cluster));
     }
 
-    /// Opens the state as soon as enough voters have it.
+    /// Activates the view as soon as a majority of the voters has the state.
     fn activate(&mut self) {
         if let Some(agreement) = &mut self.agreement
             && let Some(change) = agreement.activate()
         {
-            self.found = false;
-            if self.in_step {
+            self.force_bootstrap = false;
+            if self.up_to_date {
                 self.provisional = agreement.provisional;
                 // If it has diverged, there is no better copy.
                 self.faults.diverged = false;
@@ -152,6 +156,7 @@ impl Services {
 
     pub(super) fn on_ready(&mut self, from: NodeId, serial: u64) {
         let Some(agreement) = &mut self.agreement else { return };
+        // A late `Ready` of an earlier transfer does not show that the member has this view's state.
         if agreement.source.1 != serial || !agreement.members.iter().any(|member| member.node == from) {
             return;
         }
@@ -163,21 +168,21 @@ impl Services {
         } else {
             self.activate();
             if self.agreement.as_ref().is_some_and(Agreement::is_active) {
-                self.tell_view();
+                self.emit_view();
             }
         }
         self.begin_term();
     }
 
     /// One event for each view, and one more when its state opens later. [SV-3]
-    fn tell_view(&mut self) {
+    fn emit_view(&mut self) {
         let Some(agreement) = &self.agreement else { return };
-        if self.stretch {
+        if self.transitional {
             return;
         }
         let members: Vec<_> = agreement.members.iter().map(|m| Participant { node: m.node, run: m.run }).collect();
         let view = self.next_view(agreement.ring, members, agreement.standing, agreement.awaited());
-        self.tell(Event::View(view));
+        self.emit(Event::View(view));
     }
 
     /// A view, with who came and went since the last one.

@@ -1,4 +1,4 @@
-//! What the users of this member look at: the map, topics, and their states.
+//! Local reads, watches and subscriptions.
 
 use super::ledger::Map;
 use super::{Entry, Event, Position, Services, Session};
@@ -8,7 +8,7 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-/// Beginnings of keys and of topics that users want to hear of.
+/// The watched prefixes of keys and topics.
 #[derive(Default)]
 pub(super) struct Watches {
     keys: Vec<Bytes>,
@@ -39,7 +39,7 @@ impl Services {
         self.replica.ledger.map.entries().get(key)
     }
 
-    /// All entries whose keys begin so, in the order of their keys.
+    /// All entries with this key prefix, in key order.
     pub fn entries<'a>(&'a self, prefix: &'a [u8]) -> impl Iterator<Item = (&'a Bytes, &'a Entry)> {
         let entries = self.replica.ledger.map.entries();
         let range = entries.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
@@ -70,7 +70,7 @@ impl Services {
     /// has been forgotten. By the last state that this member knows.
     pub fn may_act(&self, node: NodeId) -> bool {
         let ledger = &self.replica.ledger;
-        ledger.past.is_some() || ledger.sessions.keys().any(|session| session.node == node)
+        ledger.unknown_holders.is_some() || ledger.sessions.keys().any(|session| session.node == node)
     }
 
     /// This member's session, once a primary view knows it.
@@ -78,15 +78,15 @@ impl Services {
         self.session
     }
 
-    /// Tells of each entry that is written or deleted from here on, if its key begins so. With `since`, entries that
-    /// were written after that place are told first; what was deleted meanwhile is not among them.
+    /// Reports each later write or deletion of an entry with this key prefix. With `since`, entries written after that
+    /// position are reported first; deletions in between are not.
     pub fn watch(&mut self, prefix: impl Into<Bytes>, since: Option<Position>) -> Position {
         let (prefix, now) = (prefix.into(), self.position());
         if let Some(since) = since {
             let newer = self.entries(&prefix).filter(|(_, entry)| entry.version > since);
             let newer: Vec<_> = newer.map(|(key, entry)| (key.clone(), entry.clone())).collect();
             for (key, entry) in newer {
-                self.tell(Event::Changed { key, at: entry.version, entry: Some(entry) });
+                self.emit(Event::Changed { key, at: entry.version, entry: Some(entry) });
             }
         }
         self.watches.keys.push(prefix);
@@ -100,7 +100,7 @@ impl Services {
         }
     }
 
-    /// Tells of events whose topic begins so.
+    /// Subscribes to events with this topic prefix.
     pub fn subscribe(&mut self, topic: impl Into<String>) {
         self.watches.topics.push(topic.into());
     }
@@ -112,25 +112,25 @@ impl Services {
         }
     }
 
-    pub(super) fn tell_entry(&mut self, key: Bytes, at: Position) {
+    pub(super) fn emit_entry(&mut self, key: Bytes, at: Position) {
         self.index_job(&key);
         if self.watches.has(&key) {
             let entry = self.get(&key).cloned();
-            self.tell(Event::Changed { key, entry, at });
+            self.emit(Event::Changed { key, entry, at });
         }
     }
 
-    pub(super) fn tell_published(&mut self, topic: String, payload: Bytes, from: Session, at: Position) {
+    pub(super) fn emit_published(&mut self, topic: String, payload: Bytes, from: Session, at: Position) {
         if self.watches.topics.iter().any(|prefix| topic.starts_with(prefix)) {
-            self.tell(Event::Published { topic, payload, from, at });
+            self.emit(Event::Published { topic, payload, from, at });
         }
     }
 
-    /// After the state of others took the place of this member's.
-    pub(super) fn tell_differences(&mut self, old: &Map, from: Position, to: Position) {
+    /// Reports the differences after a snapshot has replaced the state.
+    pub(super) fn emit_differences(&mut self, old: &Map, from: Position, to: Position) {
         self.reset_job_index();
         if !self.watches.topics.is_empty() {
-            self.tell(Event::Gap { from, to });
+            self.emit(Event::Gap { from, to });
         }
         if self.watches.keys.is_empty() {
             return;
@@ -139,6 +139,6 @@ impl Services {
         let gone = old.entries().keys().filter(|key| !new.contains_key(*key));
         let written = new.iter().filter(|(key, entry)| old.entries().get(*key) != Some(entry)).map(|(key, _)| key);
         let keys: Vec<_> = gone.chain(written).cloned().collect();
-        keys.into_iter().for_each(|key| self.tell_entry(key, to));
+        keys.into_iter().for_each(|key| self.emit_entry(key, to));
     }
 }

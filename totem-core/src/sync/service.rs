@@ -24,7 +24,7 @@ impl ServiceId {
     /// Vote quorum.
     pub const VOTEQUORUM: Self = Self(5);
 
-    /// The name in the daemons' logs. [TM-14.3]
+    /// The name in Corosync's logs. [TM-14.3]
     pub fn name(self) -> &'static str {
         match self.0 {
             0 => "corosync configuration map access",
@@ -136,7 +136,7 @@ pub trait Service {
     /// The next step of synchronisation.
     fn handle_sync(&mut self, now: Duration, phase: SyncPhase<'_>) -> Progress;
 
-    /// Time has passed.
+    /// Handles expired timers.
     fn handle_timeout(&mut self, _now: Duration) {}
 
     /// When to call [`handle_timeout`](Service::handle_timeout) at the latest.

@@ -36,7 +36,7 @@ pub enum WireError {
     /// Shorter than its type or its own counts require.
     #[error("Received {kind} message is too short...  ignoring.")]
     Truncated {
-        /// The daemons' name of the message.
+        /// Corosync's name of the message.
         #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::static_name"))]
         kind: &'static core::primitive::str,
         /// Bytes needed.
@@ -47,7 +47,7 @@ pub enum WireError {
     /// Longer than its type may be.
     #[error("Received {kind} message is too long...  ignoring.")]
     Oversized {
-        /// The daemons' name of the message.
+        /// Corosync's name of the message.
         #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::static_name"))]
         kind: &'static core::primitive::str,
         /// Bytes received.
@@ -56,7 +56,7 @@ pub enum WireError {
     /// A count above its limit (or negative).
     #[error("Received {kind} message list_entries exceeds the maximum allowed value...  ignoring.")]
     TooMany {
-        /// The daemons' name of the message.
+        /// Corosync's name of the message.
         #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::static_name"))]
         kind: &'static core::primitive::str,
         /// The count found.

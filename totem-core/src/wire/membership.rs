@@ -37,12 +37,12 @@ pub struct Join {
     pub proc: Vec<NodeId>,
     /// Nodes to leave out, in insertion order.
     pub failed: Vec<NodeId>,
-    /// The factor for Corosync's limits of flow control that the sender accepts in rings of this engine; 0 if Corosync
+    /// The factor for Corosync's limits of flow control that the sender accepts in rings of Metronome; 0 if Corosync
     /// has sent it. It is in four bytes after the lists. Corosync ignores trailing bytes.
     pub width: u8,
 }
 
-/// The bytes between the lists and the factor in joins of this engine.
+/// The bytes between the lists and the factor in joins of Metronome.
 const MARK: &[u8] = b"mtr";
 /// The byte after the factor, if the sender has installed the ring whose sequence it names.
 const INSTALLED: u8 = 1;
@@ -62,12 +62,12 @@ impl Join {
         })
     }
 
-    /// What this engine has added behind lists of so many nodes.
+    /// What Metronome has added behind lists of so many nodes.
     fn additions(datagram: &[u8], nodes: usize) -> &[u8] {
         datagram.get(33 + 4 * nodes..).and_then(|rest| rest.strip_prefix(MARK)).unwrap_or_default()
     }
 
-    /// Adds to an encoded join of this engine that its sender has installed the ring that it names.
+    /// Adds to an encoded join of Metronome that its sender has installed the ring that it names.
     pub(crate) fn say_installed(datagram: &[u8]) -> Bytes {
         [datagram, &[INSTALLED]].concat().into()
     }

@@ -80,7 +80,7 @@ pub struct ServiceBuild {
 }
 
 impl SyncMessage {
-    /// Reads the data part of a message of group `sync`. The daemons never swap these ([TM-5.5]); here both orders are
+    /// Reads the data part of a message of group `sync`. Corosync never swaps these ([TM-5.5]); here both orders are
     /// read.
     ///
     /// # Errors

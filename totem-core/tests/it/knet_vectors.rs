@@ -1,4 +1,4 @@
-//! The link layer against packets of real daemons.
+//! The link layer against packets of Corosync.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -28,7 +28,7 @@ fn lines(folder: &std::path::Path, name: &str) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn clear_packets_of_real_daemons_reencode() {
+fn clear_packets_of_corosync_reencode() {
     let Some(folder) = corpus() else { return };
     let mut seen: BTreeMap<String, u32> = BTreeMap::new();
     for name in ["plain", "two-links", "restart", "mtu-blackhole", "compressed"] {
@@ -53,7 +53,7 @@ fn clear_packets_of_real_daemons_reencode() {
 }
 
 #[test]
-fn protected_packets_of_real_daemons_open_seal_and_refuse_changes() {
+fn protected_packets_of_corosync_open_seal_and_refuse_changes() {
     let Some(folder) = corpus() else { return };
     let keys = std::fs::read_to_string(folder.join("keys.txt")).unwrap();
     let key = |name: &str| unhex(keys.lines().find_map(|l| l.strip_prefix(name)).unwrap().trim());

@@ -1,4 +1,4 @@
-//! What the crate promises, tried from outside. One program: each further one would link the whole crate again.
+//! Integration tests. They are one binary, because each further one would link the whole crate again.
 
 mod groups;
 #[cfg(feature = "links")]

@@ -54,10 +54,10 @@ struct World {
     rings: BTreeMap<u32, Vec<Vec<u32>>>,
     log: BTreeMap<u32, Vec<String>>,
     /// How many packets told which list somebody has, and how many the list itself.
-    words: usize,
+    adverts: usize,
     lists: usize,
     /// From whom to whom packets are lost that tell which list somebody has.
-    words_lost: Option<(u32, u32)>,
+    adverts_lost: Option<(u32, u32)>,
     /// The largest datagram that reaches a node, if there is a limit.
     largest: BTreeMap<u32, usize>,
 }
@@ -87,14 +87,14 @@ impl World {
                 Output::Transmit { to, datagram, .. } => {
                     let IpAddr::V4(ip) = to.ip() else { panic!("{to}") };
                     let from = SocketAddr::from(([10, 0, 0, node as u8], 5405));
-                    if datagram.ends_with(b"mtl") && self.words_lost == Some((node, ip.octets()[3].into())) {
+                    if datagram.ends_with(b"mtl") && self.adverts_lost == Some((node, ip.octets()[3].into())) {
                         continue;
                     }
                     if self.largest.get(&ip.octets()[3].into()).is_some_and(|largest| datagram.len() > *largest) {
                         continue;
                     }
                     self.order += 1;
-                    self.words += usize::from(datagram.ends_with(b"mtl"));
+                    self.adverts += usize::from(datagram.ends_with(b"mtl"));
                     self.lists += usize::from(datagram.windows(5).any(|part| part == b"\x02n2\x01\0"));
                     let arrival = (self.now + DELAY, self.order, ip.octets()[3].into(), from, datagram);
                     self.arrivals.push(Reverse(arrival));
@@ -152,7 +152,7 @@ fn joined_by(third: &File) -> World {
 }
 
 #[test]
-fn who_does_not_fit_costs_the_others_no_ring() {
+fn a_node_that_does_not_fit_costs_the_others_no_ring() {
     let at = |nodes: &[(u32, u32)]| File { nodes: nodes.to_vec(), token: 1000 };
     let files = [
         ("n3 does not list n2", file(&[1, 3])),
@@ -172,7 +172,7 @@ fn who_does_not_fit_costs_the_others_no_ring() {
 }
 
 #[test]
-fn who_fits_is_let_in() {
+fn a_node_that_fits_is_let_in() {
     assert_eq!(joined_by(&file(&[1, 2, 3])).members(1), [1, 2, 3]);
     // one more in the list, who is not there yet; another timeout, but not by much
     assert_eq!(joined_by(&file(&[1, 2, 3, 4])).members(1), [1, 2, 3]);
@@ -199,18 +199,18 @@ fn survivors_stay_together_whatever_their_lists() {
 
 /// The joins that reach one member are enough to form a ring.
 #[test]
-fn who_returns_with_another_list_is_asked_by_those_who_missed_its_joins() {
+fn a_node_that_returns_with_another_list_is_asked_by_those_who_missed_its_joins() {
     let mut world = joined_by(&file(&[1, 2, 3, 4]));
     let differences =
         |world: &World| world.members[&2].lists().differences().iter().map(ToString::to_string).collect::<Vec<_>>();
     assert_eq!(differences(&world), ["n2 does not list n4"]);
     world.stop(3);
     world.run(seconds(5));
-    world.words_lost = Some((3, 2));
+    world.adverts_lost = Some((3, 2));
     world.start(3, &file(&[1, 2, 3, 5]));
     world.run(seconds(5));
     assert_eq!(world.members(2), [1, 2, 3]);
-    world.words_lost = None;
+    world.adverts_lost = None;
     world.run(seconds(5));
     assert_eq!(differences(&world), ["n2 does not list n5"]);
 }
@@ -234,7 +234,7 @@ fn the_list_of_the_others_decides() {
 
 /// Meanwhile the ring can finish what it has begun, such as the fencing of that node.
 #[test]
-fn who_takes_a_place_and_goes_again_waits_longer_each_time() {
+fn a_node_that_takes_a_place_and_goes_again_waits_longer_each_time() {
     let mut world = World::default();
     world.start(1, &file(&[1, 2, 3]));
     world.start(3, &file(&[1, 3]));
@@ -280,11 +280,11 @@ fn lists_are_only_sent_to_those_who_have_another() {
     all.iter().for_each(|node| world.start(*node, &file(&all)));
     world.run(seconds(12));
     assert_eq!(world.members(1), all);
-    assert!(world.words > 0 && world.lists == 0, "{} {}", world.words, world.lists);
+    assert!(world.adverts > 0 && world.lists == 0, "{} {}", world.adverts, world.lists);
 
-    world.words = 0;
+    world.adverts = 0;
     world.run(seconds(20));
-    assert_eq!(world.words, 0, "a ring at rest");
+    assert_eq!(world.adverts, 0, "a ring at rest");
 
     world.stop(12);
     world.start(12, &file(&[&all[..], &[13]].concat()));

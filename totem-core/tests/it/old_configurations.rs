@@ -1,4 +1,4 @@
-//! Files of the 1.x and 2.x releases: what they become here, and what the released 3.1 says to them [QG-11].
+//! Files of Corosync 1.x and 2.x: how they are read here, and by Corosync 3.1 [QG-11].
 
 use totem_core::config::{Cipher, Config, Hash, Host, LinkMode, Mode, Transport, Warning};
 
@@ -218,7 +218,7 @@ fn timers_are_taken_and_the_rest_derived() {
 }
 
 #[test]
-fn the_strict_reader_says_what_the_released_daemon_says() {
+fn the_strict_reader_says_what_corosync_says() {
     let host = host("x", &["10.11.8.10"]);
     let report = |text: &str| Config::read(text, Mode::Strict, &host).unwrap_err().report("f");
     assert_eq!(

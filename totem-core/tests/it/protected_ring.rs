@@ -1,5 +1,5 @@
-//! Whole members over links that protect packets in this engine's own way, on a network with somebody who records
-//! everything and plays it again: as it was, altered, to others, to its own sender, and to later lives of everybody.
+//! Members with native encryption, on a network that records and replays everything: unchanged, altered, to other
+//! nodes, to the sender, and to later incarnations.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -51,7 +51,7 @@ struct World {
     attacks: u64,
     /// A router lets nothing through to this member, and reports every datagram.
     rejected: Option<u32>,
-    lives: u8,
+    incarnations: u8,
     rng: ChaCha8Rng,
     heard: BTreeMap<u32, Vec<Bytes>>,
     rings: BTreeMap<u32, Vec<Vec<NodeId>>>,
@@ -69,7 +69,7 @@ impl World {
             attack: false,
             attacks: 0,
             rejected: None,
-            lives: 0,
+            incarnations: 0,
             rng: ChaCha8Rng::seed_from_u64(seed),
             heard: BTreeMap::new(),
             rings: BTreeMap::new(),
@@ -77,12 +77,12 @@ impl World {
     }
 
     fn start(&mut self, node: u32) {
-        self.lives += 1;
+        self.incarnations += 1;
         let config = config(node, "crypto_model: metronome\n");
         let settings = Settings {
             protection: Some(Secret::new("c", &[7; 256]).unwrap().into()),
             interface_mtu: [(0, 1500), (1, 1500)].into(),
-            seed: [self.lives; 32],
+            seed: [self.incarnations; 32],
             config: config.clone(),
         };
         let links = Knet::new(settings, self.now);
@@ -223,7 +223,7 @@ fn an_attacker_who_replays_and_alters_everything_changes_nothing() {
         let want = 40 * NODES as usize;
         assert!(world.heard.values().all(|heard| heard.len() == want && *heard == world.heard[&1]));
 
-        // One member dies and starts anew, while its former life is still being played.
+        // One member dies and starts again, while its previous incarnation is still being played.
         world.members.remove(&2);
         world.run(Duration::from_secs(8));
         world.start(2);
@@ -235,7 +235,7 @@ fn an_attacker_who_replays_and_alters_everything_changes_nothing() {
         assert_eq!(world.members_seen(), before);
         assert!(world.heard.values().all(|heard| heard.len() == want && *heard == world.heard[&1]));
 
-        // All die; the whole record is played to their next lives, which must not even notice.
+        // All die; the whole record is played to their next incarnations, which must not even notice.
         world.members.clear();
         world.arrivals.clear();
         (1..=NODES).for_each(|node| world.start(node));

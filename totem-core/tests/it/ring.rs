@@ -1,6 +1,6 @@
 //! Rings in virtual time: scenarios by hand, and sweeps over seeds with every fault at once.
 
-use crate::network::{FAIR, Network, Weather, id, ms};
+use crate::network::{HEALTHY, LinkProfile, Network, id, ms};
 use bytes::Bytes;
 use rand::RngExt;
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ fn seeds(usually: u64) -> std::ops::Range<u64> {
     from..from + number("RING_SEEDS", usually)
 }
 
-fn fair(seed: u64, nodes: usize) -> Network {
+fn healthy(seed: u64, nodes: usize) -> Network {
     let mut net = Network::new(seed, nodes, TOKEN);
     for i in 0..nodes {
         net.start(i);
@@ -28,7 +28,7 @@ fn fair(seed: u64, nodes: usize) -> Network {
 
 #[test]
 fn a_lone_node_forms_its_ring() {
-    let net = fair(1, 1);
+    let net = healthy(1, 1);
     let status = net.machines[0].ring.as_ref().unwrap().status();
     // boot identity 1, then one ring on [TM-19] item 1
     assert_eq!((status.ring.rep, status.ring.seq, status.state), (id(0), 5, State::Operational));
@@ -37,7 +37,7 @@ fn a_lone_node_forms_its_ring() {
 
 #[test]
 fn three_nodes_form_one_ring_and_order_messages() {
-    let mut net = fair(2, 3);
+    let mut net = healthy(2, 3);
     for n in 0..200 {
         for i in 0..3 {
             assert!(net.submit(i, [10, 300, 3000][n % 3]));
@@ -52,7 +52,7 @@ fn three_nodes_form_one_ring_and_order_messages() {
 
 #[test]
 fn an_idle_ring_holds_the_token_and_lets_go_at_once() {
-    let mut net = fair(3, 3);
+    let mut net = healthy(3, 3);
     net.run_until(net.now + ms(3000));
     let before = net.datagrams;
     net.run_until(net.now + ms(3000));
@@ -86,7 +86,7 @@ fn around_the_token(accelerated: u32, kin: bool) -> (usize, usize) {
             while let Some(output) = rings[i].poll_output() {
                 match output {
                     Output::Multicast { datagram } | Output::Unicast { datagram, .. } => {
-                        let datagram = if kin { datagram } else { as_a_daemon(datagram) };
+                        let datagram = if kin { datagram } else { as_corosync(datagram) };
                         let kind = Header::decode(&datagram).unwrap().kind;
                         sent.extend(match kind {
                             Kind::Multicast => Some('m'),
@@ -118,8 +118,8 @@ fn around_the_token(accelerated: u32, kin: bool) -> (usize, usize) {
     panic!("there was no such visit")
 }
 
-/// Joins of a daemon have no width [TM-3].
-fn as_a_daemon(datagram: Bytes) -> Bytes {
+/// Joins of Corosync have no width [TM-3].
+fn as_corosync(datagram: Bytes) -> Bytes {
     match Datagram::decode(datagram.clone()) {
         Ok(Datagram { header, body: Body::Join(join) }) => {
             Datagram { header, body: Body::Join(Join { width: 0, ..join }) }.encode()
@@ -139,7 +139,7 @@ fn messages_follow_the_token_where_that_is_wanted() {
 
 #[test]
 fn a_crashed_member_is_left_behind() {
-    let mut net = fair(4, 3);
+    let mut net = healthy(4, 3);
     net.crash(2, false);
     let took = net.settle(ms(20_000));
     let bound = net.config.timers.token + net.config.timers.consensus + ms(100);
@@ -149,7 +149,7 @@ fn a_crashed_member_is_left_behind() {
 
 #[test]
 fn a_leaver_is_gone_at_once() {
-    let mut net = fair(5, 3);
+    let mut net = healthy(5, 3);
     net.leave(1);
     assert!(net.settle(ms(1000)) <= ms(30));
     net.finish();
@@ -157,7 +157,7 @@ fn a_leaver_is_gone_at_once() {
 
 #[test]
 fn two_halves_merge() {
-    let mut net = fair(6, 4);
+    let mut net = healthy(6, 4);
     for a in 0..4 {
         for b in 0..4 {
             net.cut[a][b] = a % 2 != b % 2;
@@ -197,7 +197,7 @@ fn late_joins_do_not_keep_lone_nodes_apart() {
         }
         net.run_until(net.now + ms(400));
         net.heal();
-        net.weather.delay = (500, 1500);
+        net.profile.delay = (500, 1500);
         let start = net.now;
         while !net.one_ring() {
             // a new ring that speaks at once is heard by the others at once, before the joins they sent have arrived
@@ -209,7 +209,7 @@ fn late_joins_do_not_keep_lone_nodes_apart() {
     }
 }
 
-/// Nodes start a few milliseconds apart: some have agreed on a ring when the next one is heard, and begin anew without
+/// Nodes start a few milliseconds apart: some have agreed on a ring when the next one is heard, and begin again without
 /// waiting for its token.
 #[test]
 fn nodes_that_start_at_once_meet_before_any_token_is_missed() {
@@ -229,10 +229,10 @@ fn nodes_that_start_at_once_meet_before_any_token_is_missed() {
 /// A firewall closes and opens a few times around one node, in one direction or both, at any moment of the protocol.
 fn firewall(seed: u64) {
     let nodes = 3 + seed as usize % 2;
-    let mut net = fair(seed, nodes);
+    let mut net = healthy(seed, nodes);
     let one = net.rng.random_range(0..nodes);
     net.spared = (0..nodes).filter(|&i| i != one).collect();
-    net.weather.delay = (50, [300, 3000][net.rng.random_range(0..2)]);
+    net.profile.delay = (50, [300, 3000][net.rng.random_range(0..2)]);
     for _ in 0..net.rng.random_range(1..6) {
         let (deaf, mute) = [(true, false), (false, true), (true, true)][net.rng.random_range(0..3)];
         for closed in [true, false] {
@@ -276,7 +276,7 @@ fn a_ring_that_one_has_installed_is_installed_by_all() {
 /// It announces its ring of one for as long as it runs.
 #[test]
 fn a_node_that_hears_nothing_does_not_keep_the_others_gathering() {
-    let mut net = fair(1, 3);
+    let mut net = healthy(1, 3);
     (net.cut[0][2], net.cut[1][2]) = (true, true);
     net.run_until(net.now + ms(10_000));
     let ring = net.machines[0].installed;
@@ -295,7 +295,7 @@ fn a_node_that_hears_nothing_does_not_keep_the_others_gathering() {
 /// is.
 #[test]
 fn a_safe_message_waits_for_every_member() {
-    let mut net = fair(9, 3);
+    let mut net = healthy(9, 3);
     net.submit_with(0, 100, Guarantee::Safe);
     net.run_until(net.now + ms(50));
     assert!(net.machines.iter().all(|m| m.delivered == 1));
@@ -316,10 +316,10 @@ fn a_safe_message_waits_for_every_member() {
 /// It is sent at one visit of the token, and the next one shows that all have it.
 #[test]
 fn a_safe_message_is_back_after_one_round() {
-    let mut net = fair(9, 3);
+    let mut net = healthy(9, 3);
     let visits = |net: &Network| net.machines[1].ring.as_ref().and_then(|ring| ring.visit()).unwrap().number;
     // The token overtakes nothing, and is not held where there is traffic.
-    net.weather.delay = (100, 100);
+    net.profile.delay = (100, 100);
     net.submit(0, 100);
     net.run_until(net.now + ms(5));
     let before = visits(&net);
@@ -373,7 +373,7 @@ fn messages_across_the_wrap_around_are_recovered() {
 
 #[test]
 fn a_paused_member_comes_back() {
-    let mut net = fair(8, 3);
+    let mut net = healthy(8, 3);
     let until = net.now + ms(10_000);
     net.pause(1, until);
     net.run_until(until);
@@ -386,7 +386,7 @@ fn equal_seeds_run_equally() {
     let trace = || {
         let mut net = Network::new(99, 5, TOKEN);
         net.log = Some(Vec::new());
-        storm(&mut net);
+        chaos(&mut net);
         (net.now, net.datagrams, net.log)
     };
     assert_eq!(trace(), trace());
@@ -395,12 +395,12 @@ fn equal_seeds_run_equally() {
 /// How often each thing was done to rings.
 type Tally = BTreeMap<&'static str, u64>;
 
-/// Every fault at once, then peace.
-fn storm(net: &mut Network) -> Tally {
+/// All kinds of faults at once, then none.
+fn chaos(net: &mut Network) -> Tally {
     let mut tally = Tally::new();
     let nodes = net.machines.len();
     let wide = net.rng.random_range(300..5000);
-    let weather = Weather {
+    let profile = LinkProfile {
         loss: [0, 10, 50, 150, 300][net.rng.random_range(0..5)],
         duplicate: [0, 10, 100][net.rng.random_range(0..3)],
         delay: (50, wide),
@@ -412,9 +412,9 @@ fn storm(net: &mut Network) -> Tally {
             net.run_until(net.now + ms(late));
         }
     }
-    net.weather = weather.clone();
+    net.profile = profile.clone();
     let heavy =
-        [("loss of 30 %", weather.loss == 300), ("duplicates", weather.duplicate > 0), ("reorder", wide > 1000)];
+        [("loss of 30 %", profile.loss == 300), ("duplicates", profile.duplicate > 0), ("reorder", wide > 1000)];
     heavy.into_iter().filter(|(_, on)| *on).for_each(|(name, _)| *tally.entry(name).or_default() += 1);
     for _ in 0..net.rng.random_range(3..10) {
         for _ in 0..net.rng.random_range(1..30) {
@@ -427,7 +427,7 @@ fn storm(net: &mut Network) -> Tally {
             let pause = net.rng.random_range(0..120);
             net.run_until(net.now + ms(pause));
         }
-        *tally.entry(disturb(net, nodes, &weather)).or_default() += 1;
+        *tally.entry(disturb(net, nodes, &profile)).or_default() += 1;
         let calm = net.rng.random_range(0..4000);
         net.run_until(net.now + ms(calm));
     }
@@ -441,7 +441,7 @@ fn storm(net: &mut Network) -> Tally {
 }
 
 /// One fault; says which.
-fn disturb(net: &mut Network, nodes: usize, weather: &Weather) -> &'static str {
+fn disturb(net: &mut Network, nodes: usize, profile: &LinkProfile) -> &'static str {
     let i = net.rng.random_range(0..nodes);
     match net.rng.random_range(0..9) {
         0 => {
@@ -486,7 +486,7 @@ fn disturb(net: &mut Network, nodes: usize, weather: &Weather) -> &'static str {
         }
         6 => {
             net.heal();
-            net.weather = weather.clone();
+            net.profile = profile.clone();
             "heal"
         }
         7 => {
@@ -510,7 +510,7 @@ fn run(seed: u64) -> (Duration, u64, u64, Tally) {
     if seed % 2 == 1 {
         net.first_seq = u32::MAX - (seed / 2 % 200) as u32;
     }
-    let tally = storm(&mut net);
+    let tally = chaos(&mut net);
     // every partition may first have to find out what it lost, then merge, each within token and consensus
     let bound = (net.config.timers.token + net.config.timers.consensus) * 6;
     let took = net.settle(bound);
@@ -518,7 +518,7 @@ fn run(seed: u64) -> (Duration, u64, u64, Tally) {
         net.submit(i, 100);
     }
     net.finish();
-    assert!(net.weather.loss == FAIR.loss);
+    assert!(net.profile.loss == HEALTHY.loss);
     for line in net.log.iter().flatten() {
         println!("{line}");
     }

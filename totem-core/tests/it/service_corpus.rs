@@ -1,4 +1,4 @@
-//! Messages and states captured from real daemons: every message decodes to the fields beside it and re-encodes to the
+//! Messages and states captured from Corosync: every message decodes to the fields beside it and re-encodes to the
 //! same bytes apart from padding, and a replay leads to the states that the real tools printed [QG-17].
 
 use std::collections::BTreeMap;
@@ -127,7 +127,7 @@ fn without_padding(kind: &str, data: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn every_message_of_real_daemons_decodes_and_reencodes() {
+fn every_message_of_corosync_decodes_and_reencodes() {
     let Some(folder) = corpus() else { return };
     let mut seen: BTreeMap<String, u32> = BTreeMap::new();
     for file in FILES {
@@ -227,7 +227,7 @@ fn members_of(captured: &[Captured], ring: RingId) -> Vec<NodeId> {
 }
 
 /// Replays one file at `me`: a new ring where the ring of the messages changes, "process" with the first vote message
-/// of the own node in it, "activate" before the first message that follows the last barrier.
+/// of the local node in it, "activate" before the first message that follows the last barrier.
 struct Replay {
     service: VoteQuorum,
     ring: RingId,
@@ -281,7 +281,7 @@ impl Replay {
             }
             _ => {}
         }
-        // What the engine itself would send is replaced by what the real daemon sent.
+        // What the engine itself would send is replaced by what Corosync sent.
         while self.service.poll_send().is_some() {}
         while self.service.poll_output().is_some() {}
     }

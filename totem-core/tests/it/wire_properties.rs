@@ -122,7 +122,12 @@ proptest! {
     }
 
     #[test]
-    fn packets_round_trip(pieces in vec(vec(any::<u8>(), 0..200), 1..20), f in any::<u8>(), c in any::<u8>(), big in any::<bool>()) {
+    fn packets_round_trip(
+        pieces in vec(vec(any::<u8>(), 0..200), 1..20),
+        f in any::<u8>(),
+        c in any::<u8>(),
+        big in any::<bool>(),
+    ) {
         let order = if big { ByteOrder::Big } else { ByteOrder::Little };
         let packed = Packed {
             version: 0,

@@ -46,7 +46,7 @@ impl Detection {
         self.batches = !std::mem::take(&mut self.failed);
     }
 
-    /// Takes a reply. Returns whether it is for the probe that is on its way.
+    /// Takes a reply. Returns whether it is for the probe that is in flight.
     pub(super) fn take_reply(&mut self, size: u32) -> bool {
         self.probe.take_if(|probe| probe.size == size).is_some()
     }

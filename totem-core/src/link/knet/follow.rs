@@ -7,8 +7,8 @@ use crate::wire::NodeId;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// How often strangers are greeted, all together.
-const GREETING: Duration = Duration::from_millis(500);
+/// The least interval between pings to unlisted senders, all together.
+const UNLISTED_PING_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Knet {
     /// Sends to the port from which a host is heard, where no link to the listed one is up. Several members on one
@@ -37,17 +37,17 @@ impl Knet {
         hosts.find(|(_, host)| host.paths.values().any(|path| path.remote == from)).map(|(id, _)| *id)
     }
 
-    /// Somebody who is not listed here has the key, and sends to this host. A ping now and then shows that it is heard;
-    /// nothing else is answered, so that it can say why it is alone.
-    pub(super) fn greet(&mut self, now: Duration, id: NodeId, link: u8, from: SocketAddr) {
-        if !self.follows || now < self.greeted + GREETING {
+    /// Occasionally pings an unlisted sender that has the key, so that it can diagnose why it is alone. Nothing else is
+    /// answered.
+    pub(super) fn ping_unlisted(&mut self, now: Duration, id: NodeId, link: u8, from: SocketAddr) {
+        if !self.follows || now < self.unlisted_pinged + UNLISTED_PING_INTERVAL {
             return;
         }
-        self.greeted = now;
+        self.unlisted_pinged = now;
         let body =
             Body::Ping(Heartbeat { link, time: packet::stamp(now, None), sequence: self.sequence, timed: false });
         let clear = Packet { from: self.me, max_version: packet::VERSION, body }.encode();
-        let version = self.sentry.version(id);
+        let version = self.replay.version(id);
         let datagram = self.seal(id, link, version, Kind::Packet, &clear);
         self.outputs.push_back(Output::Transmit { link, to: from, datagram });
     }

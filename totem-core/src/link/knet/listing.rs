@@ -17,8 +17,7 @@ use crate::wire::NodeId;
 /// Added to the number of its link, this is the key of a former path. Sockets that only such paths use have numbers
 /// from here on, too.
 pub(super) const FORMER: u8 = MAX_LINK + 1;
-/// How long a new path waits with its first ping, so that the other end has read its file and does not take it for a
-/// stranger's.
+/// The delay of a new path's first ping, so that the other end has reloaded its configuration and knows the address.
 const HEAD_START: Duration = Duration::from_millis(300);
 
 /// The number that packets on a path carry.
@@ -63,15 +62,15 @@ impl Knet {
                 let key = [link.number, link.number | FORMER].into_iter().find(|key| old.get(key).is_some_and(same));
                 match key.and_then(|key| old.remove(&key)) {
                     Some(known) => path = Path { own: path.own, socket: path.socket, ..known },
-                    None if self.hands_over && host.reachable => path.beats.rest_until(now + HEAD_START),
+                    None if self.hands_over && host.reachable => path.beats.delay_ping_until(now + HEAD_START),
                     None => {}
                 }
                 if key.is_some_and(|key| key >= FORMER) {
-                    path.beats.rest_until(now);
+                    path.beats.delay_ping_until(now);
                 }
                 host.paths.insert(link.number, path);
             }
-            host.relieved = None;
+            host.superseded_at = None;
             for (key, mut path) in old.into_iter().filter(|(_, path)| self.hands_over && path.usable()) {
                 path.socket = socket_at(&mut self.sockets, path.own);
                 host.paths.entry(key | FORMER).or_insert(path);
@@ -93,17 +92,17 @@ impl Knet {
         let mut moved = Vec::new();
         for (id, host) in self.hosts.iter_mut().filter(|(_, host)| host.paths.range(FORMER..).next().is_some()) {
             let working = host.listed().filter(|(_, path)| path.usable());
-            let Some(wait) = working.map(|(_, path)| path.beats.longest_rise()).max() else {
-                host.relieved = None;
+            let Some(wait) = working.map(|(_, path)| path.beats.max_time_to_up()).max() else {
+                host.superseded_at = None;
                 continue;
             };
-            let since = *host.relieved.get_or_insert(now);
+            let since = *host.superseded_at.get_or_insert(now);
             if now >= since.saturating_add(wait.saturating_mul(2)) {
                 host.paths.retain(|key, _| *key < FORMER);
                 moved.push(*id);
             } else if now >= since.saturating_add(wait) {
                 for (_, path) in host.paths.iter_mut().filter(|(link, _)| **link >= FORMER) {
-                    path.beats.rest_until(now.saturating_add(wait));
+                    path.beats.delay_ping_until(now.saturating_add(wait));
                 }
             }
         }

@@ -2,15 +2,15 @@
 
 mod black_hole;
 mod block;
-mod ending;
 mod follow;
-mod guest;
 mod listing;
+mod liveness;
 mod paths;
 mod receive;
 mod rekey;
 mod send;
 mod silence;
+mod vm;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -21,16 +21,16 @@ use rand::rngs::ChaCha12Rng;
 use rand::{Rng, SeedableRng};
 
 use self::black_hole::Detection;
-use self::ending::Doubt;
 use self::listing::FORMER;
+use self::liveness::Suspicion;
 use self::rekey::Rekeying;
 use super::crypto::{Guard, Slots};
 use super::heartbeat::{Heartbeats, Timers};
 use super::mtu::Search;
 use super::output::{Lapse, Output};
-use super::sentry::Sentry;
-use super::standstill::Clocks;
-use super::watch::{Questions, Visits};
+use super::pause::Clocks;
+use super::replay::ReplayFilter;
+use super::watch::{OutstandingPings, Visits};
 use super::window::Window;
 use crate::config::{Config, LinkMode};
 use crate::quorum::{Level, LogLine};
@@ -42,10 +42,10 @@ const TARGET: std::ops::Range<usize> = 9..13;
 const FORCED_PING: u16 = u16::MAX / 8;
 /// How many time stamps of sent pings are kept, to check pongs.
 const STAMPS: usize = 128;
-/// How long to wait before a host is complained of again. Packets that cannot be read are reported less and less often.
-const COMPLAINTS: Duration = Duration::from_secs(5);
+/// The least interval between warnings about a host. Those about unreadable packets back off exponentially.
+const WARNING_INTERVAL: Duration = Duration::from_secs(5);
 /// Limits of the timeout factor for probes on encrypted links.
-const PATIENCE: std::ops::RangeInclusive<u32> = 2..=128;
+const PROBE_TIMEOUT_FACTOR: std::ops::RangeInclusive<u32> = 2..=128;
 
 /// One link to one host.
 struct Path {
@@ -64,12 +64,12 @@ struct Path {
     doubted: bool,
     search: Option<(Search, Duration)>,
     search_at: Duration,
-    patience: u32,
+    timeout_factor: u32,
     largest: u32,
     detection: Detection,
     stamps: VecDeque<Duration>,
-    /// The TCP port at which the host takes lifelines.
-    lifeline: Option<u16>,
+    /// The TCP port at which the host accepts liveness connections.
+    liveness_port: Option<u16>,
 }
 
 impl Path {
@@ -88,11 +88,11 @@ impl Path {
             doubted: false,
             search: None,
             search_at: now,
-            patience: *PATIENCE.start(),
+            timeout_factor: *PROBE_TIMEOUT_FACTOR.start(),
             largest,
             detection: Detection::default(),
             stamps: VecDeque::new(),
-            lifeline: None,
+            liveness_port: None,
         }
     }
 
@@ -106,7 +106,7 @@ struct Host {
     /// By the number of their link; those of an earlier configuration from [`FORMER`] on.
     paths: BTreeMap<u8, Path>,
     /// Since when the latter are not needed.
-    relieved: Option<Duration>,
+    superseded_at: Option<Duration>,
     window: Window,
     reachable: bool,
     /// The link for passive mode.
@@ -117,16 +117,16 @@ struct Host {
     rotation: VecDeque<u8>,
     /// When to report again that its packets cannot be read, and how often that was done since it could last be
     /// reached.
-    complaint: Duration,
-    complaints: u32,
-    /// When to report again that there are two of it.
+    next_warning: Duration,
+    warnings: u32,
+    /// When to warn again that it was cloned.
     copied: Duration,
-    questions: Questions,
+    pings: OutstandingPings,
     /// Set while it is not known whether the host has ended.
-    doubt: Option<Doubt>,
+    suspicion: Option<Suspicion>,
     ended: bool,
     /// Whether that was not told yet.
-    to_tell: bool,
+    unreported: bool,
 }
 
 impl Host {
@@ -134,19 +134,19 @@ impl Host {
     fn new() -> Self {
         Host {
             paths: BTreeMap::new(),
-            relieved: None,
+            superseded_at: None,
             window: Window::new(),
             reachable: false,
             chosen: None,
             logged_choice: None,
             rotation: VecDeque::new(),
-            complaint: Duration::ZERO,
-            complaints: 0,
+            next_warning: Duration::ZERO,
+            warnings: 0,
             copied: Duration::ZERO,
-            questions: Questions::default(),
-            doubt: None,
+            pings: OutstandingPings::default(),
+            suspicion: None,
             ended: false,
-            to_tell: false,
+            unreported: false,
         }
     }
 
@@ -157,8 +157,8 @@ impl Host {
 
     /// The paths that may carry messages. Former ones do while no listed one works.
     fn carriers(&self) -> impl Iterator<Item = (&u8, &Path)> {
-        let relieved = self.listed().any(|(_, path)| path.usable());
-        self.paths.iter().filter(move |(key, path)| path.usable() && (**key < FORMER) == relieved)
+        let superseded_at = self.listed().any(|(_, path)| path.usable());
+        self.paths.iter().filter(move |(key, path)| path.usable() && (**key < FORMER) == superseded_at)
     }
 
     /// The link for passive mode: the one with the highest priority, and among equals the lowest number [LK-10.2]. But
@@ -166,7 +166,7 @@ impl Host {
     /// late for the ring. Corosync uses such a link again at once: three members of 3.1.7 with `token: 1000` formed six
     /// new rings while their first link went down and up seven times for 3 s each.
     fn best(&self) -> Option<u8> {
-        let rank = |(link, path): &(&u8, &Path)| (Reverse(path.beats.patience()), path.priority, Reverse(**link));
+        let rank = |(link, path): &(&u8, &Path)| (Reverse(path.beats.timeout_factor()), path.priority, Reverse(**link));
         self.carriers().max_by_key(rank).map(|(link, _)| *link)
     }
 }
@@ -177,11 +177,11 @@ impl Host {
 pub struct Refusals {
     /// Altered, cut off, or encrypted with another key.
     pub unauthenticated: u64,
-    /// They name another key or kind of encryption. Only counted in the own mode.
+    /// They name another key or kind of encryption. Only counted with native encryption.
     pub other_key: u64,
-    /// Received before, or from an earlier start of the sender. Only counted in the own mode.
+    /// Received before, or from an earlier boot of the sender. Only counted with native encryption.
     pub replayed: u64,
-    /// From a start of the sender that has yet to answer a challenge. Only counted in the own mode.
+    /// From a boot of the sender that has yet to answer a challenge. Only counted with native encryption.
     pub unproven: u64,
     /// Cut off, of another version or of an unknown type.
     pub malformed: u64,
@@ -228,7 +228,7 @@ pub struct Settings {
     pub protection: Option<Guard>,
     /// The MTU of each link's interface; 65535 if it is not known.
     pub interface_mtu: BTreeMap<u8, u32>,
-    /// Seed of salts, of the number of this start, and of challenges. It must not be used twice with the same key.
+    /// The seed for salts, the boot id and challenges. It must not be used twice with the same key.
     pub seed: [u8; 32],
 }
 
@@ -253,9 +253,9 @@ pub struct Knet {
     interface_mtu: BTreeMap<u8, u32>,
     sequence: u16,
     random: ChaCha12Rng,
-    sentry: Sentry,
+    replay: ReplayFilter,
     clocks: Clocks,
-    lapse: Option<Lapse>,
+    vm_event: Option<Lapse>,
     data_mtu: u32,
     manual_mtu: u32,
     search_interval: Duration,
@@ -263,10 +263,10 @@ pub struct Knet {
     block_unlisted: bool,
     /// Whether hosts may be at other ports than listed.
     follows: bool,
-    /// When a stranger was last greeted.
-    greeted: Duration,
+    /// When an unlisted sender was last pinged.
+    unlisted_pinged: Duration,
     refusals: Refusals,
-    /// Where this host takes lifelines, by link.
+    /// Where this host accepts liveness connections, by link.
     offered: BTreeMap<u8, u16>,
     /// The token's visits, while hosts are watched closely.
     visits: Option<Visits>,
@@ -311,16 +311,16 @@ impl Knet {
             ports,
             interface_mtu,
             sequence: 0,
-            sentry: Sentry::new(random.next_u64()),
+            replay: ReplayFilter::new(random.next_u64()),
             clocks: Clocks::default(),
-            lapse: None,
+            vm_event: None,
             random,
             manual_mtu: config.totem.knet.mtu,
             search_interval: Duration::from_secs(config.totem.knet.pmtud_interval.into()),
             block_unlisted: config.totem.block_unlisted_ips,
             follows: false,
             detects_black_holes: false,
-            greeted: Duration::ZERO,
+            unlisted_pinged: Duration::ZERO,
             refusals: Refusals::default(),
             offered: BTreeMap::new(),
             visits: None,

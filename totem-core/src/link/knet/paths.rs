@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::listing::{FORMER, number_of};
-use super::{Knet, Output, PATIENCE, Path};
+use super::{Knet, Output, PROBE_TIMEOUT_FACTOR, Path};
 use crate::config::LinkMode;
 use crate::link::heartbeat::Change;
 use crate::link::mtu::{self, Search, Step};
@@ -13,10 +13,10 @@ use crate::quorum::Level;
 use crate::wire::NodeId;
 
 impl Knet {
-    /// Time has passed.
+    /// Handles expired timers.
     pub fn handle_timeout(&mut self, now: Duration) {
-        self.hurry(now);
-        self.settle_doubts(now);
+        self.expedite(now);
+        self.check_suspects(now);
         let all: Vec<(NodeId, u8)> =
             self.hosts.iter().flat_map(|(id, host)| host.paths.keys().map(|link| (*id, *link))).collect();
         for (id, link) in all {
@@ -57,7 +57,7 @@ impl Knet {
             .map(|p| p.beats.next().min(search(p)))
             .chain(self.rekeying_deadline())
             .chain(self.silence_deadline())
-            .chain(self.doubts_deadline())
+            .chain(self.suspicion_deadline())
             .min()
     }
 
@@ -83,8 +83,8 @@ impl Knet {
                 step
             }
             Some((search, at)) if *at <= now => {
-                if encrypted && path.patience < *PATIENCE.end() {
-                    path.patience *= 2;
+                if encrypted && path.timeout_factor < *PROBE_TIMEOUT_FACTOR.end() {
+                    path.timeout_factor *= 2;
                     search.again()
                 } else {
                     search.unanswered()
@@ -102,8 +102,8 @@ impl Knet {
         }
         let Some((search, _)) = path.search.as_mut() else { return };
         let step = if search.size() == size { search.answered() } else { search.unanswered() };
-        if path.patience > *PATIENCE.start() {
-            path.patience /= 2;
+        if path.timeout_factor > *PROBE_TIMEOUT_FACTOR.start() {
+            path.timeout_factor /= 2;
         }
         self.search_step(now, id, link, step);
     }
@@ -124,9 +124,9 @@ impl Knet {
         match step {
             Step::Probe { size, clear } if self.detects_black_holes => self.begin_probe(now, id, link, size, clear),
             Step::Probe { size, clear } => {
-                let patience = if encrypted { path.patience } else { 1 };
+                let timeout_factor = if encrypted { path.timeout_factor } else { 1 };
                 if let Some((_, at)) = path.search.as_mut() {
-                    *at = now + path.beats.effective_timeout() * patience;
+                    *at = now + path.beats.effective_timeout() * timeout_factor;
                 }
                 self.send_probe(id, link, size, clear);
             }
@@ -217,10 +217,10 @@ impl Knet {
             host.window.reset(0);
         }
         if changed {
-            (host.complaint, host.complaints) = (Duration::ZERO, 0);
+            (host.next_warning, host.warnings) = (Duration::ZERO, 0);
             self.outputs.push_back(Output::Host { host: id, reachable });
             if !reachable {
-                self.sentry.lose(id);
+                self.replay.lose(id);
                 self.log(Level::Warning, format!("host: {id} has no active links"));
             }
             self.follow_rekeying();

@@ -6,12 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::listing::number_of;
-use super::{COMPLAINTS, Detection, Host, Knet, Output, Path, TARGET};
+use super::{Detection, Host, Knet, Output, Path, TARGET, WARNING_INTERVAL};
 use crate::link::crypto::{Opened, Refused};
 use crate::link::heartbeat::Change;
 use crate::link::packet::{self, Body, Data, Heartbeat, Packet};
+use crate::link::replay::Verdict;
 use crate::link::sealed::{CHALLENGE, Envelope, Kind};
-use crate::link::sentry::Verdict;
 use crate::quorum::Level;
 use crate::wire::NodeId;
 
@@ -29,14 +29,14 @@ impl Knet {
 
     fn receive(&mut self, now: Duration, socket: Option<u8>, from: SocketAddr, datagram: &Bytes) {
         let (envelope, clear, slot) = match self.slots.open(datagram) {
-            Ok((Opened::Stock(clear), slot)) => (None, clear, slot),
-            Ok((Opened::Own(envelope, clear), slot)) => (Some(envelope), clear, slot),
+            Ok((Opened::Corosync(clear), slot)) => (None, clear, slot),
+            Ok((Opened::Native(envelope, clear), slot)) => (Some(envelope), clear, slot),
             Err(refused) => {
                 match refused {
                     Refused::Altered => self.refusals.unauthenticated += 1,
                     Refused::OtherKey => self.refusals.other_key += 1,
                 }
-                return self.complain(
+                return self.warn_unreadable(
                     now,
                     from,
                     "cannot be decrypted: its key, crypto_cipher or crypto_hash is another one",
@@ -53,7 +53,7 @@ impl Knet {
             _ => {
                 self.refusals.malformed += 1;
                 if self.slots.sending().is_none() {
-                    self.complain(now, from, "cannot be read: it may encrypt them, and crypto is off here");
+                    self.warn_unreadable(now, from, "cannot be read: it may encrypt them, and crypto is off here");
                 }
                 return;
             }
@@ -62,7 +62,7 @@ impl Knet {
         let Some(link) = self.link_of(&packet, envelope.map(|e| e.link), socket, from.ip()) else {
             self.refusals.unlisted += 1;
             if let Body::Ping(Heartbeat { link, .. }) = packet.body {
-                self.greet(now, id, link, from);
+                self.ping_unlisted(now, id, link, from);
             }
             return;
         };
@@ -71,14 +71,14 @@ impl Knet {
         }
         self.heard_under(id, slot);
         if let Some(host) = self.hosts.get_mut(&id) {
-            host.questions.heard();
+            host.pings.heard();
         }
         match packet.body {
             Body::Ping(beat) => {
                 let Some(host) = self.hosts.get_mut(&id) else { return };
                 host.window.ping(link, beat.sequence, beat.timed);
                 if let Some(path) = host.paths.get_mut(&link) {
-                    path.lifeline = packet::lifeline(&beat.time);
+                    path.liveness_port = packet::liveness_port(&beat.time);
                     if self.hands_over && path.beats.ups == 0 {
                         path.beats.started();
                     }
@@ -102,20 +102,20 @@ impl Knet {
 
     /// Reports why the packets of a configured host are rejected. Nothing is reported if the host is reachable, because
     /// then they may be late packets from before a change of keys.
-    fn complain(&mut self, now: Duration, from: SocketAddr, what: &str) {
+    fn warn_unreadable(&mut self, now: Duration, from: SocketAddr, what: &str) {
         let sends = |host: &Host| host.paths.values().any(|path| path.remote.ip() == from.ip());
         let Some((id, host)) = self.hosts.iter_mut().find(|(_, host)| !host.reachable && sends(host)) else { return };
-        // Whoever follows ports compares node lists too, and says it once.
-        if host.complaint <= now && !self.follows {
-            host.complaint = now + COMPLAINTS * (1 << host.complaints.saturating_sub(1).min(10));
-            host.complaints += 1;
+        // A member that follows ports also compares node lists, and reports it there.
+        if host.next_warning <= now && !self.follows {
+            host.next_warning = now + WARNING_INTERVAL * (1 << host.warnings.saturating_sub(1).min(10));
+            host.warnings += 1;
             let text = format!("host: {id}: what comes from {from} {what}");
             self.log(Level::Error, text);
         }
     }
 
-    /// Checks a packet of the own mode. Returns true if it is for this node, comes from a valid address, and was not
-    /// received before. Challenges and answers are handled here [LK-25].
+    /// Checks a packet of native encryption. Returns true if it is for this node, comes from a valid address, and was
+    /// not received before. Challenges and answers are handled here [LK-25].
     fn admit(
         &mut self,
         now: Duration,
@@ -124,6 +124,7 @@ impl Knet {
         envelope: &Envelope,
         clear: &Bytes,
     ) -> bool {
+        // All members can decrypt all packets. One recorded on its way to another member would be new to this window.
         if envelope.to.0 != 0 && envelope.to != self.me {
             self.refusals.misdirected += 1;
             return false;
@@ -135,14 +136,14 @@ impl Knet {
             self.refusals.unlisted += 1;
             // A link that is unknown here is one that the sender has added earlier, or removed later.
             if path.is_some() && self.is_reachable(id) {
-                self.complain_of_copy(now, id, source);
+                self.warn_of_clone(now, id, source);
             }
-            self.greet(now, id, link, from);
+            self.ping_unlisted(now, id, link, from);
             return false;
         }
         match (envelope.kind, clear.first_chunk::<CHALLENGE>()) {
             (Kind::Packet, _) => {
-                let challenge = match self.sentry.admit(now, envelope, &mut self.random) {
+                let challenge = match self.replay.admit(now, envelope, &mut self.random) {
                     Verdict::Fresh => return true,
                     Verdict::Replayed(challenge) => {
                         self.refusals.replayed += 1;
@@ -152,24 +153,24 @@ impl Knet {
                         self.refusals.unproven += 1;
                         challenge
                     }
-                    Verdict::Copied => {
+                    Verdict::Cloned => {
                         self.refusals.replayed += 1;
-                        self.complain_of_copy(now, id, source);
+                        self.warn_of_clone(now, id, source);
                         None
                     }
                 };
                 self.ask(envelope, key, challenge);
             }
-            (Kind::Challenge, Some(_)) if self.sentry.is_over(now, id, envelope.boot) => self.refusals.replayed += 1,
+            (Kind::Challenge, Some(_)) if self.replay.is_retired(now, id, envelope.boot) => self.refusals.replayed += 1,
             (Kind::Challenge, Some(value)) => {
-                if self.sentry.is_set_back(link, clear) {
-                    self.start_anew(id, value);
+                if self.replay.is_rolled_back(link, clear) {
+                    self.renew_boot(id, value);
                 }
                 self.transmit_proof(envelope, key, Kind::Answer, &clear.slice(..CHALLENGE));
-                let challenge = self.sentry.challenge_of(now, envelope, &mut self.random);
+                let challenge = self.replay.challenge_of(now, envelope, &mut self.random);
                 self.ask(envelope, key, challenge);
             }
-            (Kind::Answer, Some(value)) => match self.sentry.answered(now, envelope, value) {
+            (Kind::Answer, Some(value)) => match self.replay.answered(now, envelope, value) {
                 Some(true) => {
                     if let Some(host) = self.hosts.get_mut(&id) {
                         host.window.reset(0);
@@ -188,13 +189,13 @@ impl Knet {
     /// Sends a challenge to the sender of a packet, if one is due.
     fn ask(&mut self, sender: &Envelope, link: u8, challenge: Option<[u8; CHALLENGE]>) {
         if let Some(value) = challenge {
-            let question = self.sentry.question(value, sender);
-            self.transmit_proof(sender, link, Kind::Challenge, &question);
+            let challenge_payload = self.replay.challenge_payload(value, sender);
+            self.transmit_proof(sender, link, Kind::Challenge, &challenge_payload);
         }
     }
 
-    /// The path of a packet, from its link's number and its source, or only from its source [LK-5]. In the own mode the
-    /// number is `sealed` with it.
+    /// The path of a packet, from its link's number and its source, or only from its source [LK-5]. With native
+    /// encryption the number is `sealed` with it.
     fn link_of(&self, packet: &Packet, sealed: Option<u8>, socket: Option<u8>, source: IpAddr) -> Option<u8> {
         let host = self.hosts.get(&packet.from)?;
         let agrees = |key: &u8| sealed.is_none_or(|link| link == number_of(*key));
@@ -234,7 +235,7 @@ impl Knet {
             self.link_changed(id, link, true);
         }
         if let Some(host) = self.hosts.get_mut(&id) {
-            host.questions.answered(latency);
+            host.pings.answered(latency);
         }
         self.answered(id, stamp);
         if self.detects_black_holes && self.manual_mtu == 0 {

@@ -6,10 +6,10 @@
 //! even if its own message is not back yet. And it forgets the old keys only when no host that it reaches uses them any
 //! more.
 //!
-//! In the own mode [LK-25 item 8], the first message also has the name of the new key. A node changes keys only when
-//! all nodes that it reaches have announced the same one. If one of them has another key, or announces none within
-//! [`PATIENCE`], the old key stays. After the change, the old key is accepted no longer than [`PATIENCE`], even if
-//! nodes still use it.
+//! With native encryption [LK-25 item 8], the first message also has the name of the new key. A node changes keys only
+//! when all nodes that it reaches have announced the same one. If one of them has another key, or announces none within
+//! [`REKEY_TIMEOUT`], the old key stays. After the change, the old key is accepted no longer than [`REKEY_TIMEOUT`],
+//! even if nodes still use it.
 
 use super::Knet;
 use crate::link::crypto::Guard;
@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use std::collections::BTreeSet;
 
-/// How long a change of keys may take in the own mode, and how long the old ones are accepted after it.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long a change of keys may take with native encryption, and how long the old ones are accepted after it.
+const REKEY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A change of keys under way.
 #[derive(Debug)]
@@ -30,13 +30,13 @@ pub(super) struct Rekeying {
     heard: BTreeSet<NodeId>,
     /// Whether this node's phase 2 has come back.
     finishing: bool,
-    /// Name of the new key in the own mode.
+    /// Name of the new key with native encryption.
     name: Option<u32>,
     /// Nodes that have announced it.
     announced: BTreeSet<NodeId>,
     /// Whether this node's phase 2 was requested.
     requested: bool,
-    /// When to give up, or to forget the old keys even if they are still used. Only in the own mode.
+    /// When to give up, or to forget the old keys even if they are still used. Only with native encryption.
     deadline: Option<Duration>,
 }
 
@@ -58,7 +58,7 @@ impl Knet {
         let slot = self.slots.load(protection);
         self.expected_until = None;
         let early = std::mem::take(&mut self.announced_early).into_iter();
-        let early = early.filter(|(_, (theirs, at))| Some(*theirs) == name && now < *at + PATIENCE / 2);
+        let early = early.filter(|(_, (theirs, at))| Some(*theirs) == name && now < *at + REKEY_TIMEOUT / 2);
         self.rekeying = Some(Rekeying {
             slot,
             heard: BTreeSet::new(),
@@ -66,7 +66,7 @@ impl Knet {
             name,
             announced: early.map(|(by, _)| by).collect(),
             requested: false,
-            deadline: name.map(|_| now + PATIENCE),
+            deadline: name.map(|_| now + REKEY_TIMEOUT),
         });
         name.unwrap_or(0)
     }
@@ -136,11 +136,11 @@ impl Knet {
         ids.into_iter().for_each(|id| self.recompute(id));
     }
 
-    /// The same in the own mode. The old keys expire from now on.
+    /// The same with native encryption. The old keys expire from now on.
     fn switch(&mut self, now: Duration) {
         self.activate_protection();
         if let Some(rekeying) = &mut self.rekeying {
-            rekeying.deadline = Some(now + PATIENCE);
+            rekeying.deadline = Some(now + REKEY_TIMEOUT);
         }
     }
 

@@ -45,13 +45,13 @@ impl Knet {
             self.ping_everywhere(now);
         }
         let packets = self.fragments(&message, to.is_none());
-        // With Corosync's encryption, all hosts and links get the same bytes. In the own mode, they differ for each
-        // link and version.
+        // With Corosync's encryption, all hosts and links get the same bytes. With native encryption, they differ for
+        // each link and version.
         let mut sealed: BTreeMap<(u8, Option<u8>), Vec<Bytes>> = BTreeMap::new();
         let own = matches!(self.slots.sending(), Some(Guard::Own(_)));
         let plain = self.slots.sending().is_none();
         for id in targets {
-            let version = self.sentry.version(id);
+            let version = self.replay.version(id);
             for link in self.links_to(now, id) {
                 let Some(path) = self.path_mut(id, link) else { continue };
                 path.detection.note_message(message.len());
@@ -95,8 +95,8 @@ impl Knet {
             .collect()
     }
 
-    /// Encrypts a packet for a link to one host, or to all. The version counts in the own mode; without one the
-    /// receiver is greeted.
+    /// Encrypts a packet for one host, or for all. `version` applies to native encryption; without one, this makes an
+    /// initial packet.
     pub(super) fn seal(&mut self, to: NodeId, link: u8, version: Option<u8>, kind: Kind, clear: &Bytes) -> Bytes {
         match self.slots.sending() {
             None => clear.clone(),
@@ -108,10 +108,10 @@ impl Knet {
             Some(Guard::Own(secret)) => {
                 let mut envelope =
                     Envelope { version: OLDEST, reads: NEWEST, kind, from: self.me, to, link, boot: 0, number: 0 };
-                let Some(version) = version else { return secret.greet(&envelope, clear) };
+                let Some(version) = version else { return secret.seal_initial(&envelope, clear) };
                 envelope.version = version;
-                (envelope.boot, envelope.number) = self.sentry.number(link, &mut self.random);
-                self.slots.seal_own(&envelope, clear).unwrap_or_default()
+                (envelope.boot, envelope.number) = self.replay.number(link, &mut self.random);
+                self.slots.seal_native(&envelope, clear).unwrap_or_default()
             }
         }
     }
@@ -136,7 +136,7 @@ impl Knet {
 
     /// Sends a packet about a link over that link, even if it is down.
     pub(super) fn transmit(&mut self, id: NodeId, link: u8, clear: &Bytes) {
-        self.transmit_kind(id, link, self.sentry.version(id), Kind::Packet, clear);
+        self.transmit_kind(id, link, self.replay.version(id), Kind::Packet, clear);
     }
 
     fn transmit_kind(&mut self, id: NodeId, link: u8, version: Option<u8>, kind: Kind, clear: &Bytes) {
@@ -145,8 +145,8 @@ impl Knet {
         self.outputs.push_back(Output::Transmit { link: socket, to, datagram });
     }
 
-    /// Replies to a packet with a challenge or an answer, by which a host proves that it is there now. Only the own
-    /// mode has these.
+    /// Replies to a packet with a challenge or an answer, by which a host proves that it is there now. Only native
+    /// encryption has these.
     pub(super) fn transmit_proof(&mut self, to: &Envelope, link: u8, kind: Kind, content: &Bytes) {
         if matches!(self.slots.sending(), Some(Guard::Own(_))) {
             self.transmit_kind(to.from, link, Some(to.reads.min(NEWEST)), kind, content);
@@ -158,7 +158,7 @@ impl Knet {
         let Some(host) = self.hosts.get_mut(&id) else { return };
         let Some(path) = host.paths.get_mut(&link) else { return };
         if path.beats.connected {
-            host.questions.asked(now);
+            host.pings.asked(now);
         }
         path.stamps.push_back(now);
         if path.stamps.len() > STAMPS {

@@ -1,4 +1,4 @@
-//! Watches hosts closely: asks again as soon as an answer or the token is late, and tells who stays silent.
+//! Fast failure detection: pings again as soon as a pong or the token is late, and reports hosts that stay silent.
 
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ impl Knet {
     pub fn watch(&mut self, closely: bool) {
         if self.visits.is_some() != closely {
             self.visits = closely.then(Visits::default);
-            // Who was asked seldom until now, is not judged by that.
-            self.hosts.values_mut().for_each(|host| host.questions.heard());
+            // Silence from the time of the lower ping rate does not count.
+            self.hosts.values_mut().for_each(|host| host.pings.heard());
         }
         self.hosts.values_mut().flat_map(|host| host.paths.values_mut()).for_each(|path| path.beats.watch(closely));
     }
@@ -33,34 +33,34 @@ impl Knet {
         }
     }
 
-    /// A host that was reachable, and has left all questions unanswered for so long that it must have ended. Each is
-    /// told once, and again if it stays silent. None is while less than half of the cluster is heard.
+    /// The next host that was reachable, and has ignored pings for long enough to count as failed. It is reported again
+    /// if it stays silent. None is reported while less than half of the cluster is heard.
     pub fn silent(&mut self) -> Option<NodeId> {
-        let (&id, host) = self.hosts.iter_mut().find(|(_, host)| host.questions.given_up)?;
-        host.questions.given_up = false;
-        (!self.may_be_deaf()).then_some(id)
+        let (&id, host) = self.hosts.iter_mut().find(|(_, host)| host.pings.given_up)?;
+        host.pings.given_up = false;
+        (!self.may_be_isolated()).then_some(id)
     }
 
-    /// Whether less than half of the cluster is heard, this node included. Then silence may be its own fault, as behind
-    /// a firewall that lets nothing in. The others would believe its word that one of them has ended, and part.
-    pub(crate) fn may_be_deaf(&self) -> bool {
+    /// Whether less than half of the cluster is heard, this node included. The fault may then be local, such as an
+    /// inbound firewall, and declaring a peer failed would split the healthy members.
+    pub(crate) fn may_be_isolated(&self) -> bool {
         let heard = self.hosts.values().filter(|host| host.paths.values().any(|path| path.beats.was_heard_lately()));
         (heard.count() + 1) * 2 < self.hosts.len() + 1
     }
 
-    /// Asks those again whose answer is late, and all if the token is.
-    pub(super) fn hurry(&mut self, now: Duration) {
+    /// Pings the hosts whose pong is late, or all if the token is.
+    pub(super) fn expedite(&mut self, now: Duration) {
         let due = self.poll_timeout();
         let Some(visits) = &mut self.visits else { return };
         let all = visits.missed(now);
-        // Nothing was read while this side stood still.
+        // Nothing was read while this side was paused.
         let missed = due.map_or(Duration::ZERO, |due| now.saturating_sub(due));
         let missed = if missed > TICK { missed } else { Duration::ZERO };
         for host in self.hosts.values_mut() {
             let longest = host.longest_silence();
-            let late = host.questions.is_late(now, missed, longest);
+            let late = host.pings.is_late(now, missed, longest);
             for path in host.paths.values_mut() {
-                path.beats.hurry(late);
+                path.beats.expedite(late);
                 if all {
                     path.beats.ask();
                 }
@@ -70,7 +70,7 @@ impl Knet {
 
     pub(super) fn silence_deadline(&self) -> Option<Duration> {
         let visits = self.visits.as_ref()?;
-        let hosts = self.hosts.values().filter_map(|host| host.questions.next(host.longest_silence()));
+        let hosts = self.hosts.values().filter_map(|host| host.pings.next(host.longest_silence()));
         hosts.chain(visits.late()).min()
     }
 }

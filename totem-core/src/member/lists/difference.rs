@@ -1,11 +1,11 @@
-//! What two members were told differently.
+//! Configuration mismatches between members.
 
 use super::Unreachable;
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Something that all members of a cluster must have alike, and do not. Members are named as the node lists name them.
+/// A setting that must be equal on all members, and is not. Members are named as in the node lists.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[non_exhaustive]
 pub enum Difference {
@@ -29,7 +29,7 @@ pub enum Difference {
         /// What it says.
         at: SocketAddr,
     },
-    /// A member waits for the token for another time.
+    /// A member has a different token timeout.
     Token {
         /// The member.
         by: String,
@@ -47,7 +47,8 @@ pub enum Difference {
         /// The address.
         from: SocketAddr,
     },
-    /// Whoever sends from this address is not listed here; it has the same key, or needs none.
+    /// An unlisted sender at this address has the same key, or needs none.
+    #[doc(alias = "Unlisted")]
     Stranger {
         /// The address.
         from: SocketAddr,

@@ -1,20 +1,21 @@
-//! A node list, and how a member tells it to others.
+//! A node list, and its wire format.
 //!
-//! The word of a member stands behind its joins and merge detects, where Corosync and earlier releases of this engine
-//! pass it over [TM-4.3] [TM-4.4]:
+//! A member appends an advertisement to its joins and merge detects. Corosync and older Metronome releases ignore it
+//! [TM-4.3] [TM-4.4]:
 //!
 //! ```text
 //! format 1   asks (u8)   token timeout in use, configured (u32, ms)   digest of its nodes (XXH3, 128 bits)
 //! reached: count (u8), ids (u32)   members of its ring: count (u8), ids (u32)
-//! nodes, if it was asked: count (u8), each: id (u32), name (u8 length, UTF-8), links (u8), each: number (u8), port (u16), 4 or 6 (u8), address
+//! nodes, if it was asked: count (u8), each: id (u32), name (u8 length, UTF-8), links (u8),
+//!     each: number (u8), port (u16), 4 or 6 (u8), address
 //! length of all this (u16)   "mtl"
 //! ```
 //!
-//! Integers are little endian. A later format has another first byte; whoever does not know it treats its sender like
-//! one that says nothing.
+//! Integers are little endian. A later format has another first byte. An advertisement of unknown format counts as
+//! absent.
 //!
-//! Equal lists have equal digests, and the list itself is only sent to whoever asks for it (`asks` is 1). The ring does
-//! not hear such questions and answers.
+//! Equal lists have equal digests, and the list itself is sent only on request (`asks` is 1). These requests and
+//! responses are not passed to the ring.
 
 use crate::config::Config;
 use crate::wire::NodeId;
@@ -75,7 +76,7 @@ impl NodeList {
 /// The nodes of a list.
 pub(super) type Nodes = BTreeMap<NodeId, Listed>;
 
-/// This member's list, and how it is told.
+/// This member's list, and its encoding.
 #[derive(Clone, Debug)]
 pub(super) struct Own {
     pub(super) list: NodeList,
@@ -121,24 +122,24 @@ impl Own {
     }
 }
 
-/// What a member says with its joins and merge detects.
+/// What a member appends to its joins and merge detects.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct Word {
+pub(super) struct Advertisement {
     /// Whether it wants to know the receiver's list.
     pub(super) asks: bool,
     /// The token timeout in use, and the one that was configured.
     pub(super) token: Duration,
     pub(super) configured: Duration,
-    /// Stands for its nodes.
+    /// The digest of its nodes.
     pub(super) digest: u128,
     pub(super) reached: Vec<NodeId>,
     pub(super) ring: Vec<NodeId>,
-    /// Its nodes as they are told; empty if nobody asked.
+    /// Its encoded nodes; empty unless requested.
     pub(super) encoded: Bytes,
 }
 
-impl Word {
-    /// The datagram with this word behind it.
+impl Advertisement {
+    /// The datagram with this advertisement appended.
     pub(super) fn behind(&self, datagram: &Bytes) -> Bytes {
         let ids = 4 * (self.reached.len() + self.ring.len());
         let mut out = Vec::with_capacity(datagram.len() + 64 + ids + self.encoded.len());
@@ -159,12 +160,12 @@ impl Word {
         out.into()
     }
 
-    /// Whether it is too long to be told, with a list of so many nodes.
+    /// Whether it is too long to send, with a list of this many nodes.
     pub(super) fn is_long(&self, nodes: usize) -> bool {
         nodes.max(self.reached.len()).max(self.ring.len()) > LONGEST
     }
 
-    /// The word behind a datagram; `None` if there is none that can be read.
+    /// The advertisement at the end of a datagram; `None` if it is absent or unreadable.
     pub(super) fn of(datagram: &[u8]) -> Option<Self> {
         let (rest, length) = datagram.strip_suffix(MARK)?.split_last_chunk()?;
         let start = rest.len().checked_sub(u16::from_le_bytes(*length).into())?;
@@ -175,22 +176,22 @@ impl Word {
         if from.try_get_u8()? != FORMAT {
             return Ok(None);
         }
-        let mut word = Self { asks: from.try_get_u8()? == 1, ..Self::default() };
-        word.token = Duration::from_millis(from.try_get_u32_le()?.into());
-        word.configured = Duration::from_millis(from.try_get_u32_le()?.into());
-        word.digest = from.try_get_u128_le()?;
-        for ids in [&mut word.reached, &mut word.ring] {
+        let mut advert = Self { asks: from.try_get_u8()? == 1, ..Self::default() };
+        advert.token = Duration::from_millis(from.try_get_u32_le()?.into());
+        advert.configured = Duration::from_millis(from.try_get_u32_le()?.into());
+        advert.digest = from.try_get_u128_le()?;
+        for ids in [&mut advert.reached, &mut advert.ring] {
             let requested = 4 * usize::from(from.try_get_u8()?);
             let (listed, rest) =
                 from.split_at_checked(requested).ok_or(TryGetError { requested, available: from.len() })?;
             ids.extend(listed.as_chunks().0.iter().map(|id| NodeId(u32::from_le_bytes(*id))));
             from = rest;
         }
-        word.encoded = Bytes::copy_from_slice(from);
-        Ok(Some(word))
+        advert.encoded = Bytes::copy_from_slice(from);
+        Ok(Some(advert))
     }
 
-    /// The nodes that it tells; `None` if it tells none, or others than those of its digest.
+    /// Its nodes; `None` if they are absent, or do not match the digest.
     pub(super) fn nodes(&self) -> Option<Nodes> {
         (XxHash3_128::oneshot(&self.encoded) == self.digest).then(|| Self::read_nodes(&self.encoded).ok()).flatten()
     }
@@ -226,7 +227,7 @@ mod tests {
     use super::*;
     use crate::wire::{Body, Datagram, Join, MergeDetect, RingId};
 
-    fn word() -> Word {
+    fn advert() -> Advertisement {
         let listed = |name: &str, at: &str| Listed {
             name: name.to_owned(),
             addresses: [(0, at.parse().unwrap()), (1, "[fd00::1]:5406".parse().unwrap())].into(),
@@ -235,9 +236,10 @@ mod tests {
         let own = Own::new(NodeList { nodes: nodes.into(), token: Duration::from_millis(500), ..NodeList::default() });
         let (token, configured) = (Duration::from_secs(1), own.list.token);
         let (reached, ring) = (vec![NodeId(70_000)], vec![NodeId(1)]);
-        let word = Word { asks: true, token, configured, digest: own.digest, reached, ring, encoded: own.encoded };
-        assert_eq!(word.nodes(), Some(own.list.nodes));
-        word
+        let advert =
+            Advertisement { asks: true, token, configured, digest: own.digest, reached, ring, encoded: own.encoded };
+        assert_eq!(advert.nodes(), Some(own.list.nodes));
+        advert
     }
 
     #[test]
@@ -246,27 +248,28 @@ mod tests {
         let join = Join { system_from: NodeId(1), ring_seq: 8, proc: vec![NodeId(1)], failed: vec![], width: 16 };
         for body in [Body::MergeDetect(merge), Body::Join(join.clone()), Body::Join(Join { width: 0, ..join })] {
             let plain = Datagram::new(NodeId(1), body).encode();
-            let datagram = word().behind(&plain);
+            let datagram = advert().behind(&plain);
             assert_eq!(Datagram::decode(datagram.clone()).unwrap(), Datagram::decode(plain.clone()).unwrap());
-            assert_eq!((Word::of(&datagram), Word::of(&plain)), (Some(word()), None));
+            assert_eq!((Advertisement::of(&datagram), Advertisement::of(&plain)), (Some(advert()), None));
         }
     }
 
     #[test]
-    fn damaged_words_are_passed_over_or_read_as_others() {
-        let datagram = word().behind(&Bytes::new());
-        (0..datagram.len()).for_each(|end| assert_eq!(Word::of(&datagram[..end]), None));
+    fn damaged_advertisements_are_ignored_or_read_as_others() {
+        let datagram = advert().behind(&Bytes::new());
+        (0..datagram.len()).for_each(|end| assert_eq!(Advertisement::of(&datagram[..end]), None));
         for bit in 0..datagram.len() * 8 {
             let mut damaged = datagram.to_vec();
             damaged[bit / 8] ^= 1 << (bit % 8);
             assert!(
-                Word::of(&damaged).is_none_or(|read| read.nodes().is_none_or(|nodes| Some(nodes) == word().nodes()))
+                Advertisement::of(&damaged)
+                    .is_none_or(|read| read.nodes().is_none_or(|nodes| Some(nodes) == advert().nodes()))
             );
         }
     }
 
     #[test]
     fn long_lists_are_not_told() {
-        assert!(word().is_long(65) && !word().is_long(64));
+        assert!(advert().is_long(65) && !advert().is_long(64));
     }
 }

@@ -8,7 +8,7 @@
 //! A large ring is formed with many thousand joins. So a join carries and costs only the digest of a list, and the list
 //! itself is sent once, to those who have another one.
 //!
-//! Members that say nothing, as those of Corosync, are heard as they always were.
+//! Members that advertise nothing, such as Corosync, are always admitted.
 
 mod difference;
 mod list;
@@ -20,12 +20,12 @@ pub use unreachable::{Symptom, Unreachable};
 
 use super::{ANNOUNCEMENT, Member, Output, Transport};
 use crate::config::Value;
-use crate::link::Strange;
+use crate::link::Anomaly;
 use crate::quorum::{Level, LogLine};
 use crate::ring::State;
 use crate::wire::{Body, Datagram, Header, Kind, MAX_NODES, MergeDetect, NodeId};
 use bytes::Bytes;
-use list::{Nodes, Own, Word};
+use list::{Advertisement, Nodes, Own};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -36,33 +36,33 @@ use unreachable::Outages;
 pub const DIFFERENCES: &str = "runtime.config.differences";
 /// A ring breaks again and again if one of its members waits for the token so many times longer than another: an idle
 /// ring rests for a fifth of the timeout.
-const UNEVEN: u32 = 4;
+const MAX_TIMEOUT_RATIO: u32 = 4;
 /// How long a member with another list may keep out one that has the list of this member. Links need a moment to come
 /// up.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// That patience grows by this factor each time that the same member has to make room within `RECENTLY`, so many times
-/// at most. The ring that it was in may have ordered the other one to be fenced: if that one comes back and gets the
-/// place each time just before it loses power, no fencing ever counts.
-const MORE_PATIENT: u32 = 4;
-const OUSTINGS: u32 = 3;
-const RECENTLY: Duration = Duration::from_secs(600);
-/// How long a node stays out for certain that had to make room.
-const BARRED: Duration = Duration::from_secs(10);
+const EVICTION_DELAY: Duration = Duration::from_secs(2);
+/// The delay grows by this factor each time the same member is evicted within `EVICTION_MEMORY`, up to `MAX_EVICTIONS`
+/// times. Its ring may have ordered the other node to be fenced. If that node took its place each time just before
+/// losing power, the fencing would never be recorded.
+const EVICTION_BACKOFF: u32 = 4;
+const MAX_EVICTIONS: u32 = 3;
+const EVICTION_MEMORY: Duration = Duration::from_secs(600);
+/// How long an evicted node is kept out.
+const EVICTION_TIME: Duration = Duration::from_secs(10);
 /// How often a node that is kept out is told why.
-const AGAIN: Duration = Duration::from_secs(1);
+const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a member tells its ring of a new list.
 const FRESH: Duration = Duration::from_secs(10);
 /// How often it sends them the list itself, since a datagram may be lost.
-const RETELL: u8 = 3;
+const RESENDS: u8 = 3;
 /// Packets that cannot be read count after this time, since a change of keys or members brings some. They are forgotten
 /// when no more have come for as long.
-const STRANGE: Duration = Duration::from_secs(3);
-/// Addresses of strangers that are kept.
-const STRANGERS: usize = 64;
+const ANOMALY_DELAY: Duration = Duration::from_secs(3);
+/// How many addresses of unusable senders are kept.
+const MAX_ANOMALIES: usize = 64;
 
-/// What is kept of a [`Word`].
+/// What is kept of an [`Advertisement`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Gist {
+struct Summary {
     digest: u128,
     configured: Duration,
 }
@@ -70,46 +70,46 @@ struct Gist {
 /// Another member, as far as it was heard.
 #[derive(Clone, Debug, Default)]
 struct Other {
-    /// `None`: it says nothing.
-    word: Option<Gist>,
+    /// `None` if it advertises nothing.
+    advert: Option<Summary>,
     /// Whether it was heard since this member's ring was formed.
     spoke: bool,
     /// It has entered the ring unheard, perhaps after a restart with another list.
     outdated: bool,
     /// Whether it can be reached.
     here: bool,
-    /// Since when the ring does not hear of it, and whether that has lasted.
+    /// Since when its messages are withheld from the ring, and whether that has persisted.
     apart: Option<Duration>,
     lasting: bool,
     /// Since when it would fit again.
     fits: Option<Duration>,
     /// Until when it stays out, whatever it says, so that another one can take its place.
     barred: Option<Duration>,
-    /// How often in a row it had to make room.
-    ousted: u32,
+    /// Consecutive evictions.
+    evictions: u32,
     /// When it last got this node's list.
     answered_at: Duration,
 }
 
 impl Other {
-    /// How often it had to make room, if the last time was recently.
-    fn oustings(&self, now: Duration) -> u32 {
-        self.barred.filter(|until| now < *until + RECENTLY).map_or(0, |_| self.ousted)
+    /// The number of evictions, if the last one was recent.
+    fn recent_evictions(&self, now: Duration) -> u32 {
+        self.barred.filter(|until| now < *until + EVICTION_MEMORY).map_or(0, |_| self.evictions)
     }
 }
 
 /// Packets from an address that cannot be used.
 #[derive(Clone, Debug)]
-struct Stranger {
+struct AnomalousSender {
     what: Difference,
     first: Duration,
     last: Duration,
 }
 
-/// Why a member says its word.
+/// Why an advertisement is sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
-    /// It stands behind a message for the ring.
+    /// It is appended to a message of the ring.
     Announce,
     /// It wants to know the receiver's list.
     Ask,
@@ -134,19 +134,19 @@ pub struct Lists {
     /// Until when this member's list is told in its ring, too, because it has changed.
     fresh: Duration,
     /// How often it is still to be sent to each of them: of a ring at rest only one member announces anything.
-    retell: u8,
+    resend: u8,
     others: BTreeMap<NodeId, Other>,
     /// All lists of this member and the others, by digest. Nearly always, there is one.
     known: BTreeMap<u128, Known>,
     /// When to ask those of the ring again that were never heard.
     unheard: Duration,
-    strange: BTreeMap<SocketAddr, Stranger>,
+    anomalies: BTreeMap<SocketAddr, AnomalousSender>,
     outages: Outages,
-    /// Counts what users may want to know, and how far they and the log do.
-    news: u64,
+    /// A change counter, and its value at the last poll and at the last log entry.
+    changes: u64,
     polled: u64,
     seen: u64,
-    /// When to log what differs. Those who have just met may mend it.
+    /// When to log differences. Members that have just met may still resolve them.
     due: Option<Duration>,
     logged: BTreeSet<Difference>,
 }
@@ -158,12 +158,12 @@ impl Lists {
         lists.find_map(|nodes| nodes.get(&node)).map_or_else(|| format!("node {node}"), |listed| listed.name.clone())
     }
 
-    /// What stands for the list of a member; `None` if it says nothing.
+    /// The digest of a member's list; `None` if it advertises none.
     fn digest(&self, node: NodeId) -> Option<u128> {
         if node == self.me {
             self.own.as_ref().map(|own| own.digest)
         } else {
-            self.others.get(&node)?.word.as_ref().map(|word| word.digest)
+            self.others.get(&node)?.advert.as_ref().map(|advert| advert.digest)
         }
     }
 
@@ -172,15 +172,15 @@ impl Lists {
         self.known.get(&self.digest(node)?)?.nodes.as_deref()
     }
 
-    /// Whether two members list the same nodes. Those that say nothing are taken at their best. Each join asks this for
-    /// each member.
+    /// Whether two members list the same nodes, which is assumed without an advertisement. Called for each member on
+    /// each join.
     fn agree(&self, a: NodeId, b: NodeId) -> bool {
         self.known.len() < 2 || self.digest(a).zip(self.digest(b)).is_none_or(|(a, b)| a == b)
     }
 
     /// Forgets the lists that nobody has any more.
-    fn tidy(&mut self) {
-        let words = self.others.values().filter_map(|other| other.word.as_ref()).map(|word| word.digest);
+    fn prune(&mut self) {
+        let words = self.others.values().filter_map(|other| other.advert.as_ref()).map(|advert| advert.digest);
         let used: BTreeSet<u128> = words.chain(self.own.as_ref().map(|own| own.digest)).collect();
         self.known.retain(|digest, _| used.contains(digest));
     }
@@ -190,7 +190,7 @@ impl Lists {
         let mut all = BTreeSet::new();
         let Some(Own { list: own, .. }) = &self.own else { return all };
         for (id, other) in &self.others {
-            let Some(word) = other.word.as_ref().filter(|_| other.here) else { continue };
+            let Some(advert) = other.advert.as_ref().filter(|_| other.here) else { continue };
             let before = all.len();
             let alike = self.agree(self.me, *id);
             let nodes = if alike { None } else { self.nodes(*id) };
@@ -205,8 +205,8 @@ impl Lists {
                 }
             }
             // The timeout grows with the number of nodes.
-            if own.token != word.configured && all.len() == before && (alike || nodes.is_some()) {
-                let (there, here) = ((word.configured, self.name(*id)), (own.token, self.name(self.me)));
+            if own.token != advert.configured && all.len() == before && (alike || nodes.is_some()) {
+                let (there, here) = ((advert.configured, self.name(*id)), (own.token, self.name(self.me)));
                 let [(at, other), (token, by)] = if there < here { [there, here] } else { [here, there] };
                 all.insert(Difference::Token { by, token, other, at });
             }
@@ -216,8 +216,8 @@ impl Lists {
                 all.insert(Difference::Apart { node, other });
             }
         }
-        let strange = self.strange.values().filter(|strange| strange.last >= strange.first + STRANGE);
-        all.extend(strange.map(|strange| strange.what.clone()));
+        let anomalies = self.anomalies.values().filter(|sender| sender.last >= sender.first + ANOMALY_DELAY);
+        all.extend(anomalies.map(|sender| sender.what.clone()));
         for fault in self.outages.faults() {
             all.remove(&Difference::Unanswered { node: fault.node.clone() });
             all.insert(Difference::Blocked(fault.clone()));
@@ -270,10 +270,10 @@ impl Lists {
         }
     }
 
-    /// Where somebody sends from who is not listed here, but lists this member.
+    /// The addresses of unlisted senders that list this member.
     pub fn callers(&self) -> impl Iterator<Item = SocketAddr> {
-        let unlisted = |stranger: &Stranger| matches!(stranger.what, Difference::Stranger { .. });
-        self.strange.iter().filter(move |(_, stranger)| unlisted(stranger)).map(|(from, _)| *from)
+        let unlisted = |sender: &AnomalousSender| matches!(sender.what, Difference::Stranger { .. });
+        self.anomalies.iter().filter(move |(_, sender)| unlisted(sender)).map(|(from, _)| *from)
     }
 
     /// Whether any member lists a node, other than the node itself; `None` if one of `members` has not been heard, and
@@ -285,8 +285,9 @@ impl Lists {
 
     /// The token timeout that most members were given; the longest of those that are equally frequent.
     pub fn token(&self) -> Option<Duration> {
-        let here = self.others.values().filter(|other| other.here).filter_map(|other| other.word.as_ref());
-        let all: Vec<_> = here.map(|word| word.configured).chain(self.own.as_ref().map(|own| own.list.token)).collect();
+        let here = self.others.values().filter(|other| other.here).filter_map(|other| other.advert.as_ref());
+        let all: Vec<_> =
+            here.map(|advert| advert.configured).chain(self.own.as_ref().map(|own| own.list.token)).collect();
         all.iter().copied().max_by_key(|token| (all.iter().filter(|other| *other == token).count(), *token))
     }
 
@@ -294,29 +295,32 @@ impl Lists {
     pub(super) fn note_ring(&mut self, joined: &[NodeId]) {
         for (id, other) in &mut self.others {
             let spoke = std::mem::take(&mut other.spoke);
-            other.outdated |= !spoke && other.word.is_some() && joined.contains(id);
+            other.outdated |= !spoke && other.advert.is_some() && joined.contains(id);
         }
     }
 
-    fn hear(&mut self, from: NodeId, word: Option<&Word>) {
+    fn hear(&mut self, from: NodeId, advert: Option<&Advertisement>) {
         if self.others.len() >= MAX_NODES && !self.others.contains_key(&from) {
             return;
         }
-        let listed = word.filter(|word| !word.encoded.is_empty()).and_then(|word| Some((word.digest, word.nodes()?)));
+        let listed = advert
+            .filter(|advert| !advert.encoded.is_empty())
+            .and_then(|advert| Some((advert.digest, advert.nodes()?)));
         let other = self.others.entry(from).or_default();
-        let (before, new) = (other.word, word.map(|word| Gist { digest: word.digest, configured: word.configured }));
-        self.news += u64::from(!other.here || before != new);
-        (other.word, other.here) = (new, true);
+        let (before, new) =
+            (other.advert, advert.map(|advert| Summary { digest: advert.digest, configured: advert.configured }));
+        self.changes += u64::from(!other.here || before != new);
+        (other.advert, other.here) = (new, true);
         (other.spoke, other.outdated) = (true, false);
-        if let Some(Gist { digest, .. }) = new.filter(|_| before != new) {
+        if let Some(Summary { digest, .. }) = new.filter(|_| before != new) {
             self.known.entry(digest).or_default();
-            self.tidy();
+            self.prune();
         }
         if let Some((digest, nodes)) = listed
             && let Some(known) = self.known.get_mut(&digest).filter(|known| known.nodes.is_none())
         {
             known.nodes = Some(Arc::new(nodes));
-            self.news += 1;
+            self.changes += 1;
         }
     }
 }
@@ -330,23 +334,23 @@ impl Member {
         if lists.own.as_ref().is_some_and(|own| own.list == list) {
             return;
         }
-        lists.news += 1;
+        lists.changes += 1;
         lists.fresh = now + FRESH;
         if lists.own.is_some() {
-            (lists.retell, lists.unheard) = (RETELL, now);
+            (lists.resend, lists.unheard) = (RESENDS, now);
         }
         lists.own = Some(list).filter(|list| !list.nodes.is_empty()).map(Own::new);
         if let Some(own) = &lists.own {
             let nodes = Some(Arc::new(own.list.nodes.clone()));
             lists.known.insert(own.digest, Known { nodes, asked: None });
         }
-        lists.tidy();
+        lists.prune();
     }
 
     /// The lists of all members, if they have changed since the last call.
     pub fn poll_lists(&mut self) -> Option<Lists> {
-        let Lists { news, polled, .. } = &mut self.lists;
-        (std::mem::replace(polled, *news) != *news).then(|| self.lists.clone())
+        let Lists { changes, polled, .. } = &mut self.lists;
+        (std::mem::replace(polled, *changes) != *changes).then(|| self.lists.clone())
     }
 
     /// The lists of all members.
@@ -359,15 +363,15 @@ impl Member {
         node == self.node() || self.links.as_ref().map_or_else(listed, |links| links.is_reachable(node))
     }
 
-    /// A datagram of the ring, with this member's word behind it if it can cause a new ring. The members of a ring have
-    /// heard each other's joins: if nobody else hears it, and the list is not new, a merge detect needs no word.
-    pub(super) fn with_word(&self, datagram: Bytes) -> Bytes {
+    /// Appends the advertisement to a datagram that can cause a new ring. A merge detect needs none if the list is
+    /// unchanged and only ring members receive it, since they have seen each other's joins.
+    pub(super) fn with_advertisement(&self, datagram: Bytes) -> Bytes {
         let carries_word = match datagram.get(3) {
             Some(kind) if *kind == Kind::Join as u8 => true,
             Some(kind) if *kind == Kind::MergeDetect as u8 => self.now < self.lists.fresh || self.is_heard_outside(),
             _ => false,
         };
-        if carries_word { self.say(&datagram, Purpose::Announce) } else { datagram }
+        if carries_word { self.advertise(&datagram, Purpose::Announce) } else { datagram }
     }
 
     /// Whether what is sent to all nodes reaches any outside of the ring.
@@ -377,11 +381,11 @@ impl Member {
         group || self.config.peers.iter().any(|peer| !ring.contains(&peer.node) && self.reaches(peer.node))
     }
 
-    /// A datagram with this member's word behind it.
-    fn say(&self, datagram: &Bytes, purpose: Purpose) -> Bytes {
+    /// Appends this member's advertisement to a datagram.
+    fn advertise(&self, datagram: &Bytes, purpose: Purpose) -> Bytes {
         let Some(own) = &self.lists.own else { return datagram.clone() };
         let known = self.config.peers.iter().map(|peer| peer.node).filter(|node| *node != self.node());
-        let word = Word {
+        let advert = Advertisement {
             asks: purpose == Purpose::Ask,
             token: self.ring.config().timers.token,
             configured: own.list.token,
@@ -390,10 +394,10 @@ impl Member {
             ring: self.ring.members().to_vec(),
             encoded: if purpose == Purpose::Tell { own.encoded.clone() } else { Bytes::new() },
         };
-        if word.is_long(own.list.nodes.len()) { datagram.clone() } else { word.behind(datagram) }
+        if advert.is_long(own.list.nodes.len()) { datagram.clone() } else { advert.behind(datagram) }
     }
 
-    /// Whether the ring may hear a message.
+    /// Whether a message is passed to the ring.
     pub(super) fn admits(&mut self, datagram: &Bytes) -> bool {
         if self.lists.own.is_none() {
             return true;
@@ -411,13 +415,13 @@ impl Member {
             },
             _ => return true,
         };
-        let word = Word::of(datagram);
-        if word.is_none() && header.kind == Kind::MergeDetect && self.ring.members().contains(&from) {
+        let advert = Advertisement::of(datagram);
+        if advert.is_none() && header.kind == Kind::MergeDetect && self.ring.members().contains(&from) {
             // At rest, the members of a ring do not repeat what they said in their joins.
             return true;
         }
-        let (asks, tells) = word.as_ref().map_or((false, false), |word| (word.asks, !word.encoded.is_empty()));
-        self.lists.hear(from, word.as_ref());
+        let (asks, tells) = advert.as_ref().map_or((false, false), |advert| (advert.asks, !advert.encoded.is_empty()));
+        self.lists.hear(from, advert.as_ref());
         if asks {
             self.answer(from, Purpose::Tell);
         }
@@ -425,7 +429,7 @@ impl Member {
         if asks || tells {
             return false;
         }
-        let (now, mut fits) = (self.now, word.is_none_or(|word| self.fits(from, &word, &proposed)));
+        let (now, mut fits) = (self.now, advert.is_none_or(|advert| self.fits(from, &advert, &proposed)));
         let Some(other) = self.lists.others.get_mut(&from) else { return true };
         if fits && other.apart.is_some() {
             // Its links have just come up, those to it may need a moment more.
@@ -434,8 +438,8 @@ impl Member {
             other.fits = None;
         }
         other.apart = if fits { None } else { Some(other.apart.unwrap_or(now)) };
-        self.lists.news += u64::from(fits && std::mem::take(&mut other.lasting));
-        if !fits && now >= other.answered_at + AGAIN {
+        self.lists.changes += u64::from(fits && std::mem::take(&mut other.lasting));
+        if !fits && now >= other.answered_at + REPEAT_INTERVAL {
             other.answered_at = now;
             self.answer(from, Purpose::Announce);
         }
@@ -458,21 +462,21 @@ impl Member {
         }
     }
 
-    /// Whether a message of another ring may cause a new one. Whoever has not said anything yet does so within the
-    /// interval of merge detects.
+    /// Whether a message of another ring may cause a merge. A node that has not advertised yet does so with its next
+    /// merge detect.
     fn is_heard(&self, from: NodeId) -> bool {
         let ring = self.ring.members();
         match self.lists.others.get(&from) {
             _ if ring.contains(&from) => true,
             // Recovery needs the messages of the new members, and ignores those of other rings.
             _ if self.ring.status().state == State::Recovery => true,
-            None => ring.len() < 2 || self.lists.others.values().any(|other| other.word.is_none()),
-            Some(other) => other.word.is_none() || other.apart.is_none() && self.lists.agree(self.lists.me, from),
+            None => ring.len() < 2 || self.lists.others.values().any(|other| other.advert.is_none()),
+            Some(other) => other.advert.is_none() || other.apart.is_none() && self.lists.agree(self.lists.me, from),
         }
     }
 
     /// Whether a node and all members of this ring would reach each other, and this member those of its ring.
-    fn fits(&mut self, from: NodeId, word: &Word, proposed: &[NodeId]) -> bool {
+    fn fits(&mut self, from: NodeId, advert: &Advertisement, proposed: &[NodeId]) -> bool {
         let (lists, me) = (&self.lists, self.node());
         let Some(other) = lists.others.get(&from) else { return true };
         let barred =
@@ -481,7 +485,7 @@ impl Member {
             return false;
         }
         let token = self.ring.config().timers.token;
-        if word.token.max(token) > word.token.min(token) * UNEVEN {
+        if advert.token.max(token) > advert.token.min(token) * MAX_TIMEOUT_RATIO {
             return false;
         }
         if lists.known.len() < 2 {
@@ -493,34 +497,35 @@ impl Member {
         // A node that neither reaches has failed, and a member that this one has lost is for GATHER to sort out. If
         // they counted here, survivors would ignore each other's joins, and each form a ring alone.
         let ring = self.ring.members();
-        let unreached = |node: &NodeId| !self.reaches(*node) && word.reached.contains(node) && !ring.contains(node);
-        if !alike && (word.ring.iter().filter(third).any(unreached) || proposed.iter().any(unknown)) {
+        let unreached = |node: &NodeId| !self.reaches(*node) && advert.reached.contains(node) && !ring.contains(node);
+        if !alike && (advert.ring.iter().filter(third).any(unreached) || proposed.iter().any(unknown)) {
             return false;
         }
         // Between two members that have lost each other, this one can only choose if it has the list of one.
         let neutral =
-            |node: &NodeId| ring.contains(&from) && word.ring.contains(node) && !alike && !lists.agree(me, *node);
+            |node: &NodeId| ring.contains(&from) && advert.ring.contains(node) && !alike && !lists.agree(me, *node);
         let members =
             ring.iter().copied().filter(|node| third(&node) && !lists.agree(*node, from) && self.reaches(*node));
         let against: Vec<NodeId> =
-            members.filter(|node| !barred(node) && !word.reached.contains(node) && !neutral(node)).collect();
+            members.filter(|node| !barred(node) && !advert.reached.contains(node) && !neutral(node)).collect();
         if against.is_empty() {
             return true;
         }
         // Of two that do not reach each other, the one stays whose list is that of this member.
         let odd = against.iter().all(|node| !lists.agree(me, *node));
         let now = self.now;
-        let oustings = against.iter().filter_map(|node| lists.others.get(node)).map(|other| other.oustings(now)).max();
-        let patience = PATIENCE * MORE_PATIENT.pow(oustings.unwrap_or(0));
-        if !alike || !odd || other.apart.is_none_or(|since| now < since + patience) {
+        let recent_evictions =
+            against.iter().filter_map(|node| lists.others.get(node)).map(|other| other.recent_evictions(now)).max();
+        let delay = EVICTION_DELAY * EVICTION_BACKOFF.pow(recent_evictions.unwrap_or(0));
+        if !alike || !odd || other.apart.is_none_or(|since| now < since + delay) {
             return false;
         }
         for (id, other) in &mut self.lists.others {
             if *id == from {
                 other.apart = None;
             } else if against.contains(id) {
-                other.ousted = OUSTINGS.min(other.oustings(now) + 1);
-                other.barred = Some(now + BARRED);
+                other.evictions = MAX_EVICTIONS.min(other.recent_evictions(now) + 1);
+                other.barred = Some(now + EVICTION_TIME);
             }
         }
         against.into_iter().for_each(|node| self.ring.write_off(now, node));
@@ -530,7 +535,8 @@ impl Member {
     /// Asks for each list that nobody has told yet, one member that has it.
     fn ask(&mut self) {
         let now = self.now;
-        let due = |known: &Known| known.nodes.is_none() && known.asked.is_none_or(|asked| now >= asked + AGAIN);
+        let due =
+            |known: &Known| known.nodes.is_none() && known.asked.is_none_or(|asked| now >= asked + REPEAT_INTERVAL);
         let unknown = self.lists.known.iter().filter(|(_, known)| due(known)).map(|(digest, _)| *digest);
         for digest in unknown.collect::<Vec<_>>() {
             let has = |node: &&NodeId| self.lists.digest(**node) == Some(digest) && self.reaches(**node);
@@ -546,93 +552,97 @@ impl Member {
         if self.lists.own.is_none() || self.now < self.lists.unheard {
             return;
         }
-        self.lists.unheard = self.now + AGAIN;
+        self.lists.unheard = self.now + REPEAT_INTERVAL;
         let (me, ring) = (self.node(), self.ring.members());
         let is_unheard = |node: &NodeId| self.lists.others.get(node).is_none_or(|other| other.outdated);
         let unheard = ring.iter().copied().filter(|node| *node != me && is_unheard(node));
         for node in unheard.collect::<Vec<_>>() {
             self.answer(node, Purpose::Ask);
         }
-        self.retell();
+        self.resend();
     }
 
     /// Sends a list that has changed to the members of the ring that compare lists.
-    fn retell(&mut self) {
-        let Some(left) = self.lists.retell.checked_sub(1) else { return };
-        self.lists.retell = left;
+    fn resend(&mut self) {
+        let Some(left) = self.lists.resend.checked_sub(1) else { return };
+        self.lists.resend = left;
         let compares = |node: &NodeId| *node != self.lists.me && self.lists.digest(*node).is_some();
         for node in self.ring.members().iter().copied().filter(compares).collect::<Vec<_>>() {
             self.answer(node, Purpose::Tell);
         }
     }
 
-    /// Says this member's word to one node. One that is kept out learns why: others of this ring announce it, and may
-    /// not reach that node.
+    /// Sends the advertisement to one node, so that an excluded node learns the reason even if the representative
+    /// cannot reach it.
     fn answer(&mut self, to: NodeId, purpose: Purpose) {
         let merge = MergeDetect { system_from: self.node(), ring: self.ring.status().ring };
         let datagram = Datagram::new(self.node(), Body::MergeDetect(merge)).encode();
-        let datagram = self.say(&datagram, purpose);
+        let datagram = self.advertise(&datagram, purpose);
         self.unicast(to, datagram);
     }
 
     /// A host can be reached, or no longer.
     pub(super) fn note_host(&mut self, host: NodeId, reachable: bool) {
         if let Some(other) = self.lists.others.get_mut(&host).filter(|other| other.here != reachable) {
-            let Other { word, spoke, outdated, .. } = *other;
-            *other = Other { word, spoke: spoke && reachable, outdated, here: reachable, ..Other::default() };
-            self.lists.news += 1;
+            let Other { advert, spoke, outdated, .. } = *other;
+            *other = Other { advert, spoke: spoke && reachable, outdated, here: reachable, ..Other::default() };
+            self.lists.changes += 1;
         }
-        if reachable && !self.lists.strange.is_empty() {
+        if reachable && !self.lists.anomalies.is_empty() {
             let remotes = self.links.as_ref().map(|links| links.remotes(host)).unwrap_or_default();
-            self.lists.strange.retain(|from, _| !remotes.contains(from));
-            self.lists.news += 1;
+            self.lists.anomalies.retain(|from, _| !remotes.contains(from));
+            self.lists.changes += 1;
         }
     }
 
     /// Somebody sends what the links cannot use: they may have another key, name or address.
-    pub(super) fn note_strange(&mut self, from: SocketAddr, strange: Strange) {
+    pub(super) fn note_anomaly(&mut self, from: SocketAddr, anomaly: Anomaly) {
         let (now, lists) = (self.now, &mut self.lists);
-        if lists.own.is_none() || lists.strange.len() >= STRANGERS && !lists.strange.contains_key(&from) {
+        if lists.own.is_none() || lists.anomalies.len() >= MAX_ANOMALIES && !lists.anomalies.contains_key(&from) {
             return;
         }
-        let what = match strange {
-            Strange::Key(node) => Difference::Key { node: lists.name(node), from },
-            Strange::Unanswered(node) => Difference::Unanswered { node: lists.name(node) },
-            Strange::Unlisted(node) => Difference::Stranger { from, listed: node.map(|node| lists.name(node)) },
+        let what = match anomaly {
+            Anomaly::Key(node) => Difference::Key { node: lists.name(node), from },
+            Anomaly::Unanswered(node) => Difference::Unanswered { node: lists.name(node) },
+            Anomaly::Unlisted(node) => Difference::Stranger { from, listed: node.map(|node| lists.name(node)) },
         };
-        lists.news += u64::from(!lists.strange.contains_key(&from));
-        let known = lists.strange.entry(from).or_insert_with(|| Stranger { what: what.clone(), first: now, last: now });
+        lists.changes += u64::from(!lists.anomalies.contains_key(&from));
+        let known = lists.anomalies.entry(from).or_insert_with(|| AnomalousSender {
+            what: what.clone(),
+            first: now,
+            last: now,
+        });
         if known.what != what {
-            *known = Stranger { what, first: now, last: now };
+            *known = AnomalousSender { what, first: now, last: now };
         }
-        let counted = known.last >= known.first + STRANGE;
+        let counted = known.last >= known.first + ANOMALY_DELAY;
         known.last = now;
-        lists.news += u64::from(!counted && now >= known.first + STRANGE);
+        lists.changes += u64::from(!counted && now >= known.first + ANOMALY_DELAY);
     }
 
-    /// Time has passed: forgets strangers that have gone, and logs what differs.
+    /// Expires unusable senders, and logs differences.
     pub(super) fn review_lists(&mut self) {
         self.ask();
         self.ask_unheard();
         self.review_outages();
         let (now, lists) = (self.now, &mut self.lists);
-        let before = lists.strange.len();
-        lists.strange.retain(|_, strange| now < strange.last + STRANGE);
-        lists.news += u64::from(lists.strange.len() != before);
+        let before = lists.anomalies.len();
+        lists.anomalies.retain(|_, sender| now < sender.last + ANOMALY_DELAY);
+        lists.changes += u64::from(lists.anomalies.len() != before);
         let ring = self.ring.members();
         for (id, other) in &mut lists.others {
             other.apart = other.apart.filter(|_| !ring.contains(id));
-            lists.news += u64::from(other.apart.is_none() && std::mem::take(&mut other.lasting));
-            let lasting = other.apart.is_some_and(|since| now >= since + PATIENCE);
-            lists.news += u64::from(lasting && !std::mem::replace(&mut other.lasting, lasting));
+            lists.changes += u64::from(other.apart.is_none() && std::mem::take(&mut other.lasting));
+            let lasting = other.apart.is_some_and(|since| now >= since + EVICTION_DELAY);
+            lists.changes += u64::from(lasting && !std::mem::replace(&mut other.lasting, lasting));
         }
-        if std::mem::replace(&mut lists.seen, lists.news) != lists.news {
-            lists.due.get_or_insert(now + AGAIN);
+        if std::mem::replace(&mut lists.seen, lists.changes) != lists.changes {
+            lists.due.get_or_insert(now + REPEAT_INTERVAL);
         }
         if lists.due.take_if(|due| *due <= now).is_none() {
             return;
         }
-        // Each difference is told once, and again only if it had been mended.
+        // Each difference is logged once, and again only if it was resolved in between.
         let all = lists.differences();
         for difference in all.difference(&lists.logged) {
             let text = format!("{difference}. All members need the same list, timers and key");
@@ -659,7 +669,7 @@ impl Member {
             }
         }
         self.introduce(list);
-        self.retell();
+        self.resend();
         for (id, other) in &mut self.lists.others {
             other.here &= self.config.peers.iter().any(|peer| peer.node == *id);
         }

@@ -1,6 +1,6 @@
 //! Says why a listed node cannot be reached, as far as there is evidence [LK-9.11].
 
-use super::{Difference, Lists, STRANGE};
+use super::{ANOMALY_DELAY, Difference, Lists};
 use crate::member::Member;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -118,7 +118,7 @@ impl Member {
         let mut before = std::mem::take(&mut lists.outages.by_address);
         let mut lasting = Vec::new();
         for link in links.unusable() {
-            let heard = lists.strange.get(&link.remote).map(|stranger| &stranger.what);
+            let heard = lists.anomalies.get(&link.remote).map(|sender| &sender.what);
             let seen = match heard {
                 _ if link.connected => Symptom::MtuTooSmall,
                 Some(Difference::Unanswered { .. }) => Symptom::OneWay,
@@ -127,14 +127,14 @@ impl Member {
                 _ => continue,
             };
             let outage = before.remove(&link.remote).unwrap_or(Outage { since: now, report: None });
-            if now >= outage.since + STRANGE {
+            if now >= outage.since + ANOMALY_DELAY {
                 let reported = outage.report.filter(|(_, until)| now < *until);
                 let symptom = reported.map_or(seen, |(reported, _)| reported.max(seen));
                 lasting.push(Unreachable { node: lists.name(link.host), at: link.remote, symptom });
             }
             lists.outages.by_address.insert(link.remote, outage);
         }
-        lists.news += u64::from(lasting != lists.outages.lasting);
+        lists.changes += u64::from(lasting != lists.outages.lasting);
         lists.outages.lasting = lasting;
     }
 }

@@ -30,6 +30,7 @@ impl Arbiter {
             return Vote::Nack;
         }
         let mut result = lms(&reports, &stored, asking, preference);
+        // Revoke before granting, and wait for the acknowledgement: until then the old holder still counts the vote.
         if result.vote == Vote::Ack && self.revoke_elsewhere(id, &cluster) {
             result = LmsResult { vote: Vote::WaitForReply, stored: false };
         }
@@ -124,6 +125,7 @@ impl Arbiter {
     pub(super) fn send_acks(&mut self, cluster: &str) {
         let Some(split) = self.splits.get(cluster) else { return };
         let winner = split.winner.clone();
+        // A loser that has not acknowledged may still count the vote, and both partitions would be quorate.
         let waits = self.sessions_of(cluster).any(|(_, s)| s.unacknowledged && !winner.contains(&s.report.node));
         if !split.acks_pending || waits {
             return;
@@ -150,6 +152,7 @@ impl Arbiter {
     pub(super) fn vote_acknowledged(&mut self, id: ClientId, sequence: Option<u32>) {
         let Some(cluster) = self.cluster_of(id) else { return };
         let Ok(session) = self.session(id) else { return };
+        // A late acknowledgement of an earlier vote does not show that the client has seen the revocation.
         if sequence != Some(session.sequence) {
             return;
         }

@@ -77,7 +77,8 @@ mod tests {
             at in 0usize..SLOT_BYTES,
         ) {
             let members = members.into_iter().map(NodeId).collect();
-            let slot = Slot { node: NodeId(node), ring: RingId::new(NodeId(rep), seq), members, generation, score, silent };
+            let ring = RingId::new(NodeId(rep), seq);
+            let slot = Slot { node: NodeId(node), ring, members, generation, score, silent };
             let block = slot.encode();
             prop_assert_eq!(Slot::decode(&block), Some(slot));
             let mut torn = block;

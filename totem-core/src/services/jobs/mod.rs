@@ -116,12 +116,12 @@ impl Services {
         if !is_due {
             due.remove(&id);
         } else if due.insert(id) {
-            self.tell(Event::JobDue { queue });
+            self.emit(Event::JobDue { queue });
         }
     }
 
     /// Any entry may have changed.
     pub(super) fn reset_job_index(&mut self) {
-        std::mem::take(&mut self.jobs.due).into_keys().for_each(|queue| self.tell(Event::JobDue { queue }));
+        std::mem::take(&mut self.jobs.due).into_keys().for_each(|queue| self.emit(Event::JobDue { queue }));
     }
 }

@@ -1,7 +1,6 @@
-//! Locks: strict order of requests, neighbours that share together, fencing tokens, and a mark where a holder died.
-//! [SV-6] [SV-13]
+//! Locks: FIFO queues, shared and exclusive modes, fencing tokens, and poisoning when a holder dies. [SV-6] [SV-13]
 
-use super::{Claim, Effect, Seat, bounds};
+use super::{Claim, Effect, SessionState, bounds};
 use crate::services::codec::wire;
 use crate::services::{Limits, Position, Refusal, Session, Token};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -27,7 +26,7 @@ struct Lock {
 
 wire!(struct Lock { holders, queue, poisoned });
 
-/// All locks. One without holder, waiters and mark is forgotten.
+/// All locks. One that is not held, awaited or poisoned is removed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Locks {
     grants: u64,
@@ -37,7 +36,7 @@ pub(in crate::services) struct Locks {
 
 wire!(struct Locks { grants, locks, holds });
 
-type Seats = BTreeMap<Session, Seat>;
+type Sessions = BTreeMap<Session, SessionState>;
 
 impl Locks {
     pub(in crate::services) fn hold(&self, claim: Claim) -> Option<&Hold> {
@@ -101,23 +100,25 @@ impl Locks {
         lock.holders.is_empty() || shared && lock.holders.iter().all(is_shared)
     }
 
-    /// The first in a queue whose member is there: nobody waits for one that is not.
-    fn next(&self, name: &str, seats: &Seats) -> Option<Claim> {
-        let present = |claim: &&Claim| seats.get(&claim.session).is_some_and(|seat| seat.present);
+    /// The first waiter whose member is present. Absent ones do not block the queue.
+    fn next(&self, name: &str, sessions: &Sessions) -> Option<Claim> {
+        let present = |claim: &&Claim| sessions.get(&claim.session).is_some_and(|session_state| session_state.present);
         self.locks.get(name)?.queue.iter().find(present).copied()
     }
 
-    /// Grants what can be granted at these locks, and at those whose turn comes by it.
-    pub(super) fn settle(&mut self, names: &[String], at: Position, seats: &Seats, effects: &mut Vec<Effect>) {
+    /// Grants these locks where possible, and then any others that this unblocks.
+    pub(super) fn settle(&mut self, names: &[String], at: Position, sessions: &Sessions, effects: &mut Vec<Effect>) {
         let mut open: Vec<String> = names.iter().rev().cloned().collect();
         while let Some(name) = open.pop() {
-            while let Some(claim) = self.next(&name, seats) {
+            while let Some(claim) = self.next(&name, sessions) {
                 let Some(hold) = self.holds.get(&claim) else { break };
-                let turn = |name: &String| {
-                    self.next(name, seats) == Some(claim)
+                let grantable = |name: &String| {
+                    self.next(name, sessions) == Some(claim)
                         && self.locks.get(name).is_some_and(|l| self.admits(l, hold.shared))
                 };
-                if !hold.names.iter().all(turn) {
+                // All locks at once or none. Requests enter all their queues in one total order, so they cannot
+                // deadlock.
+                if !hold.names.iter().all(grantable) {
                     break;
                 }
                 open.extend(hold.names.iter().filter(|other| **other != name).cloned());
@@ -126,15 +127,16 @@ impl Locks {
         }
     }
 
-    pub(super) fn settle_all(&mut self, at: Position, seats: &Seats, effects: &mut Vec<Effect>) {
+    pub(super) fn settle_all(&mut self, at: Position, sessions: &Sessions, effects: &mut Vec<Effect>) {
         let waited = |(name, lock): (&String, &Lock)| (!lock.queue.is_empty()).then(|| name.clone());
         let names: Vec<_> = self.locks.iter().filter_map(waited).collect();
-        self.settle(&names, at, seats, effects);
+        self.settle(&names, at, sessions, effects);
     }
 
     fn grant(&mut self, claim: Claim, at: Position, effects: &mut Vec<Effect>) {
         self.grants += 1;
         let Some(hold) = self.holds.get_mut(&claim) else { return };
+        // The ring comes first, so that tokens keep rising even if the state, and the counter with it, was lost.
         hold.token = Some(Token { ring: at.ring, grant: self.grants });
         for name in &hold.names {
             let Some(lock) = self.locks.get_mut(name) else { continue };
@@ -149,7 +151,7 @@ impl Locks {
     }
 
     /// Tells the holders that a request waits for them.
-    pub(super) fn tell_wanted(&self, names: &[String], claim: Claim, effects: &mut Vec<Effect>) {
+    pub(super) fn notify_holders(&self, names: &[String], claim: Claim, effects: &mut Vec<Effect>) {
         if self.holds.get(&claim).is_some_and(|hold| hold.token.is_none()) {
             let holders: BTreeSet<_> =
                 names.iter().flat_map(|name| self.holders(name)).map(|(claim, _)| claim).collect();
@@ -157,8 +159,8 @@ impl Locks {
         }
     }
 
-    /// Takes a request out, held or waiting; names the locks that may have come free. A holder that gave an exclusive
-    /// lock up has left what it guards in order; one that died has not.
+    /// Removes a held or waiting request, and returns the locks that may be free now. An exclusive holder poisons them
+    /// if it died, and otherwise clears the poison.
     pub(super) fn release(&mut self, claim: Claim, died: bool, effects: &mut Vec<Effect>) -> Vec<String> {
         let Some(hold) = self.holds.remove(&claim) else { return Vec::new() };
         for name in &hold.names {

@@ -92,7 +92,7 @@ impl Map {
                 return Err(Refusal::Changed { key: key.clone() });
             }
         }
-        self.check_room(batch, limits)?;
+        self.check_capacity(batch, limits)?;
         for (key, content) in &batch.changes {
             match content {
                 Some(content) => {
@@ -112,7 +112,7 @@ impl Map {
 
     /// Counts what is written as if nothing were replaced or deleted, unless that is too much: only then the exact sum
     /// matters.
-    fn check_room(&self, batch: &Batch, limits: &Limits) -> Result<(), Refusal> {
+    fn check_capacity(&self, batch: &Batch, limits: &Limits) -> Result<(), Refusal> {
         let written = || batch.changes.iter().filter_map(|(key, content)| Some((key, content.as_ref()?)));
         let size = |key: &Bytes, value: &Bytes| (key.len() + value.len()) as u64;
         let more: u64 = written().map(|(key, content)| size(key, &content.value)).sum();

@@ -1,7 +1,7 @@
-//! The state that these services keep for themselves: one state machine, alike at every member that has it.
+//! The built-in replicated state machine of the services.
 //!
-//! It reads no clock and knows no member of its own. What depends on time is measured by members and told as a
-//! [`Change`] that names what it ends: delivered too late, it does nothing. [SV-1.4]
+//! It is deterministic: it reads no clock, and does not know which member it runs on. Members measure timeouts and
+//! propose each as a [`Change`] that names what expires, so that a late one has no effect. [SV-1.4]
 
 mod locks;
 mod map;
@@ -15,12 +15,12 @@ mod tests;
 pub(super) use locks::{Hold, Locks};
 pub(super) use map::Map;
 pub(super) use queues::{Queues, UNSEEN};
-pub(super) use sessions::{Answer, Arrival, Ending, Seat, Verdict};
+pub(super) use sessions::{Answer, Arrival, LeaseWait, SessionState, Verdict};
 pub(super) use timers::{Due, Timers};
 
 use super::bounds;
 use super::codec::wire;
-use super::copies::Copies;
+use super::copies::States;
 use super::request::Operation;
 use super::{Context, Limits, Position, Refusal, Session, Token};
 use crate::wire::{NodeId, RingId};
@@ -37,10 +37,10 @@ pub(super) struct Claim {
 
 wire!(struct Claim { session, number });
 
-/// One step of the state, at one place of the order.
+/// One step of the state, at one position in the total order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Change {
-    /// A view has a majority that has the state: from here on it changes.
+    /// A majority of the view has the state, and changes are accepted from here on.
     Activate {
         ring: RingId,
         members: Vec<Arrival>,
@@ -48,16 +48,16 @@ pub(super) enum Change {
         ready: BTreeSet<NodeId>,
         /// Members that have run since they last took part in a primary view are a majority by themselves. [SV-12.6]
         /// rule 3
-        unbroken: bool,
-        founding: Option<Box<Founding>>,
+        continuous: bool,
+        bootstrap: Option<Box<Bootstrap>>,
     },
     Command(Command),
-    /// A member's clock says that the holder cannot act any more; `None`: nobody who was forgotten can.
+    /// A session's lease has expired on a member's clock; `None` stands for unknown holders from before the bootstrap.
     Over {
         session: Option<Session>,
         era: u64,
     },
-    /// The time of something has come.
+    /// A deadline has expired.
     Due {
         due: Due,
     },
@@ -67,7 +67,7 @@ pub(super) enum Change {
     },
 }
 
-/// A request as it travels.
+/// A request on the wire.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Command {
     pub(super) session: Session,
@@ -80,27 +80,27 @@ pub(super) struct Command {
 
 wire!(struct Command { session, number, settled, guard, operation });
 
-/// A state that begins, or goes on although not enough members remember.
+/// The parameters of a bootstrap: the first one, or one after a majority has lost its state.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Founding {
+pub(super) struct Bootstrap {
     pub(super) voters: BTreeSet<NodeId>,
     pub(super) limits: Limits,
-    /// How long forgotten holders may act on.
+    /// How long unknown holders may still act.
     pub(super) wait: Duration,
 }
 
-wire!(struct Founding { voters, limits, wait });
+wire!(struct Bootstrap { voters, limits, wait });
 
 impl super::codec::Wire for Change {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Activate { ring, members, ready, unbroken, founding } => {
+            Self::Activate { ring, members, ready, continuous, bootstrap } => {
                 out.push(0);
                 ring.put(out);
                 members.put(out);
                 ready.put(out);
-                unbroken.put(out);
-                founding.put(out);
+                continuous.put(out);
+                bootstrap.put(out);
             }
             Self::Command(command) => {
                 out.push(1);
@@ -130,8 +130,8 @@ impl super::codec::Wire for Change {
                 ring: Wire::take(from)?,
                 members: Wire::take(from)?,
                 ready: Wire::take(from)?,
-                unbroken: Wire::take(from)?,
-                founding: Wire::take(from)?,
+                continuous: Wire::take(from)?,
+                bootstrap: Wire::take(from)?,
             },
             1 => Self::Command(Wire::take(from)?),
             2 => Self::Over { session: Wire::take(from)?, era: Wire::take(from)? },
@@ -142,28 +142,28 @@ impl super::codec::Wire for Change {
     }
 }
 
-/// A change and its layout, which is what members compare and remember.
+/// A change and its encoding, which members hash and retain.
 #[derive(Clone, Debug)]
-pub(super) struct Laid {
+pub(super) struct EncodedChange {
     pub(super) change: Change,
     pub(super) bytes: Bytes,
 }
 
-impl From<Change> for Laid {
+impl From<Change> for EncodedChange {
     fn from(change: Change) -> Self {
         let bytes = super::codec::Wire::encoded(&change).into();
         Self { change, bytes }
     }
 }
 
-/// What a change means to members that look.
+/// The effects of a change that users can observe.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Effect {
     /// A lock was granted, or is gone.
     Lock(Claim),
     /// Somebody waits for what this claim holds.
     Wanted(Claim),
-    /// An entry of the map is another, or gone.
+    /// An entry of the map was written or deleted.
     Entry(Bytes),
     Published {
         topic: String,
@@ -194,22 +194,24 @@ pub(super) struct Ledger {
     /// Who has the state in this era.
     pub(super) ready: BTreeSet<NodeId>,
     pub(super) limits: Limits,
-    /// Holders that nobody remembers: until they cannot act any more, nothing is granted. [SV-12.6] rule 5
-    pub(super) past: Option<Ending>,
-    pub(super) sessions: BTreeMap<Session, Seat>,
+    /// Unknown holders from before the bootstrap. Nothing is granted until their leases have expired. [SV-12.6] rule 5
+    pub(super) unknown_holders: Option<LeaseWait>,
+    pub(super) sessions: BTreeMap<Session, SessionState>,
     pub(super) locks: Locks,
     pub(super) queues: Queues,
     pub(super) timers: Timers,
     pub(super) map: Map,
 }
 
-// the map travels apart, in pieces
-wire!(struct Ledger { ring, era, voters, voters_changed, ready, limits, past, sessions, locks, queues, timers, map });
+// The map is encoded separately, in chunks.
+wire!(struct Ledger {
+    ring, era, voters, voters_changed, ready, limits, unknown_holders, sessions, locks, queues, timers, map
+});
 
 impl Ledger {
     /// The session of a run of a node.
     pub(super) fn session(&self, node: NodeId, run: u64) -> Option<Session> {
-        let of = |(session, seat): (&Session, &Seat)| (seat.run == run).then_some(*session);
+        let of = |(session, session_state): (&Session, &SessionState)| (session_state.run == run).then_some(*session);
         self.sessions.range(sessions_of(node)).rev().find_map(of)
     }
 
@@ -217,23 +219,25 @@ impl Ledger {
     pub(super) fn may_follow(&self, change: &Change) -> bool {
         match change {
             Change::Activate { ring, .. } => ring.seq > self.ring.seq,
-            Change::Command(next) => self.sessions.get(&next.session).is_some_and(|seat| next.number > seat.last),
+            Change::Command(next) => {
+                self.sessions.get(&next.session).is_some_and(|session_state| next.number > session_state.last)
+            }
             Change::Over { era, .. } => *era == self.era,
-            Change::Due { due } => self.pends(due),
+            Change::Due { due } => self.is_pending(due),
             Change::Ready { node } => !self.ready.contains(node),
         }
     }
 
     /// Applies one change. Whether a change takes effect depends on the state alone.
-    pub(super) fn apply(&mut self, at: Position, change: &Change, copies: &mut Copies, effects: &mut Vec<Effect>) {
+    pub(super) fn apply(&mut self, at: Position, change: &Change, copies: &mut States, effects: &mut Vec<Effect>) {
         match change {
-            Change::Activate { ring, members, ready, unbroken, founding } => {
-                if let Some(founding) = founding {
-                    self.found(*ring, founding, effects);
+            Change::Activate { ring, members, ready, continuous, bootstrap } => {
+                if let Some(bootstrap) = bootstrap {
+                    self.bootstrap(*ring, bootstrap, effects);
                 }
-                self.activate(at, *ring, members, *unbroken);
+                self.activate(at, *ring, members, *continuous);
                 self.ready.clone_from(ready);
-                self.deal(at, effects);
+                self.dispatch(at, effects);
             }
             Change::Ready { node } => {
                 self.ready.insert(*node);
@@ -244,39 +248,43 @@ impl Ledger {
         }
     }
 
-    /// Gives out what can be given out: after a change of who is there.
-    fn deal(&mut self, at: Position, effects: &mut Vec<Effect>) {
-        if self.past.is_none() {
+    /// Grants locks and dispatches messages after the sessions have changed.
+    fn dispatch(&mut self, at: Position, effects: &mut Vec<Effect>) {
+        if self.unknown_holders.is_none() {
             self.locks.settle_all(at, &self.sessions, effects);
         }
         self.queues.settle_all(&self.sessions, effects);
     }
 
-    /// A request takes effect once, in the order of its session: a repeated one and one that comes too early are passed
-    /// over. [SV-1.3]
-    fn command(&mut self, at: Position, command: &Command, copies: &mut Copies, effects: &mut Vec<Effect>) {
-        let Some(seat) = self.sessions.get_mut(&command.session) else { return };
-        if !seat.present || command.number != seat.last + 1 {
+    /// A request takes effect once, in the order of its session: a repeated one and one that comes too early are
+    /// ignored. [SV-1.3]
+    fn command(&mut self, at: Position, command: &Command, copies: &mut States, effects: &mut Vec<Effect>) {
+        let Some(session_state) = self.sessions.get_mut(&command.session) else { return };
+        // Exactly the next number. A lower one was resent after a view change and is applied already; a higher one
+        // would overtake a lost request.
+        if !session_state.present || command.number != session_state.last + 1 {
             return;
         }
-        seat.last = command.number;
-        seat.answers.settle(command.settled);
+        session_state.last = command.number;
+        session_state.answers.settle(command.settled);
         let verdict = match self.guarded(command).and_then(|()| bounds::content(&command.operation, &self.limits)) {
             Err(refusal) => Verdict::Refused { refusal },
             Ok(()) => self.operate(at, command, copies, effects),
         };
-        if let Some(seat) = self.sessions.get_mut(&command.session) {
-            seat.answers.add(command.number, Answer { at, verdict });
+        if let Some(session_state) = self.sessions.get_mut(&command.session) {
+            session_state.answers.add(command.number, Answer { at, verdict });
         }
     }
 
     fn guarded(&self, command: &Command) -> Result<(), Refusal> {
+        // Checked when the command is applied, not when it is sent: the lock may have changed hands in between.
         let Some((name, token)) = command.guard.as_deref() else { return Ok(()) };
-        let held = self.past.is_none() && self.locks.holders(name).any(|(_, hold)| hold.token == Some(*token));
+        let held =
+            self.unknown_holders.is_none() && self.locks.holders(name).any(|(_, hold)| hold.token == Some(*token));
         if held { Ok(()) } else { Err(Refusal::Superseded { name: name.clone() }) }
     }
 
-    fn operate(&mut self, at: Position, command: &Command, copies: &mut Copies, effects: &mut Vec<Effect>) -> Verdict {
+    fn operate(&mut self, at: Position, command: &Command, copies: &mut States, effects: &mut Vec<Effect>) -> Verdict {
         let claim = Claim { session: command.session, number: command.number };
         let limits = self.limits;
         let done = match &command.operation {
@@ -287,17 +295,17 @@ impl Ledger {
             Operation::Write { batch } => self.map.write(at, claim.session, batch, &limits, effects),
             Operation::Lock { names, shared, wait } => self
                 .locks
-                .request(claim, names, *shared, *wait && !names.is_empty(), &limits, self.past.is_none())
+                .request(claim, names, *shared, *wait && !names.is_empty(), &limits, self.unknown_holders.is_none())
                 .map(|()| {
-                    if self.past.is_none() {
+                    if self.unknown_holders.is_none() {
                         self.locks.settle(names, at, &self.sessions, effects);
                     }
-                    self.locks.tell_wanted(names, claim, effects);
+                    self.locks.notify_holders(names, claim, effects);
                 }),
             Operation::Release { number } => {
                 let claim = Claim { number: *number, ..claim };
                 let names = self.locks.release(claim, false, effects);
-                if self.past.is_none() {
+                if self.unknown_holders.is_none() {
                     self.locks.settle(&names, at, &self.sessions, effects);
                 }
                 self.queues.withdraw(claim);
@@ -327,7 +335,7 @@ impl Ledger {
             }
             Operation::Leave => {
                 self.clear(claim.session, false, effects);
-                self.deal(at, effects);
+                self.dispatch(at, effects);
                 Ok(())
             }
         };
@@ -341,6 +349,7 @@ impl Ledger {
         if self.voters.contains(&node) == votes {
             return Ok(());
         }
+        // Majorities of two sets are sure to intersect if the sets differ by one voter, so changes must not overlap.
         if after != self.voters_changed {
             return refuse("another change was made meanwhile");
         }
@@ -374,24 +383,24 @@ impl Ledger {
         }
     }
 
-    /// Whether the time of this thing still matters.
-    pub(super) fn pends(&self, due: &Due) -> bool {
+    /// Whether this deadline is still pending.
+    pub(super) fn is_pending(&self, due: &Due) -> bool {
         match due {
             Due::Entry { key, version } => self.map.entries().get(key).is_some_and(|entry| entry.version == *version),
-            Due::Timer { name, version } => self.timers.pends(name, *version),
+            Due::Timer { name, version } => self.timers.is_pending(name, *version),
         }
     }
 
-    /// Everything that will become due, each with its whole time: for a member that has just got the state.
+    /// All deadlines with their full durations, for a member that has just received the state.
     pub(super) fn dues(&self) -> impl Iterator<Item = (Due, Duration)> {
         self.map.dues().chain(self.timers.dues())
     }
 }
 
-/// Bytes from which on content is most of what came with it.
+/// Content of this size makes up most of its message, and is not copied.
 pub(super) const LARGE: usize = 4096;
 
-/// Content that is kept, in memory of its own: a small part of a message must not keep the whole of it.
+/// Copies small content, so that a retained slice does not pin its whole message.
 fn own(content: &Bytes) -> Bytes {
     if content.len() < LARGE { Bytes::copy_from_slice(content) } else { content.clone() }
 }

@@ -1,7 +1,7 @@
 //! Queues: a message is there until a receiver has confirmed it; what a receiver did not finish goes to the next one.
 //! [SV-7]
 
-use super::{Claim, Effect, Seat, bounds};
+use super::{Claim, Effect, SessionState, bounds};
 use crate::services::codec::wire;
 use crate::services::{Limits, Position, Refusal, Session};
 use bytes::Bytes;
@@ -12,19 +12,19 @@ use std::collections::{BTreeMap, VecDeque};
 pub(in crate::services) const UNSEEN: u64 = 1 << 63;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(in crate::services) struct Letter {
+pub(in crate::services) struct QueuedMessage {
     pub(in crate::services) payload: Bytes,
     /// How often it was given out.
     pub(in crate::services) attempts: u32,
     pub(in crate::services) taken: Option<Claim>,
 }
 
-wire!(struct Letter { payload, attempts, taken });
+wire!(struct QueuedMessage { payload, attempts, taken });
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Queue {
-    /// By place in the order: what is given back stands where it stood.
-    letters: BTreeMap<Position, Letter>,
+    /// By position, so that a returned message keeps its place in the queue.
+    letters: BTreeMap<Position, QueuedMessage>,
     receivers: VecDeque<Claim>,
 }
 
@@ -39,7 +39,7 @@ pub(in crate::services) struct Queues {
 
 wire!(struct Queues { queues, bytes });
 
-type Seats = BTreeMap<Session, Seat>;
+type Sessions = BTreeMap<Session, SessionState>;
 
 impl Queues {
     /// Messages in a queue, those included that are being worked on.
@@ -52,7 +52,7 @@ impl Queues {
         (self.queues.values().map(|queue| queue.letters.len() as u64).sum(), self.bytes)
     }
 
-    pub(in crate::services) fn letter(&self, name: &str, message: Position) -> Option<&Letter> {
+    pub(in crate::services) fn letter(&self, name: &str, message: Position) -> Option<&QueuedMessage> {
         self.queues.get(name)?.letters.get(&message)
     }
 
@@ -73,7 +73,7 @@ impl Queues {
         bounds::count(count + 1, limits.waiting, "messages", "one queue")?;
         self.check_new(name, limits)?;
         self.bytes += size;
-        let letter = Letter { payload, attempts: 0, taken: None };
+        let letter = QueuedMessage { payload, attempts: 0, taken: None };
         self.queues.entry(name.to_owned()).or_default().letters.insert(at, letter);
         Ok(())
     }
@@ -94,9 +94,9 @@ impl Queues {
     }
 
     /// Gives messages to receivers that are there, both in their order.
-    pub(super) fn settle(&mut self, name: &str, seats: &Seats, effects: &mut Vec<Effect>) {
+    pub(super) fn settle(&mut self, name: &str, sessions: &Sessions, effects: &mut Vec<Effect>) {
         let Some(queue) = self.queues.get_mut(name) else { return };
-        let present = |claim: &Claim| seats.get(&claim.session).is_some_and(|seat| seat.present);
+        let present = |claim: &Claim| sessions.get(&claim.session).is_some_and(|session_state| session_state.present);
         while let Some((&message, letter)) = queue.letters.iter_mut().find(|(_, letter)| letter.taken.is_none())
             && let Some(next) = queue.receivers.iter().position(present)
             && let Some(claim) = queue.receivers.remove(next)
@@ -110,9 +110,9 @@ impl Queues {
         }
     }
 
-    pub(super) fn settle_all(&mut self, seats: &Seats, effects: &mut Vec<Effect>) {
+    pub(super) fn settle_all(&mut self, sessions: &Sessions, effects: &mut Vec<Effect>) {
         let names: Vec<_> = self.queues.keys().cloned().collect();
-        names.iter().for_each(|name| self.settle(name, seats, effects));
+        names.iter().for_each(|name| self.settle(name, sessions, effects));
     }
 
     /// A receiver has done its work, or gives the message back.

@@ -1,6 +1,6 @@
-//! Sessions: who is there, who may still act although nobody hears of it, and what each has asked.
+//! Sessions: present members, absent ones whose lease may still be valid, and the results of their requests.
 
-use super::{Effect, Founding, Ledger};
+use super::{Bootstrap, Effect, Ledger};
 use crate::services::codec::wire;
 use crate::services::{Position, Refusal, Session, Timing};
 use crate::wire::{NodeId, RingId};
@@ -18,31 +18,31 @@ pub(in crate::services) struct Arrival {
 
 wire!(struct Arrival { node, run, timing });
 
-/// A session: the lease of a member, and the memory of its requests.
+/// A member's lease, and the state that deduplicates its requests.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(in crate::services) struct Seat {
+pub(in crate::services) struct SessionState {
     pub(in crate::services) run: u64,
-    /// L and rho that the holder goes by: the others wait by them. [SV-12.15]
+    /// The holder's L and rho, from which the others compute their wait. [SV-12.15]
     pub(in crate::services) timing: Timing,
     pub(in crate::services) present: bool,
     /// The last ring in which it may have renewed its lease.
     pub(in crate::services) renewed: RingId,
     /// Number of its last request that took effect or was refused.
     pub(in crate::services) last: u64,
-    /// What its requests were answered, as far as it may ask again.
+    /// The results of requests that it may resend.
     pub(in crate::services) answers: Answers,
 }
 
-wire!(struct Seat { run, timing, present, renewed, last, answers });
+wire!(struct SessionState { run, timing, present, renewed, last, answers });
 
-/// Holders that are not there: when can they not act any more?
+/// Determines when the lease of an absent holder expires.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::services) struct Ending {
+pub(in crate::services) struct LeaseWait {
     pub(in crate::services) renewed: RingId,
     pub(in crate::services) wait: Duration,
 }
 
-wire!(struct Ending { renewed, wait });
+wire!(struct LeaseWait { renewed, wait });
 
 /// An answer with its place.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -101,7 +101,7 @@ pub(in crate::services) enum Verdict {
     Refused {
         refusal: Refusal,
     },
-    /// The state it was for is not registered here: whoever has it knows.
+    /// The state is not registered here, so the result is unknown.
     Unread,
 }
 
@@ -117,53 +117,59 @@ impl From<Result<(), Refusal>> for Verdict {
 }
 
 impl Ledger {
-    /// The state begins, or goes on with less than it had: whatever was held is lost, and somebody whom nobody here
-    /// knows may hold it.
-    pub(in crate::services) fn found(&mut self, ring: RingId, founding: &Founding, effects: &mut Vec<Effect>) {
+    /// Bootstraps the state, for the first time or after a loss. All locks are dropped, but unknown holders may still
+    /// have a lease.
+    pub(in crate::services) fn bootstrap(&mut self, ring: RingId, bootstrap: &Bootstrap, effects: &mut Vec<Effect>) {
         let sessions: Vec<_> = self.sessions.keys().copied().collect();
         sessions.into_iter().for_each(|session| self.end(session, effects));
-        self.voters.clone_from(&founding.voters);
-        self.limits = founding.limits;
-        let wait = self.past.map_or(founding.wait, |past| past.wait.max(founding.wait));
-        self.past = Some(Ending { renewed: ring, wait });
+        self.voters.clone_from(&bootstrap.voters);
+        self.limits = bootstrap.limits;
+        // A second bootstrap must not shorten a wait that is still running.
+        let wait =
+            self.unknown_holders.map_or(bootstrap.wait, |unknown_holders| unknown_holders.wait.max(bootstrap.wait));
+        self.unknown_holders = Some(LeaseWait { renewed: ring, wait });
     }
 
-    /// [SV-12.6] rules 1, 3 and 4: who is there has its session, whoever is not begins to end.
-    pub(super) fn activate(&mut self, at: Position, ring: RingId, members: &[Arrival], unbroken: bool) {
+    /// Gives each member a session, and marks the other sessions as expiring. [SV-12.6] rules 1, 3 and 4
+    pub(super) fn activate(&mut self, at: Position, ring: RingId, members: &[Arrival], continuous: bool) {
         (self.ring, self.era) = (ring, self.era + 1);
-        for (session, seat) in &mut self.sessions {
-            seat.present = members.iter().any(|m| m.node == session.node && m.run == seat.run);
-            // where not enough members remember, later views must not look further back than to this one
-            if seat.present || !unbroken {
-                seat.renewed = ring;
+        for (session, session_state) in &mut self.sessions {
+            // A restarted node does not inherit its old session: what that incarnation began may still be in flight.
+            session_state.present = members.iter().any(|m| m.node == session.node && m.run == session_state.run);
+            // Without a majority that kept running, an absent holder may have renewed in a ring unknown here. Later
+            // views must then not count from an earlier ring than this one.
+            if session_state.present || !continuous {
+                session_state.renewed = ring;
             }
         }
-        if let Some(past) = &mut self.past
-            && !unbroken
+        if let Some(unknown_holders) = &mut self.unknown_holders
+            && !continuous
         {
-            past.renewed = ring;
+            unknown_holders.renewed = ring;
         }
         for &Arrival { node, run, timing } in members {
             if self.session(node, run).is_none() {
-                let seat = Seat { run, timing, present: true, renewed: ring, last: 0, answers: Answers::default() };
-                self.sessions.insert(Session { node, opened: at }, seat);
+                let session_state =
+                    SessionState { run, timing, present: true, renewed: ring, last: 0, answers: Answers::default() };
+                self.sessions.insert(Session { node, opened: at }, session_state);
             }
         }
     }
 
     /// A session is over, if it has not come back since the wait for it began. [SV-12.6] rules 2 and 4
     pub(super) fn over(&mut self, at: Position, session: Option<Session>, era: u64, effects: &mut Vec<Effect>) {
+        // The proposer measured its wait in that era. Since then the holder may have returned and renewed its lease.
         if era != self.era {
             return;
         }
         match session {
-            None if self.past.is_some() => self.past = None,
-            Some(session) if self.sessions.get(&session).is_some_and(|seat| !seat.present) => {
+            None if self.unknown_holders.is_some() => self.unknown_holders = None,
+            Some(session) if self.sessions.get(&session).is_some_and(|session_state| !session_state.present) => {
                 self.end(session, effects)
             }
             _ => return,
         }
-        self.deal(at, effects);
+        self.dispatch(at, effects);
     }
 
     fn end(&mut self, session: Session, effects: &mut Vec<Effect>) {
@@ -171,7 +177,7 @@ impl Ledger {
         self.clear(session, true, effects);
     }
 
-    /// Ends what belongs to a session. A holder that `died` leaves a mark at its locks.
+    /// Releases everything that a session owns. If it `died`, its locks are poisoned.
     pub(super) fn clear(&mut self, session: Session, died: bool, effects: &mut Vec<Effect>) {
         self.locks.end(session, died, effects);
         self.queues.end(session);

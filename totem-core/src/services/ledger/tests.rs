@@ -9,16 +9,16 @@ use crate::services::{Batch, Request, Timing};
 /// Sessions of nodes 1 to 3 that ask one after the other.
 struct Table {
     ledger: Ledger,
-    copies: Copies,
+    copies: States,
     number: u64,
 }
 
 impl Table {
     fn new(limits: Limits) -> Self {
-        let mut table = Self { ledger: Ledger::default(), copies: Copies::default(), number: 0 };
+        let mut table = Self { ledger: Ledger::default(), copies: States::default(), number: 0 };
         let voters: BTreeSet<_> = (1..=3).map(NodeId).collect();
-        let founding = Founding { voters, limits, wait: Duration::from_secs(1) };
-        table.view(5, &[1, 2, 3], Some(founding));
+        let bootstrap = Bootstrap { voters, limits, wait: Duration::from_secs(1) };
+        table.view(5, &[1, 2, 3], Some(bootstrap));
         table.over(None);
         table
     }
@@ -30,12 +30,12 @@ impl Table {
         effects
     }
 
-    fn view(&mut self, ring: u64, members: &[u32], founding: Option<Founding>) {
+    fn view(&mut self, ring: u64, members: &[u32], bootstrap: Option<Bootstrap>) {
         let timing = Timing::new(Duration::from_secs(1));
         let arrival = |node: &u32| Arrival { node: NodeId(*node), run: 1, timing };
         let ready = members.iter().copied().map(NodeId).collect();
         let (ring, members) = (RingId { rep: NodeId(1), seq: ring }, members.iter().map(arrival).collect());
-        self.apply(&Change::Activate { ring, members, ready, unbroken: true, founding: founding.map(Box::new) });
+        self.apply(&Change::Activate { ring, members, ready, continuous: true, bootstrap: bootstrap.map(Box::new) });
     }
 
     fn over(&mut self, session: Option<Session>) {
@@ -100,7 +100,7 @@ fn several_locks_are_taken_together_or_not() {
     assert!(table.held(a).is_some());
 }
 
-/// What a member that left holds goes on when its session is over, with a mark; what it waited for holds up nobody.
+/// A departed member's locks are poisoned and passed on when its session expires. Its waiting requests block nobody.
 #[test]
 fn what_belongs_to_a_member_ends_with_its_session() {
     let mut table = Table::new(Limits::default());

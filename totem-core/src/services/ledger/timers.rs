@@ -1,14 +1,14 @@
-//! Cluster timers: kept by all, measured by one, and told as a change that names what has come due. [SV-8] [SV-1.4]
+//! Cluster timers. All members store them, and one proposes their expiry as a change. [SV-8] [SV-1.4]
 
 use super::{Effect, bounds, own};
 use crate::services::codec::wire;
-use crate::services::request::Alarm;
+use crate::services::request::TimerSpec;
 use crate::services::{Limits, Position, Refusal};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Something whose time comes, as it was when the time began: delivered after a change of it, this does nothing.
+/// A deadline, with the version for which it was set. Its expiry has no effect on a later version.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(in crate::services) enum Due {
     Entry { key: Bytes, version: Position },
@@ -20,7 +20,7 @@ wire!(enum Due, "due thing" { 0 = Entry { key, version }, 1 = Timer { name, vers
 /// Timers by name, with the place where each began.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Timers {
-    timers: BTreeMap<String, (Position, Alarm)>,
+    timers: BTreeMap<String, (Position, TimerSpec)>,
 }
 
 wire!(struct Timers { timers });
@@ -30,7 +30,7 @@ impl Timers {
         &mut self,
         at: Position,
         name: &str,
-        timer: Option<&Alarm>,
+        timer: Option<&TimerSpec>,
         limits: &Limits,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
@@ -41,12 +41,12 @@ impl Timers {
         if !self.timers.contains_key(name) {
             bounds::count(self.timers.len() as u64 + 1, limits.entries, "timers", "all members together")?;
         }
-        self.timers.insert(name.to_owned(), (at, Alarm { payload: own(&timer.payload), ..timer.clone() }));
+        self.timers.insert(name.to_owned(), (at, TimerSpec { payload: own(&timer.payload), ..timer.clone() }));
         effects.push(Effect::Armed { due: Due::Timer { name: name.to_owned(), version: at }, after: timer.after });
         Ok(())
     }
 
-    /// The time of a timer has come: where its message goes. `None` if it was changed meanwhile.
+    /// Fires a timer, and returns where its message goes; `None` if it was changed meanwhile.
     pub(super) fn fire(
         &mut self,
         at: Position,
@@ -66,7 +66,7 @@ impl Timers {
         Some(message)
     }
 
-    pub(super) fn pends(&self, name: &str, version: Position) -> bool {
+    pub(super) fn is_pending(&self, name: &str, version: Position) -> bool {
         self.timers.get(name).is_some_and(|timer| timer.0 == version)
     }
 

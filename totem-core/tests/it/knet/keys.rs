@@ -91,13 +91,13 @@ fn a_slow_node_is_not_cut_off_by_a_change_of_keys() {
     assert_eq!(net.received(1).len(), 1);
     let refused = |n| net.nodes[&n].refusals().unauthenticated;
     assert_eq!([1, 2, 3].map(refused), [0; 3]);
-    // Who comes with the old keys now is not heard.
+    // Packets with the old keys are rejected now.
     net.start(2, 3, "passive", Key::Stock(7));
     net.run(Duration::from_secs(3));
     assert!(net.nodes[&1].refusals().unauthenticated > 5);
 }
 
-// ---- the own way of protection ----------------------------------------------------------------------------
+// ---- native encryption -------------------------------------------------------------------------------------
 
 /// Gives a machine a datagram again.
 fn again(net: &mut Net, node: u32, (from, _, datagram): &(SocketAddr, SocketAddr, Bytes)) {
@@ -149,7 +149,7 @@ fn nothing_is_heard_twice_or_by_another_or_changed_or_turned_round() {
 }
 
 #[test]
-fn a_life_that_is_over_cannot_be_played_again() {
+fn an_incarnation_that_is_over_cannot_be_played_again() {
     for receiver_restarts_too in [false, true] {
         let mut net = Net::new(2, "passive", Key::Own(7));
         net.run(Duration::from_secs(3));
@@ -171,7 +171,8 @@ fn a_life_that_is_over_cannot_be_played_again() {
         assert!(net.received(1).is_empty());
         assert_eq!(net.nodes[&1].links().collect::<Vec<_>>(), before);
         let refusals = net.nodes[&1].refusals();
-        // Who remembers the old life knows it; who does not asks for a proof that never comes.
+        // A receiver that knew the old incarnation rejects it. One that did not sends a challenge, which is never
+        // answered.
         let counted = if receiver_restarts_too { refusals.unproven } else { refusals.replayed };
         assert!(counted >= recorded.len() as u64, "{refusals:?}");
         // And the living one is still heard.
@@ -198,7 +199,7 @@ fn a_dead_host_is_not_kept_alive_by_what_it_once_said() {
 }
 
 #[test]
-fn own_and_stock_and_clear_never_understand_each_other() {
+fn native_and_corosync_and_clear_never_understand_each_other() {
     for (one, other) in [
         (Key::Own(7), Key::Stock(7)),
         (Key::Own(7), Key::Clear),
@@ -219,13 +220,14 @@ fn own_and_stock_and_clear_never_understand_each_other() {
     }
 }
 
-/// Loads a key in the own mode; returns its name.
+/// Loads a key with native encryption; returns its name.
 fn load_own(net: &mut Net, node: u32, key: u8) -> u32 {
     let now = net.now;
     net.nodes.get_mut(&node).unwrap().load_protection(now, Key::Own(key).guard())
 }
 
-/// The announcement of one node comes to these at one place in the order of messages; which of them are to go on.
+/// The announcement of one node comes to these at one position in the total order of messages; which of them are to go
+/// on.
 fn announce(net: &mut Net, by: u32, name: u32, to: &[u32]) -> Vec<bool> {
     let now = net.now;
     to.iter().map(|n| net.nodes.get_mut(n).unwrap().announced(now, NodeId(by), name)).collect()

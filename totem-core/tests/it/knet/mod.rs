@@ -1,11 +1,11 @@
 //! The link layer between machines on a network that cuts, loses and repeats.
 
 mod black_hole;
-mod ending;
-mod guest;
 mod keys;
+mod liveness;
 mod network;
 mod silence;
+mod vm;
 
 use network::{Key, Net, config};
 use std::time::Duration;
@@ -99,15 +99,15 @@ fn lost_probes_do_not_cost_a_link() {
     }
     assert_eq!(net.nodes[&1].data_mtu(), 1446);
     // A path that does carry less is found out.
-    net.room = 972;
+    net.max_payload = 972;
     net.run(Duration::from_secs(60));
     assert_eq!(net.nodes[&1].data_mtu(), 946);
     net.send(1, None, &[0; 5000]);
     assert_eq!(net.received(2).len(), 1);
 }
 
-/// Released programs take a preferred link back at once, and lose the ring if it goes down again soon: then its silence
-/// is judged with up to ten times the timeout [LK-9.4].
+/// Corosync returns to a preferred link at once, and loses the ring if it fails again soon, because its timeout is then
+/// up to ten times as long [LK-9.4].
 #[test]
 fn a_link_that_was_down_carries_messages_again_when_it_has_been_up_for_long() {
     let mut net = Net::new(2, "passive", Key::Clear);

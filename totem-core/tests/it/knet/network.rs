@@ -51,7 +51,7 @@ pub(crate) struct Net {
     pub(crate) thin: u64,
     pub(crate) sent: u64,
     /// Largest UDP payload that passes.
-    pub(crate) room: usize,
+    pub(crate) max_payload: usize,
     /// Larger payloads are dropped without a report.
     pub(crate) black_hole: usize,
     /// Whether large datagrams are dropped that their sender passes on as a batch.
@@ -74,7 +74,7 @@ impl Net {
             cut: Vec::new(),
             thin: 1,
             sent: 0,
-            room: 1472,
+            max_payload: 1472,
             black_hole: usize::MAX,
             drops_batches: false,
             no_probes_until: Duration::ZERO,
@@ -126,7 +126,7 @@ impl Net {
                 let target = u32::from(ip.octets()[3]);
                 let source: SocketAddr =
                     format!("10.{}.0.{from}:{}", 96 - link, 5405 + u16::from(link)).parse().unwrap();
-                if datagram.len() > self.room {
+                if datagram.len() > self.max_payload {
                     self.nodes.get_mut(&from).unwrap().handle_too_long(self.now, link, to, None);
                     continue;
                 }

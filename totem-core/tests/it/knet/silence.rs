@@ -45,7 +45,7 @@ fn a_silent_host_is_given_up_before_its_links_are_whenever_it_falls_silent() {
 }
 
 #[test]
-fn who_is_late_or_badly_heard_keeps_its_place() {
+fn a_node_that_is_late_or_badly_heard_keeps_its_place() {
     let mut net = watched();
     for _ in 0..50 {
         net.cut = vec![(2, 0), (2, 1)];
@@ -68,7 +68,7 @@ fn whoever_was_silent_before_is_asked_first() {
 }
 
 #[test]
-fn who_is_not_watched_any_more_gets_the_ordinary_pings() {
+fn a_node_that_is_not_watched_any_more_gets_the_ordinary_pings() {
     let mut net = watched();
     net.cut = vec![(2, 0), (2, 1)];
     net.run(MS * 200);
@@ -102,7 +102,7 @@ fn a_token_that_is_late_brings_questions() {
 }
 
 #[test]
-fn who_stood_still_blames_nobody() {
+fn a_paused_node_blames_nobody() {
     let mut net = watched();
     let first = net.nodes.remove(&1).unwrap();
     net.run(Duration::from_secs(2));

@@ -21,7 +21,7 @@ pub(crate) const fn ms(n: u64) -> Duration {
 
 /// What the network does to a datagram.
 #[derive(Clone, Debug)]
-pub(crate) struct Weather {
+pub(crate) struct LinkProfile {
     /// Chance of loss, in thousandths.
     pub(crate) loss: u32,
     /// Chance of a second copy.
@@ -30,7 +30,7 @@ pub(crate) struct Weather {
     pub(crate) delay: (u64, u64),
 }
 
-pub(crate) const FAIR: Weather = Weather { loss: 0, duplicate: 0, delay: (100, 300) };
+pub(crate) const HEALTHY: LinkProfile = LinkProfile { loss: 0, duplicate: 0, delay: (100, 300) };
 
 pub(crate) struct Machine {
     pub(crate) ring: Option<Ring>,
@@ -54,7 +54,7 @@ pub(crate) struct Network {
     pub(crate) seed: u64,
     pub(crate) rng: ChaCha8Rng,
     pub(crate) now: Duration,
-    pub(crate) weather: Weather,
+    pub(crate) profile: LinkProfile,
     pub(crate) machines: Vec<Machine>,
     /// `cut[a][b]`: nothing gets from a to b.
     pub(crate) cut: Vec<Vec<bool>>,
@@ -88,7 +88,7 @@ impl Network {
             seed,
             rng: ChaCha8Rng::seed_from_u64(seed),
             now: Duration::ZERO,
-            weather: FAIR,
+            profile: HEALTHY,
             machines: (0..nodes)
                 .map(|_| Machine {
                     ring: None,
@@ -215,12 +215,12 @@ impl Network {
 
     fn transmit(&mut self, from: usize, to: usize, datagram: &Bytes) {
         self.datagrams += 1;
-        if self.cut[from][to] || self.rng.random_range(0..1000) < self.weather.loss {
+        if self.cut[from][to] || self.rng.random_range(0..1000) < self.profile.loss {
             return;
         }
-        let copies = 1 + u32::from(self.rng.random_range(0..1000) < self.weather.duplicate);
+        let copies = 1 + u32::from(self.rng.random_range(0..1000) < self.profile.duplicate);
         for _ in 0..copies {
-            let delay = self.rng.random_range(self.weather.delay.0..=self.weather.delay.1);
+            let delay = self.rng.random_range(self.profile.delay.0..=self.profile.delay.1);
             self.order += 1;
             self.arrivals.push(Reverse(Arrival {
                 at: self.now + Duration::from_micros(delay),
@@ -350,7 +350,7 @@ impl Network {
 
     pub(crate) fn heal(&mut self) {
         self.cut.iter_mut().for_each(|row| row.fill(false));
-        self.weather = FAIR;
+        self.profile = HEALTHY;
         let now = self.now;
         for m in &mut self.machines {
             m.paused_until = m.paused_until.min(now);
@@ -370,7 +370,7 @@ impl Network {
         rings.iter().all(|s| s.state == State::Operational && s.members == want && s.ring == rings[0].ring)
     }
 
-    /// Runs on fair weather until all running nodes form one ring, at most `bound`; returns how long it took.
+    /// Runs without network faults until all running nodes form one ring, at most `bound`; returns how long it took.
     pub(crate) fn settle(&mut self, bound: Duration) -> Duration {
         let start = self.now;
         while !self.one_ring() {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use totem_core::config::QuorumSection;
-use totem_core::quorum::{Options, Output, Roster, VoteQuorum};
+use totem_core::quorum::{Options, Output, Refusal, Roster, VoteQuorum};
 use totem_core::sync::{Progress, Service, ServiceMessage, SyncPhase};
 use totem_core::wire::{ByteOrder, NodeId, RingId};
 
@@ -60,14 +60,14 @@ impl Cluster {
         self.votes.get(&node).copied().unwrap_or(1)
     }
 
-    pub(crate) fn options(&self, node: u32) -> Result<Options, String> {
+    pub(crate) fn options(&self, node: u32) -> Result<Options, Refusal> {
         let all = (1..=self.size).map(|n| self.votes_of(n)).sum();
         let roster = Roster { own_votes: self.votes_of(node), nodes: self.size, votes: all };
-        Options::at_start(&self.section, Some(roster), 0, &mut Vec::new()).map_err(|e| e.to_string())
+        Options::at_start(&self.section, Some(roster), 0, &mut Vec::new())
     }
 
     /// Starts nodes that are not running; the ring they find is formed at once.
-    pub(crate) fn start(&mut self, nodes: &[u32]) -> Result<(), String> {
+    pub(crate) fn start(&mut self, nodes: &[u32]) -> Result<(), Refusal> {
         for node in nodes {
             let mut service = VoteQuorum::new(NodeId(*node), self.options(*node)?, 0);
             if self.agreement {
@@ -90,7 +90,7 @@ impl Cluster {
         }
     }
 
-    /// Nodes end without a word.
+    /// Nodes crash.
     pub(crate) fn kill(&mut self, nodes: &[u32]) {
         for node in nodes {
             self.running.remove(node);
@@ -98,7 +98,7 @@ impl Cluster {
         self.form_rings();
     }
 
-    /// Nodes end in order.
+    /// Nodes shut down gracefully.
     pub(crate) fn leave(&mut self, nodes: &[u32]) {
         for node in nodes {
             if let Some(member) = self.running.get_mut(node) {

@@ -219,10 +219,9 @@ fn check(
         world.cluster.kill(&outside);
         *winner = first.clone();
     }
-    // Members of one ring whose round is over count the same votes, except that a device votes for each of them by
-    // itself. They need not decide alike, in the released program neither: whether a node still waits for all [QG-2.5],
-    // how high its threshold is [QG-2.3] and who was lowest or highest when it last had quorum [QG-2.7] is what it has
-    // lived through.
+    // Synchronised members of one ring count the same votes, except that a device votes for each separately. As in
+    // Corosync, they need not decide alike: waiting for all [QG-2.5], the threshold [QG-2.3] and the tie breaker's node
+    // [QG-2.7] depend on each node's history.
     if scenario.arbiter.is_none() {
         for ring in world.cluster.rings() {
             let settled: Vec<_> = ring.iter().map(|n| &world.cluster.running[n]).filter(|m| m.settled).collect();

@@ -1,24 +1,24 @@
 //! Members with their services in virtual time: scenarios by hand, and sweeps over seeds with every fault at once.
 
+mod chaos;
+mod checker;
 mod disk;
-mod judge;
-mod rush;
-mod short_way;
+mod fast_path;
+mod fast_path_chaos;
 mod states;
 mod storage;
-mod storm;
 mod world;
 
+use chaos::Report;
 use std::time::Duration;
-use storm::Report;
 use totem_core::config::Timers;
 use totem_core::link::Lapse;
 use totem_core::services::{Batch, Recovery, Request, RequestId, Standing, Timing};
 use world::{World, id, ms};
 
-fn fair(seed: u64, nodes: usize) -> World {
+fn healthy(seed: u64, nodes: usize) -> World {
     let mut world = World::new(seed, nodes, 1000, |config, timers| config.timing = Timing::brief(timers));
-    world.judge.nodes = nodes;
+    world.checker.nodes = nodes;
     (0..nodes).for_each(|i| world.start(i));
     world.settle(ms(20_000));
     world
@@ -26,7 +26,7 @@ fn fair(seed: u64, nodes: usize) -> World {
 
 #[test]
 fn members_agree_and_a_map_is_alike_everywhere() {
-    let mut world = fair(1, 3);
+    let mut world = healthy(1, 3);
     world.request(0, Request::write(Batch::new().put("a", "1"))).unwrap();
     world.run(ms(200));
     for i in 0..3 {
@@ -36,7 +36,7 @@ fn members_agree_and_a_map_is_alike_everywhere() {
 
 #[test]
 fn one_of_three_has_the_lock_and_hands_it_over() {
-    let mut world = fair(2, 3);
+    let mut world = healthy(2, 3);
     let requests: Vec<_> = (0..3).map(|i| world.request(i, Request::lock("x")).unwrap()).collect();
     world.run(ms(10_000));
     let standing = |world: &World| -> Vec<bool> {
@@ -64,18 +64,18 @@ fn number(name: &str, default: u64) -> u64 {
 /// held the lock at one moment.
 fn two_hold(drift: i64, adjust: impl Fn(&Timers) -> Timing) -> bool {
     let mut world = World::new(10, 3, 0, |config, timers| config.timing = adjust(timers));
-    world.judge.nodes = 3;
-    world.judge.lenient = true;
+    world.checker.nodes = 3;
+    world.checker.lenient = true;
     for i in 0..3 {
         world.machines[i].clock.set_drift(Duration::ZERO, if i == 0 { -drift } else { drift });
         world.start(i);
     }
     world.settle(ms(20_000));
     let first = world.request(0, Request::lock("lock0")).unwrap();
-    world.judge.asked_lock(0, first, 0, false);
+    world.checker.asked_lock(0, first, 0, false);
     until_held(&mut world, 0, first);
     let second = world.request(1, Request::lock("lock0")).unwrap();
-    world.judge.asked_lock(1, second, 0, false);
+    world.checker.asked_lock(1, second, 0, false);
     // the token hurries, so that nothing but the clocks decides
     for _ in 0..100 {
         world.request(2, Request::current());
@@ -83,10 +83,10 @@ fn two_hold(drift: i64, adjust: impl Fn(&Timers) -> Timing) -> bool {
     }
     world.partition(|i| u32::from(i == 0));
     until_held(&mut world, 1, second);
-    world.judge.overlaps > 0
+    world.checker.overlaps > 0
 }
 
-/// What must never happen does, where clocks are a tenth worse than stated, or where nobody waits: the judge looks.
+/// The checker does find a violation if clock drift is a tenth above its bound, or if nobody waits.
 #[test]
 fn two_hold_one_lock_only_beyond_what_is_promised() {
     let long = |_: &Timers| Timing::new(Duration::from_secs(60));
@@ -105,7 +105,7 @@ fn two_hold_one_lock_only_beyond_what_is_promised() {
 /// parts of it from `SERVICES_FROM`.
 #[test]
 fn sweep() {
-    sweep_with(storm::run, 20);
+    sweep_with(chaos::run, 20);
 }
 
 /// Runs so many seeds, unless the environment names others.
@@ -146,7 +146,7 @@ fn until_held(world: &mut World, i: usize, request: RequestId) -> Duration {
 /// Two nodes that want one lock, the first one has it.
 fn rivals(seed: u64, timing: impl Fn(&Timers) -> Timing) -> (World, [RequestId; 2]) {
     let mut world = World::new(seed, 3, 1000, |config, timers| config.timing = timing(timers));
-    world.judge.nodes = 3;
+    world.checker.nodes = 3;
     (0..3).for_each(|i| world.start(i));
     world.settle(ms(20_000));
     let first = world.request(0, Request::lock("one")).unwrap();
@@ -189,21 +189,20 @@ fn takeover_takes_as_long_as_the_way_the_holder_went() {
 fn a_holder_that_was_stopped_does_not_go_on() {
     for (phase, stale) in (0..12).flat_map(|phase| [(phase, false), (phase, true)]) {
         let (mut world, [first, second]) = rivals(11, Timing::brief);
-        world.judge.asked_lock(0, first, 0, false);
-        world.judge.asked_lock(1, second, 0, false);
+        world.checker.asked_lock(0, first, 0, false);
+        world.checker.asked_lock(1, second, 0, false);
         world.run(Duration::from_micros(phase * 700));
         world.request(2, Request::current());
         world.run(Duration::from_micros(phase * 300));
         world.pause(0, ms(60_000), stale);
         until_held(&mut world, 1, second);
-        // the judge looks at every event
+        // the checker looks at every event
         world.run(ms(70_000));
         assert!(held(&world, 1, second) && !held(&world, 0, first));
     }
 }
 
-/// What the dead holder guarded may be half changed: the next one learns of it, and the one after that does not.
-/// A sign that the machine may have been paused costs no turn, unless the others have gone on without it.
+/// A suspected VM pause does not end the lease, unless the others have moved on.
 #[test]
 fn a_doubt_ends_a_lease_only_where_nobody_answers() {
     let (mut world, [first, _]) = rivals(7, Timing::steady);
@@ -223,10 +222,9 @@ fn a_doubt_ends_a_lease_only_where_nobody_answers() {
     assert!(until(&world) < before.map(|at| at - ms(1000)), "{before:?} {:?}", until(&world));
 }
 
-/// What others know of a machine that was set back, it has forgotten: it comes as a new one, and what it asks for takes
-/// effect.
+/// After a snapshot rollback a member rejoins with a new session, and its requests take effect.
 #[test]
-fn a_machine_that_was_set_back_has_a_new_session() {
+fn a_machine_that_was_rolled_back_has_a_new_session() {
     let (mut world, [first, second]) = rivals(8, Timing::brief);
     let now = world.clock(0);
     world.with(0, |services| services.handle_lapse(now, Lapse::SetBack(1 << 40)));
@@ -236,6 +234,7 @@ fn a_machine_that_was_set_back_has_a_new_session() {
     assert!((0..3).all(|i| has(&world, i, "since")));
 }
 
+/// What a dead holder guarded may be half changed: the next holder learns of it, and the one after that does not.
 #[test]
 fn a_lock_of_a_dead_holder_is_poisoned() {
     let (mut world, [first, second]) = rivals(5, Timing::brief);
@@ -260,7 +259,7 @@ fn a_lock_of_a_dead_holder_is_poisoned() {
 /// A state of some size reaches a member that joins, while the others go on changing it.
 #[test]
 fn a_joiner_gets_the_state_while_others_work() {
-    let mut world = fair(6, 3);
+    let mut world = healthy(6, 3);
     world.crash(2, true);
     world.run(ms(8000));
     let batches = 10 * number("SERVICES_MEGABYTES", 6);
@@ -272,9 +271,9 @@ fn a_joiner_gets_the_state_while_others_work() {
     world.start(2);
     let (mut longest, began) = (Duration::ZERO, world.now);
     while !world.is_whole() {
-        let (start, done) = (world.now, world.judge.answered[0]);
+        let (start, done) = (world.now, world.checker.answered[0]);
         world.request(1, Request::write(Batch::new().put("0/0", "new")));
-        while world.judge.answered[0] == done {
+        while world.checker.answered[0] == done {
             world.run(ms(5));
             assert!(world.now < start + ms(10_000), "changes stand still");
         }
@@ -291,14 +290,14 @@ fn a_joiner_gets_the_state_while_others_work() {
 #[test]
 fn voters_are_replaced_one_at_a_time() {
     let mut world = World::new(7, 4, 1000, |config, _| config.voters.truncate(3));
-    world.judge.nodes = 4;
+    world.checker.nodes = 4;
     (0..4).for_each(|i| world.start(i));
     world.settle(ms(20_000));
     for request in [Request::add_voter(id(3)), Request::remove_voter(id(0))] {
-        let done = world.judge.answered[0];
+        let done = world.checker.answered[0];
         world.request(1, request);
         world.run(ms(200));
-        assert_eq!(world.judge.answered, [done + 1, 0, 0]);
+        assert_eq!(world.checker.answered, [done + 1, 0, 0]);
     }
     assert_eq!(world.services(0).unwrap().voters(), [id(1), id(2), id(3)].into());
     world.partition(|i| u32::from(i >= 2));
@@ -307,19 +306,19 @@ fn voters_are_replaced_one_at_a_time() {
     assert_eq!(primary, [false, false, true, true]);
 }
 
-/// Two of three are gone for good: nothing changes until an administrator says so.
+/// Two of three are permanently lost: nothing changes until an administrator says so.
 #[test]
 fn a_lost_majority_is_replaced_by_decision() {
-    let mut world = fair(8, 3);
+    let mut world = healthy(8, 3);
     world.request(2, Request::write(Batch::new().put("kept", "yes")));
     world.run(ms(100));
     world.crash(0, true);
     world.crash(1, true);
     world.run(ms(20_000));
     assert!(!world.services(2).unwrap().is_primary());
-    let refused = world.judge.answered[1];
+    let refused = world.checker.answered[1];
     world.request(2, Request::write(Batch::new().put("more", "no")));
-    assert_eq!(world.judge.answered[1], refused + 1, "refused at once");
+    assert_eq!(world.checker.answered[1], refused + 1, "refused at once");
     let now = world.clock(2);
     world.with(2, |services| services.found(now));
     world.run(ms(1000));
@@ -332,17 +331,17 @@ fn a_lost_majority_is_replaced_by_decision() {
 #[test]
 fn a_durable_state_survives_a_power_failure() {
     let mut world = World::new(9, 3, 1000, |config, _| config.durable = true);
-    world.judge.nodes = 3;
-    world.weather.disk = 50;
+    world.checker.nodes = 3;
+    world.profile.disk = 50;
     (0..3).for_each(|i| world.start(i));
     world.settle(ms(20_000));
     for n in 0..20u64 {
-        let line = world.judge.line();
+        let line = world.checker.line();
         let request = world.request(n as usize % 3, Request::command("journal", line.to_le_bytes().to_vec())).unwrap();
-        world.judge.asked_line(n as usize % 3, request, line);
+        world.checker.asked_line(n as usize % 3, request, line);
         world.run(ms(20));
     }
-    let done = world.judge.answered[0];
+    let done = world.checker.answered[0];
     assert!(done > 5, "{done}");
     (0..3).for_each(|i| world.crash(i, false));
     (0..3).for_each(|i| world.start(i));
@@ -358,7 +357,7 @@ fn two_of_three(seed: u64) -> World {
         config.timing = Timing::brief(timers);
         (config.durable, config.recovery) = (true, Recovery::Remember);
     });
-    world.judge.nodes = 3;
+    world.checker.nodes = 3;
     (0..2).for_each(|i| world.start(i));
     world
 }
@@ -379,7 +378,7 @@ fn most_of_new_members_begin_and_keep_nothing_before_all_were_here() {
     let lock = world.request(0, Request::lock("one")).unwrap();
     until_held(&mut world, 0, lock);
     put(&mut world, 0, "early");
-    assert!(!has(&world, 1, "early") && world.judge.answered[1] == 1, "{:?}", world.judge.answered);
+    assert!(!has(&world, 1, "early") && world.checker.answered[1] == 1, "{:?}", world.checker.answered);
     world.start(2);
     for _ in 0..100 {
         world.run(ms(50));

@@ -1,6 +1,6 @@
 //! Users' states that differ, fail, or are not registered everywhere. [SV-20]
 
-use super::storage::founded;
+use super::storage::bootstrapped;
 use super::until_held;
 use super::world::{World, id, ms};
 use bytes::Bytes;
@@ -38,7 +38,7 @@ fn register(world: &mut World, i: usize, sum: Sum) {
 }
 
 fn with_sums(sums: &[Sum]) -> World {
-    let mut world = founded(10, 3, |_| {});
+    let mut world = bootstrapped(10, 3, |_| {});
     sums.iter().enumerate().for_each(|(i, sum)| register(&mut world, i, *sum));
     world
 }
@@ -60,7 +60,7 @@ fn the_odd_member_stops_gives_up_its_lock_and_is_repaired_by_a_restart() {
         let mut world = with_sums(&[0, 1, 2].map(|i| Sum { error: u64::from(i == odd), replies, ..Sum::default() }));
         let [_, next] = [odd, 2].map(|i| {
             let request = world.request(i, Request::lock("lock0")).unwrap();
-            world.judge.asked_lock(i, request, 0, false);
+            world.checker.asked_lock(i, request, 0, false);
             world.run(ms(3000));
             request
         });
@@ -119,7 +119,7 @@ fn a_new_command_waits_for_all_members_and_stops_one_that_was_rolled_back() {
     world.crash(2, true);
     assert_eq!(send(&mut world), Some(2), "the version stays in use");
     world.config.state_version = 0;
-    world.judge.stopped = Some(2);
+    world.checker.stopped = Some(2);
     restart(&mut world, 2);
     assert!(world.services(2).unwrap().health().stopped.contains(&("sum".to_owned(), StateFault::Outdated(1))));
     assert!(world.with(2, |services| services.register("other", Sum::default())).is_err());

@@ -1,15 +1,15 @@
 //! Faults of storage, among all the others. [SV-19]
 
+use super::chaos::{Report, disturb, recover, work};
 use super::disk::Files;
-use super::storm::{Report, disturb, recover, work};
 use super::world::{Tally, World, id, ms};
 use super::{has, number, put, sweep_with, until_held};
 use rand::RngExt;
 use std::sync::OnceLock;
 use totem_core::services::{Batch, Primary, Recovery, Request, Restored, Standing, Timing};
 
-/// Members with disks, which have founded a cluster.
-pub(super) fn founded(seed: u64, nodes: usize, adjust: impl FnOnce(&mut World)) -> World {
+/// Members with disks, which have bootstrapped a cluster.
+pub(super) fn bootstrapped(seed: u64, nodes: usize, adjust: impl FnOnce(&mut World)) -> World {
     let mut world = World::new(seed, nodes, 1000, |config, timers| {
         (config.timing, config.patience) = (Timing::brief(timers), ms(3000));
         (config.durable, config.recovery, config.check_interval) = (true, Recovery::Remember, Some(ms(1000)));
@@ -17,7 +17,7 @@ pub(super) fn founded(seed: u64, nodes: usize, adjust: impl FnOnce(&mut World)) 
         config.recall = [500, 1 << 20][(seed / 10 % 2) as usize];
         config.backlog = [1 << 28, 40_000][(seed / 20 % 2) as usize];
     });
-    world.judge.nodes = nodes;
+    world.checker.nodes = nodes;
     adjust(&mut world);
     (0..nodes).for_each(|i| world.start(i));
     world.settle(ms(20_000));
@@ -29,7 +29,7 @@ pub(super) fn founded(seed: u64, nodes: usize, adjust: impl FnOnce(&mut World)) 
 fn foreign(nodes: usize) -> Files {
     static ALL: [OnceLock<Files>; 6] = [const { OnceLock::new() }; 6];
     let write = || {
-        let mut world = founded(u64::MAX, nodes, |world| world.machines[0].disk.ring_sequence = 1 << 30);
+        let mut world = bootstrapped(u64::MAX, nodes, |world| world.machines[0].disk.ring_sequence = 1 << 30);
         put(&mut world, 0, "foreign");
         world.machines[0].disk.files.clone()
     };
@@ -58,7 +58,7 @@ fn tamper(world: &mut World, i: usize, earlier: &Files) -> &'static str {
 /// The storage of the same minority fails again and again. Any member loses power, and any disk fails or hangs.
 fn run(seed: u64, adjust: fn(&mut World)) -> Report {
     let nodes = [3, 3, 3, 4, 5][(seed % 5) as usize];
-    let mut world = founded(seed, nodes, adjust);
+    let mut world = bootstrapped(seed, nodes, adjust);
     let first = world.rng.random_range(0..nodes);
     world.unreliable = (0..(nodes - 1) / 2).map(|n| (first + n) % nodes).collect();
     let mut earlier: Vec<Files> = world.machines.iter().map(|machine| machine.disk.files.clone()).collect();
@@ -68,7 +68,7 @@ fn run(seed: u64, adjust: fn(&mut World)) -> Report {
         let pause = [3, 20, 500][world.rng.random_range(0..3)];
         let pause = world.rng.random_range(0..pause);
         world.run(ms(pause));
-        let fault = strike(&mut world, &mut earlier);
+        let fault = inject_fault(&mut world, &mut earlier);
         world.say(|| fault.to_owned());
         *faults.entry(fault).or_default() += 1;
         let calm = world.rng.random_range(0..5000);
@@ -85,7 +85,7 @@ fn run(seed: u64, adjust: fn(&mut World)) -> Report {
     recover(world, faults)
 }
 
-fn strike(world: &mut World, earlier: &mut [Files]) -> &'static str {
+fn inject_fault(world: &mut World, earlier: &mut [Files]) -> &'static str {
     let nodes = world.machines.len();
     let (any, until) = (world.rng.random_range(0..nodes), world.now + ms(world.rng.random_range(0..8000)));
     let victim = world.unreliable[any % world.unreliable.len()];
@@ -135,13 +135,13 @@ fn without_commit_records_the_sweep_finds_a_loss() {
 #[test]
 #[should_panic = "again, whose work is done"]
 fn the_sweep_finds_a_confirmed_message_that_comes_back() {
-    let mut world = founded(1, 3, |_| {});
+    let mut world = bootstrapped(1, 3, |_| {});
     world.request(0, Request::send("queue", "job"));
     world.request(0, Request::receive("queue"));
     world.run(ms(1000));
-    let message = world.judge.taken[0].1.message;
+    let message = world.checker.taken[0].1.message;
     let instead_of_confirming = world.request(0, Request::give_back("queue", message)).unwrap();
-    world.judge.asked_to_finish(0, instead_of_confirming, message);
+    world.checker.asked_to_finish(0, instead_of_confirming, message);
     world.run(ms(1000));
     world.request(1, Request::receive("queue"));
     world.run(ms(1000));
@@ -151,7 +151,7 @@ fn the_sweep_finds_a_confirmed_message_that_comes_back() {
 fn damage_beyond_a_minority_stops_the_cluster_until_somebody_decides() {
     for seed in 0..number("SERVICES_SEEDS", 30) {
         let nodes = 1 + seed as usize % 5;
-        let mut world = founded(seed, nodes, |_| {});
+        let mut world = bootstrapped(seed, nodes, |_| {});
         put(&mut world, 0, "kept");
         (0..nodes).for_each(|i| world.crash(i, false));
         for machine in &mut world.machines[..=nodes / 2] {
@@ -160,10 +160,10 @@ fn damage_beyond_a_minority_stops_the_cluster_until_somebody_decides() {
                 machine.disk.files.damage(&mut world.rng);
             }
         }
-        world.judge.standings.clear();
+        world.checker.standings.clear();
         (0..nodes).for_each(|i| world.start(i));
         world.run(ms(8000));
-        let standings = &world.judge.standings;
+        let standings = &world.checker.standings;
         assert!(matches!(standings.last(), Some(Primary::Damaged { .. })), "seed {seed}: {standings:?}");
         assert!(!standings.contains(&Primary::Yes) && !world.services(0).unwrap().has_state(), "seed {seed}");
         let now = world.clock(0);
@@ -182,7 +182,7 @@ fn restart_with(world: &mut World, i: usize, files: Files) {
 
 #[test]
 fn a_foreign_member_stays_out_with_its_files_untouched() {
-    let mut world = founded(1, 3, |_| {});
+    let mut world = bootstrapped(1, 3, |_| {});
     restart_with(&mut world, 0, foreign(3));
     put(&mut world, 1, "later");
     assert!(has(&world, 2, "later") && !has(&world, 2, "foreign") && world.machines[0].disk.files == foreign(3));
@@ -193,7 +193,7 @@ fn a_foreign_member_stays_out_with_its_files_untouched() {
 
 #[test]
 fn no_disk_outvotes_a_running_majority() {
-    let mut world = founded(2, 3, |_| {});
+    let mut world = bootstrapped(2, 3, |_| {});
     // As after the return to a snapshot of the volume: nothing tells that it is old.
     let old = world.machines[0].disk.files.clone();
     put(&mut world, 1, "kept");
@@ -205,7 +205,7 @@ fn no_disk_outvotes_a_running_majority() {
 
 #[test]
 fn writes_behind_a_hung_disk_are_bounded_and_it_gets_a_snapshot_later() {
-    let mut world = founded(3, 3, |world| world.config.backlog = 40_000);
+    let mut world = bootstrapped(3, 3, |world| world.config.backlog = 40_000);
     world.machines[2].disk.hangs_until = world.now + ms(10_000);
     for _ in 0..500 {
         world.request(0, Request::write(Batch::new().put("key", vec![0; 1000])));
@@ -223,7 +223,7 @@ fn writes_behind_a_hung_disk_are_bounded_and_it_gets_a_snapshot_later() {
 
 #[test]
 fn entries_expire_after_all_members_have_restarted() {
-    let mut world = founded(4, 3, |_| {});
+    let mut world = bootstrapped(4, 3, |_| {});
     world.request(0, Request::write(Batch::new().put("brief", "1").for_time(ms(5000))));
     world.run(ms(500));
     (0..3).for_each(|i| world.crash(i, false));
@@ -236,7 +236,7 @@ fn entries_expire_after_all_members_have_restarted() {
 #[test]
 fn replacements_of_a_lost_majority_wait_or_have_their_tokens_exceeded() {
     for existing in [true, false] {
-        let mut world = founded(5, 3, |_| {});
+        let mut world = bootstrapped(5, 3, |_| {});
         (0..2).for_each(|i| world.crash(i, true));
         world.run(ms(8000));
         let now = world.clock(2);
@@ -264,7 +264,7 @@ fn replacements_of_a_lost_majority_wait_or_have_their_tokens_exceeded() {
 
 #[test]
 fn a_backup_begins_a_new_cluster_and_any_damage_to_it_is_refused() {
-    let mut world = founded(6, 3, |_| {});
+    let mut world = bootstrapped(6, 3, |_| {});
     put(&mut world, 0, "before");
     let backup = world.services(1).unwrap().backup().unwrap();
     put(&mut world, 0, "after");

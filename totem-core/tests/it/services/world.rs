@@ -1,8 +1,8 @@
 //! Members with services in virtual time: a clock, a disk and a process of its own for each, and a network between
 //! them; all from one seed.
 
+use super::checker::{Checker, Violation};
 use super::disk::{Disk, Files, Pending};
-use super::judge::Judge;
 use bytes::Bytes;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -66,7 +66,7 @@ pub(crate) struct Machine {
     asleep: bool,
     socket: Vec<(usize, Bytes)>,
     pub(crate) runs: u64,
-    /// Its program does not know the short way.
+    /// Its program does not know the fast path.
     pub(crate) old: bool,
 }
 
@@ -79,9 +79,9 @@ struct Arrival {
     datagram: Bytes,
 }
 
-/// What goes wrong by itself.
+/// Random network faults and disk latency.
 #[derive(Clone, Debug)]
-pub(crate) struct Weather {
+pub(crate) struct LinkProfile {
     /// Datagrams lost, in thousandths.
     pub(crate) loss: u32,
     /// Least and greatest delay in microseconds.
@@ -90,7 +90,7 @@ pub(crate) struct Weather {
     pub(crate) disk: u64,
 }
 
-pub(crate) const FAIR: Weather = Weather { loss: 0, delay: (500, 1500), disk: 2 };
+pub(crate) const HEALTHY: LinkProfile = LinkProfile { loss: 0, delay: (500, 1500), disk: 2 };
 
 pub(crate) struct World {
     pub(crate) seed: u64,
@@ -98,10 +98,10 @@ pub(crate) struct World {
     pub(crate) now: Duration,
     pub(crate) machines: Vec<Machine>,
     pub(crate) cut: Vec<Vec<bool>>,
-    pub(crate) weather: Weather,
+    pub(crate) profile: LinkProfile,
     pub(crate) config: Config,
     member: member::Config,
-    pub(crate) judge: Judge,
+    pub(crate) checker: Checker,
     arrivals: BinaryHeap<Reverse<Arrival>>,
     order: u64,
     pub(crate) log: Option<Vec<String>>,
@@ -110,7 +110,7 @@ pub(crate) struct World {
     pub(crate) unreliable: Vec<usize>,
     /// A deliberate bug: members start without their commit records.
     pub(crate) ignores_commits: bool,
-    /// What processes that have ended did on the short way.
+    /// What processes that have ended did on the fast path.
     ended: Tally,
 }
 
@@ -160,10 +160,10 @@ impl World {
             machines: machines.collect(),
             rng,
             cut: vec![vec![false; nodes]; nodes],
-            weather: FAIR,
+            profile: HEALTHY,
             config,
             member,
-            judge: Judge::default(),
+            checker: Checker::default(),
             arrivals: BinaryHeap::new(),
             order: 0,
             log: std::env::var_os("SERVICES_LOG").map(|_| Vec::new()),
@@ -220,7 +220,7 @@ impl World {
         let mut config = self.config.clone();
         config.short_way &= !machine.old;
         let mut ensemble = Ensemble::new(member, config, identity, now).unwrap();
-        ensemble.with_services(now, Judge::equip);
+        ensemble.with_services(now, Checker::equip);
         machine.process = Some(ensemble);
         machine.paused_until = Duration::ZERO;
         self.say(|| format!("start {node} run {run}"));
@@ -238,7 +238,7 @@ impl World {
         if forget {
             machine.disk.files = Files::default();
         }
-        self.judge.ended(i, forget || !self.config.durable);
+        self.checker.ended(i, forget || !self.config.durable);
         self.say(|| format!("crash {} forget {forget}", id(i)));
     }
 
@@ -286,11 +286,11 @@ impl World {
         result
     }
 
-    /// Lets the judge look at what a node has.
+    /// Lets the checker look at what a node has.
     pub(crate) fn check(&mut self, i: usize) {
         let services = self.machines[i].process.as_ref().expect("it runs").services();
-        if let Err(what) = self.judge.check_state(i, services) {
-            self.fail(&what);
+        if let Err(what) = self.checker.check_state(i, services) {
+            self.fail(&what.to_string());
         }
     }
 
@@ -298,13 +298,13 @@ impl World {
         self.machines[i].process.as_ref().map(Ensemble::services)
     }
 
-    /// Whom a node takes for the leader of the short way.
+    /// Whom a node takes for the leader of the fast path.
     pub(crate) fn leader(&self, i: usize) -> Option<usize> {
         Some(self.machines[i].process.as_ref()?.member().short_way()?.leader?.0 as usize - 1)
     }
 
-    /// What all processes have done on the short way.
-    pub(crate) fn short_way(&self) -> Tally {
+    /// What all processes have done on the fast path.
+    pub(crate) fn fast_path(&self) -> Tally {
         let mut tally = self.ended.clone();
         self.machines.iter().flat_map(|machine| &machine.process).for_each(|process| count(&mut tally, process));
         tally
@@ -337,8 +337,8 @@ impl World {
                 Some(i) => self.wake(i),
                 None => self.arrive(),
             }
-            if let Err(what) = self.look() {
-                self.fail(&what);
+            if let Err(what) = self.check_locks() {
+                self.fail(&what.to_string());
             }
         }
         self.now = self.now.max(end);
@@ -348,13 +348,13 @@ impl World {
         self.run_until(self.now + length);
     }
 
-    /// Lets the judge look at all that nodes would do now.
-    fn look(&mut self) -> Result<(), String> {
+    /// Lets the checker look at all that nodes would do now.
+    fn check_locks(&mut self) -> Result<(), Violation> {
         let clocks: Vec<_> = (0..self.machines.len()).map(|i| self.machines[i].clock.read(self.now)).collect();
         let awake = self.machines.iter().zip(clocks).map(|(machine, now)| {
             machine.process.as_ref().filter(|_| !machine.asleep).map(|process| (process.services(), now))
         });
-        self.judge.look(awake)
+        self.checker.check_locks(awake)
     }
 
     fn wake(&mut self, i: usize) {
@@ -414,10 +414,10 @@ impl World {
 
     fn transmit(&mut self, from: usize, to: SocketAddr, datagram: Bytes) {
         let Some(to) = self.member.peers.iter().position(|peer| peer.addresses[0] == to) else { return };
-        if self.cut[from][to] || self.rng.random_range(0..1000) < self.weather.loss {
+        if self.cut[from][to] || self.rng.random_range(0..1000) < self.profile.loss {
             return;
         }
-        let delay = self.rng.random_range(self.weather.delay.0..=self.weather.delay.1);
+        let delay = self.rng.random_range(self.profile.delay.0..=self.profile.delay.1);
         self.order += 1;
         let at = self.now + Duration::from_micros(delay);
         self.arrivals.push(Reverse(Arrival { at, order: self.order, from, to, datagram }));
@@ -430,7 +430,7 @@ impl World {
                 Told::Member(member::Output::Transmit { to, datagram, .. }) => self.transmit(i, to, datagram),
                 Told::Services(Output::Persist { ticket, write }) => {
                     let last = self.machines[i].disk.writes.back().map_or(self.now, |write| write.done);
-                    let done = last.max(self.now + ms(self.rng.random_range(0..=self.weather.disk)));
+                    let done = last.max(self.now + ms(self.rng.random_range(0..=self.profile.disk)));
                     let commit =
                         self.services(i).and_then(|services| services.commit(ticket)).expect("it is under way");
                     self.machines[i].disk.writes.push_back(Pending { done, ticket, write, commit });
@@ -441,9 +441,9 @@ impl World {
                     }
                     let services = self.machines[i].process.as_ref().map(Ensemble::services);
                     if let Some(services) = services
-                        && let Err(what) = self.judge.hear(i, services, output)
+                        && let Err(what) = self.checker.check_output(i, services, output)
                     {
-                        self.fail(&what);
+                        self.fail(&what.to_string());
                     }
                 }
                 Told::Member(member::Output::Configuration(change)) => self.say(|| format!("{} {change:?}", id(i))),
@@ -483,7 +483,7 @@ impl World {
 
     pub(crate) fn heal(&mut self) {
         self.cut.iter_mut().for_each(|row| row.fill(false));
-        self.weather = FAIR;
+        self.profile = HEALTHY;
         self.say(|| "heal".to_owned());
     }
 

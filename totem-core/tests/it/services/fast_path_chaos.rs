@@ -1,7 +1,6 @@
-//! Faults that strike while changes are on the short way: users send all the time, and each fault comes between two of
-//! their requests. [SV-18]
+//! A chaos test of the fast path: users send continuously, and faults are injected between their requests. [SV-18]
 
-use super::storm::{Report, recover, use_locks};
+use super::chaos::{Report, recover, use_locks};
 use super::world::{Tally, World, id, ms};
 use rand::RngExt;
 use std::time::Duration;
@@ -15,7 +14,7 @@ pub(crate) fn run(seed: u64) -> Report {
         (config.patience, config.log) = (ms(3000), 5_000);
         config.recall = [500, 1 << 20, 1 << 20][(seed / 3 % 3) as usize];
     });
-    world.judge.nodes = nodes;
+    world.checker.nodes = nodes;
     (0..nodes).for_each(|i| world.start(i));
     world.settle(ms(20_000));
     // The first lock waits for holders that nobody remembers.
@@ -26,7 +25,7 @@ pub(crate) fn run(seed: u64) -> Report {
         let alone = (world.rng.random_range(0..3) == 0).then(|| world.rng.random_range(0..nodes));
         let before = world.rng.random_range(1..if alone.is_some() { 30 } else { 8 });
         work(&mut world, alone, before);
-        *faults.entry(strike(&mut world)).or_default() += 1;
+        *faults.entry(inject_fault(&mut world)).or_default() += 1;
         work(&mut world, alone, 4);
         let calm = [20, 300, 4000][world.rng.random_range(0..3)];
         let calm = world.rng.random_range(0..calm);
@@ -45,9 +44,9 @@ fn work(world: &mut World, alone: Option<usize>, requests: u32) {
             0 => drop(world.request(i, Request::write(Batch::new().put("long", vec![i as u8; 3000])))),
             1 | 2 => use_locks(world, i),
             _ => {
-                let line = world.judge.line();
+                let line = world.checker.line();
                 let request = world.request(i, Request::command("journal", line.to_le_bytes().to_vec()));
-                world.judge.asked_line(i, request.expect("it runs"), line);
+                world.checker.asked_line(i, request.expect("it runs"), line);
             }
         }
         let pause = world.rng.random_range(0..2000);
@@ -56,7 +55,7 @@ fn work(world: &mut World, alone: Option<usize>, requests: u32) {
 }
 
 /// One fault, at the leader in more than half of the cases; says which.
-fn strike(world: &mut World) -> &'static str {
+fn inject_fault(world: &mut World) -> &'static str {
     let nodes = world.machines.len();
     let any = world.rng.random_range(0..nodes);
     let leader = world.leader(any).unwrap_or(any);
@@ -100,9 +99,9 @@ fn strike(world: &mut World) -> &'static str {
             "one-way cut"
         }
         7 => {
-            world.weather.loss = [50, 150, 300][world.rng.random_range(0..3)];
-            world.weather.delay.1 = [1500, 40_000][world.rng.random_range(0..2)];
-            world.weather.disk = 100;
+            world.profile.loss = [50, 150, 300][world.rng.random_range(0..3)];
+            world.profile.delay.1 = [1500, 40_000][world.rng.random_range(0..2)];
+            world.profile.disk = 100;
             work(world, None, 8);
             "loss, delay and slow disks"
         }

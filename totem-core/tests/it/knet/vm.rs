@@ -1,4 +1,4 @@
-//! Machines that are paused, set back to a snapshot, and copied, as virtual ones are.
+//! Machines that are paused, restored from a snapshot, and copied, as virtual ones are.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -19,10 +19,10 @@ enum Input {
     Send(Bytes),
 }
 
-/// A machine with all that it was ever told: so it can be set back to any moment, its random numbers and all.
+/// A machine with a log of its inputs, so that it can be rolled back to any moment, random generator included.
 struct Machine {
     links: Knet,
-    /// How far its clock is behind, because it stood still.
+    /// How far its clock is behind, because it was paused.
     behind: Duration,
     inputs: Vec<(Duration, Input)>,
 }
@@ -122,7 +122,7 @@ impl World {
         }
     }
 
-    fn set_back(&mut self, node: u32, inputs: usize) {
+    fn roll_back(&mut self, node: u32, inputs: usize) {
         let machine = self.machines[&node].snapshot(node, self.key, inputs, self.now);
         self.machines.insert(node, machine);
     }
@@ -137,16 +137,16 @@ impl World {
     }
 }
 
-/// Whoever listens sees no nonce twice where that would matter (RFC 8439, section 4), wherever the snapshot was taken;
-/// and the machine is heard again.
+/// No nonce is reused where that would matter (RFC 8439, section 4), wherever the snapshot was taken, and the machine
+/// reconnects.
 #[test]
-fn a_machine_that_is_set_back_gives_nothing_away_and_is_heard_again() {
+fn a_machine_that_is_rolled_back_gives_nothing_away_and_is_heard_again() {
     for percent in [0, 1, 30, 95] {
         let mut world = World::new(Key::Own(7));
         world.run(8 * SECOND, "before");
         let snapshot = world.machines[&2].inputs.len() * percent / 100;
         for time in ["once", "twice"] {
-            world.set_back(2, snapshot);
+            world.roll_back(2, snapshot);
             world.run(4 * SECOND, time);
             assert!(world.heard(1, time, 2) > 25, "{snapshot}, {time}: {}", world.heard(1, time, 2));
             assert!(world.heard(2, time, 1) > 25, "{snapshot}, {time}: {}", world.heard(2, time, 1));
@@ -164,7 +164,7 @@ fn a_machine_that_is_set_back_gives_nothing_away_and_is_heard_again() {
 }
 
 #[test]
-fn a_machine_that_stood_still_learns_it_from_the_first_ping() {
+fn a_paused_machine_learns_it_from_the_first_ping() {
     for key in [Key::Clear, Key::Stock(7), Key::Own(7)] {
         let mut world = World::new(key);
         world.run(10 * SECOND, "before");

@@ -1,9 +1,8 @@
-//! Nodes that send and do not hear, as behind a firewall that drops what comes in.
+//! One-way connectivity: nodes that send but do not receive, as behind a firewall that drops inbound traffic.
 //!
-//! By the rules of GATHER alone, such a node harms those that are well in two ways. If it hears for a part of an
-//! attempt, it finds some of them silent and names them as failed, and the others believe it [TM-8.5]. And once it is
-//! alone, each of its messages makes them gather and wait for its answer until their consensus timers expire, again and
-//! again [TM-8.7].
+//! Under the plain rules of GATHER, such a node disrupts healthy ones in two ways. If it receives during only part of
+//! an attempt, it declares some of them failed, and the others believe it [TM-8.5]. And once it is alone, each of its
+//! messages makes them gather until their consensus timers expire [TM-8.7].
 
 use super::Ring;
 use crate::wire::{Body, Datagram, Join, NodeId};
@@ -11,15 +10,14 @@ use std::time::Duration;
 
 use std::collections::BTreeMap;
 
-/// How often an attempt is repeated because this node has not heard throughout. A ring must also form where much is
-/// lost.
+/// How often an attempt is repeated because reception was interrupted. Bounded, so that a ring forms under heavy loss.
 const REPEATS: u8 = 3;
-/// So many joins in a row may be lost without any meaning.
+/// This many consecutive joins may be lost by chance.
 const LOST_JOINS: u32 = 4;
 
-/// Whether this node hears the others, and they this node.
+/// Evidence about connectivity in each direction.
 #[derive(Debug, Default)]
-pub(super) struct Hearing {
+pub(super) struct Reception {
     /// When this node began to wait for answers, or got the last one.
     since: Duration,
     /// Whether any has come, and the longest time without one.
@@ -31,7 +29,7 @@ pub(super) struct Hearing {
     given_up: BTreeMap<NodeId, Duration>,
 }
 
-impl Hearing {
+impl Reception {
     /// An attempt begins.
     pub(super) fn listen(&mut self, now: Duration) {
         (self.since, self.answered, self.longest_silence) = (now, false, Duration::ZERO);
@@ -43,28 +41,28 @@ impl Hearing {
         (self.since, self.answered) = (now, true);
     }
 
-    /// Whether a node has to show that it hears, by a join, before it is waited for.
+    /// Whether a node has to prove with a join that it receives, before it is waited for.
     pub(super) fn has_given_up(&self, node: NodeId) -> bool {
         self.given_up.contains_key(&node)
     }
 }
 
 impl Ring {
-    /// Whether the attempt that has just ended proves nothing about those who did not answer, because this node heard
-    /// others only for a part of it. A node that is well may be silent for a token timeout, in COMMIT. So one has to
-    /// listen for that long, and may miss the rest of the consensus timeout.
+    /// Whether the last attempt proves nothing about silent nodes, because this node's own reception was interrupted. A
+    /// healthy node in COMMIT may be silent for a token timeout, so only the rest of the consensus timeout may be
+    /// missed.
     pub(super) fn must_listen_again(&mut self) -> bool {
-        let (timers, hearing) = (&self.config.timers, &mut self.hearing);
+        let (timers, reception) = (&self.config.timers, &mut self.reception);
         let harmless = timers.consensus.saturating_sub(timers.token).max(timers.join * LOST_JOINS + timers.send_join);
-        let silence = hearing.longest_silence.max(self.now - hearing.since);
-        let again = hearing.answered && silence > harmless && hearing.repeated < REPEATS;
-        hearing.repeated += u8::from(again);
+        let silence = reception.longest_silence.max(self.now - reception.since);
+        let again = reception.answered && silence > harmless && reception.repeated < REPEATS;
+        reception.repeated += u8::from(again);
         again
     }
 
     /// A ring is installed: notes who was left out.
     pub(super) fn note_given_up(&mut self) {
-        let Hearing { given_up, repeated, .. } = &mut self.hearing;
+        let Reception { given_up, repeated, .. } = &mut self.reception;
         *repeated = 0;
         given_up.retain(|node, _| !self.new_memb.contains(node));
         for &node in self.failed.iter().filter(|node| !self.leavers.contains(node)) {
@@ -77,7 +75,7 @@ impl Ring {
     /// Answers a message from the ring of a node that was given up with a join to that node alone. If it hears, it
     /// gathers, and its joins make this ring gather, too. Returns false for any other node.
     pub(super) fn invite(&mut self, node: NodeId) -> bool {
-        let Some(due) = self.hearing.given_up.get_mut(&node) else { return false };
+        let Some(due) = self.reception.given_up.get_mut(&node) else { return false };
         if *due <= self.now {
             *due = self.now + self.config.timers.join;
             let (ring_seq, proc, width) = (self.ring.seq, self.memb.clone(), self.own_width());

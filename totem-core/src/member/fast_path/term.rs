@@ -1,7 +1,7 @@
-//! One term at one member: the leader orders, all confirm, and what all hold is delivered. [SV-18.2]
+//! One term at one member: the leader orders entries, all acknowledge them, and what all hold is delivered. [SV-18.2]
 
 use super::log::Log;
-use super::note::{ENTRY, Entry, HEAD, Kind, Note, Says};
+use super::packet::{Body, ENTRY, Entry, HEAD, Kind, Packet};
 use crate::deadlines::earliest;
 use crate::wire::NodeId;
 use bytes::Bytes;
@@ -10,42 +10,42 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
 
-/// Entries that are not stable, and parts of a member that are on their way to the leader, at most.
-const UNDER_WAY: u64 = 256;
+/// The most unstable entries, and the most parts in flight from one member to the leader.
+const MAX_IN_FLIGHT: u64 = 256;
 /// The longest message, as in process groups. A longer one is dropped by all.
-const LONGEST: usize = 64 << 20;
-/// After so many turns of the leader in which only one member has sent, that one counts as alone.
-const ALONE: u32 = 16;
-/// How often a leader that sends alone says what is stable: the others only apply it, and do that cheaper in batches.
-const LEISURE: Duration = Duration::from_millis(1);
-/// Something that is not confirmed is repeated after 1, 2, 4 ... ticks, and then after every so many.
-const PATIENCE: u32 = 16;
-/// Bytes that are repeated at once: what is late may only wait for a slow member, or a slow line.
-const REPEATED: usize = 60 * 1024;
-/// How often the token may come in vain. [SV-18.3] rule 4
-const VISITS: u32 = 5;
+const MAX_MESSAGE: usize = 64 << 20;
+/// A member counts as the sole sender after this many batches without another one.
+const SOLE_SENDER_BATCHES: u32 = 16;
+/// How often a leader that is the sole sender announces stability. Followers apply entries more cheaply in batches.
+const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(1);
+/// Retransmissions happen after 1, 2, 4 ... ticks, up to this interval.
+const MAX_BACKOFF_TICKS: u32 = 16;
+/// Bytes per retransmission. Kept small, because the cause may be a slow member or link rather than loss.
+const RETRANSMIT_BYTES: usize = 60 * 1024;
+/// Token visits without progress after which the fast path is abandoned. [SV-18.3] rule 4
+const MAX_STALLED_VISITS: u32 = 5;
 
-/// What the network takes.
+/// Limits of the network.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     /// Bytes of a datagram.
     pub(super) datagram: usize,
-    /// Bytes that may be on their way to one member.
+    /// Bytes that may be in flight to one member.
     pub(super) window: usize,
-    /// How often to look whether something was lost.
+    /// The interval of loss detection.
     pub(super) tick: Duration,
 }
 
 /// Something to carry out.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Step {
-    Send(NodeId, Note),
+    Send(NodeId, Packet),
     /// The next message in the order, and its sender.
     Deliver(NodeId, Bytes),
-    /// How far a member's disk is.
+    /// A member's durable position.
     Stored(NodeId, u64),
     /// Something is sent again.
-    Repeat,
+    Retransmit,
     /// Another member leads.
     Handover,
 }
@@ -55,22 +55,22 @@ pub(super) enum Step {
 struct Peer {
     /// How many of its parts are in the order.
     ordered: u64,
-    /// Further ones that it has handed in, by their numbers.
+    /// Parts that it has submitted and that are not ordered yet, by number.
     waiting: BTreeMap<u64, Entry>,
     /// The delivered parts of its next message; `None` if they have become too many.
-    begun: Option<Vec<u8>>,
+    partial: Option<Vec<u8>>,
     /// It has confirmed the order up to here.
     holds: u64,
     /// It has asked what is stable.
     asks: bool,
 }
 
-/// What this member waits for, if it does: that more is stable than this, and that more of its parts are in the order.
+/// The stable position and the count of own ordered parts, each only while this member waits for it to advance.
 type Waits = [Option<u64>; 2];
 
-/// Watches for losses.
+/// The state of loss detection.
 #[derive(Default)]
-struct Watch {
+struct LossDetector {
     tick_at: Option<Duration>,
     /// At the last tick.
     waits: Waits,
@@ -86,7 +86,7 @@ pub(super) struct Term {
     leader: NodeId,
     peers: BTreeMap<NodeId, Peer>,
     log: Log,
-    /// Entries that came before their time.
+    /// Entries received out of order.
     ahead: BTreeMap<u64, Entry>,
     /// Own parts that are not in the order yet, and how many of them the leader was sent.
     own: VecDeque<Entry>,
@@ -97,17 +97,17 @@ pub(super) struct Term {
     // as the leader
     /// The others were sent the order up to here.
     sent: u64,
-    /// What they were told to be stable, and when they may be told more by a leader that sends alone.
+    /// The stable position last announced, and when a sole sender may announce the next.
     announced: u64,
     announce_at: Duration,
-    /// Whether it may make them wait for that.
-    leisurely: bool,
-    /// The only sender of the last so many turns.
+    /// Whether announcements may be batched.
+    batch_announcements: bool,
+    /// The last sender, and for how many batches it has been the only one.
     run: (NodeId, u32),
     /// A handover is in the order, and not stable yet.
     leaving: bool,
 
-    watch: Watch,
+    loss: LossDetector,
     /// Nothing will become stable any more, or not soon.
     pub(super) stuck: bool,
     pub(super) steps: VecDeque<Step>,
@@ -115,8 +115,8 @@ pub(super) struct Term {
 
 impl Term {
     /// A term of this member and the `others`.
-    pub(super) fn new(name: u64, me: NodeId, others: impl Iterator<Item = NodeId>, leisurely: bool) -> Self {
-        let peer = |node| (node, Peer { begun: Some(Vec::new()), ..Peer::default() });
+    pub(super) fn new(name: u64, me: NodeId, others: impl Iterator<Item = NodeId>, batch_announcements: bool) -> Self {
+        let peer = |node| (node, Peer { partial: Some(Vec::new()), ..Peer::default() });
         let peers: BTreeMap<_, _> = others.chain([me]).map(peer).collect();
         Self {
             name,
@@ -131,10 +131,10 @@ impl Term {
             sent: 0,
             announced: 0,
             announce_at: Duration::ZERO,
-            leisurely,
+            batch_announcements,
             run: (me, 0),
             leaving: false,
-            watch: Watch::default(),
+            loss: LossDetector::default(),
             stuck: false,
             steps: VecDeque::new(),
         }
@@ -157,49 +157,55 @@ impl Term {
         }
     }
 
-    /// Tells one member how far the own disk is.
-    pub(super) fn tell_stored(&mut self, to: NodeId, number: u64) {
-        let note = Note { from: self.me, term: self.name, says: Says::Stored { number }, first: 0, entries: vec![] };
-        self.steps.push_back(Step::Send(to, note));
+    /// Reports this member's durable position to one member.
+    pub(super) fn report_stored(&mut self, to: NodeId, number: u64) {
+        let packet =
+            Packet { from: self.me, term: self.name, body: Body::Stored { number }, first: 0, entries: vec![] };
+        self.steps.push_back(Step::Send(to, packet));
     }
 
-    // ---- hearing -----------------------------------------------------------------------------------------------
+    // ---- receiving ---------------------------------------------------------------------------------------------
 
-    pub(super) fn handle_note(&mut self, note: Note) {
-        let Note { from, term, says, first, entries } = note;
+    pub(super) fn handle_packet(&mut self, packet: Packet) {
+        let Packet { from, term, body, first, entries } = packet;
         let known = |node| self.peers.contains_key(node);
+        // Entry numbers restart in each term, so a delayed datagram of another term would alias current entries.
         if term != self.name || from == self.me || !known(&from) || !entries.iter().all(|entry| known(&entry.member)) {
             return;
         }
         let any = !entries.is_empty();
         let numbered = (first..u64::MAX).zip(entries);
-        match says {
-            Says::Order { stable } => {
-                self.settle(stable);
+        match body {
+            Body::Order { stable } => {
+                // Deliver first: a handover may become stable here, and change who leads.
+                self.deliver_up_to(stable);
                 if any && !self.leads() {
                     self.follow(numbered);
                 }
             }
-            Says::Report { holds, digest, asks } => {
+            Body::Report { holds, digest, asks } => {
+                // A leader restored from a VM snapshot may assign a number twice. The number alone would then
+                // acknowledge an entry that the follower does not hold. [SV-18.4] 1
                 let agrees = self.log.agrees(holds, digest);
                 self.stuck |= !agrees && self.leads();
                 let Some(peer) = self.peers.get_mut(&from) else { return };
                 peer.holds = peer.holds.max(if agrees { holds } else { 0 });
                 peer.asks |= asks;
                 // Kept by whoever gets them: it may be about to learn that it leads.
-                let near = peer.ordered + 1..=peer.ordered + UNDER_WAY;
+                let near = peer.ordered + 1..=peer.ordered + MAX_IN_FLIGHT;
                 let own = |entry: &Entry| entry.member == from && entry.kind != Kind::Handover;
                 peer.waiting.extend(numbered.filter(|(number, entry)| near.contains(number) && own(entry)));
             }
-            Says::Stored { number } => self.steps.push_back(Step::Stored(from, number)),
+            Body::Stored { number } => self.steps.push_back(Step::Stored(from, number)),
         }
     }
 
     /// Takes entries of the leader.
     fn follow(&mut self, entries: impl Iterator<Item = (u64, Entry)>) {
         self.owes_report = true;
-        let near = self.log.end() + 1..=self.log.stable() + 2 * UNDER_WAY;
+        let near = self.log.end() + 1..=self.log.stable() + 2 * MAX_IN_FLIGHT;
         self.ahead.extend(entries.filter(|(number, _)| near.contains(number)));
+        // Append without gaps, because a report acknowledges everything up to the end of the log.
         while let Some(mut entry) = self.ahead.remove(&(self.log.end() + 1)) {
             if entry.member == self.me && entry.kind != Kind::Handover {
                 let Some(own) = self.own.pop_front() else { return self.stuck = true };
@@ -218,21 +224,22 @@ impl Term {
     }
 
     /// Delivers the order up to this number.
-    fn settle(&mut self, last: u64) {
+    fn deliver_up_to(&mut self, last: u64) {
         while let Some(Entry { member, kind, bytes }) = self.log.pop(last) {
+            // Leadership moves only when the handover is stable, so the new leader starts from a log that all hold.
             if kind == Kind::Handover {
                 self.hand_over(member);
                 continue;
             }
-            let Some(Peer { begun, .. }) = self.peers.get_mut(&member) else { continue };
-            if kind == Kind::Last && begun.as_ref().is_some_and(Vec::is_empty) {
+            let Some(Peer { partial, .. }) = self.peers.get_mut(&member) else { continue };
+            if kind == Kind::Last && partial.as_ref().is_some_and(Vec::is_empty) {
                 self.steps.push_back(Step::Deliver(member, bytes));
                 continue;
             }
-            begun.take_if(|begun| begun.len() + bytes.len() > LONGEST);
-            begun.iter_mut().for_each(|begun| begun.extend_from_slice(&bytes));
+            partial.take_if(|partial| partial.len() + bytes.len() > MAX_MESSAGE);
+            partial.iter_mut().for_each(|partial| partial.extend_from_slice(&bytes));
             if kind == Kind::Last {
-                self.steps.extend(begun.replace(Vec::new()).map(|whole| Step::Deliver(member, whole.into())));
+                self.steps.extend(partial.replace(Vec::new()).map(|whole| Step::Deliver(member, whole.into())));
             }
         }
     }
@@ -249,15 +256,15 @@ impl Term {
 
     /// The term is over: delivers all that is here, stable or not. [SV-18.3] rule 2
     pub(super) fn end(mut self) -> VecDeque<Step> {
-        self.settle(u64::MAX);
+        self.deliver_up_to(u64::MAX);
         self.steps.retain(|step| matches!(step, Step::Deliver(..)));
         self.steps
     }
 
-    // ---- speaking ----------------------------------------------------------------------------------------------
+    // ---- sending -----------------------------------------------------------------------------------------------
 
-    /// Sends what is due, after all that came together has been heard. Only in a term that is open.
-    pub(super) fn speak(&mut self, now: Duration, bounds: Bounds) {
+    /// Sends what is due after a batch of inputs. Only for an open term.
+    pub(super) fn flush(&mut self, now: Duration, bounds: Bounds) {
         if self.leads() {
             self.lead(now, bounds);
         }
@@ -267,9 +274,9 @@ impl Term {
         while let Some(to) = self.peers.iter_mut().find_map(|(node, p)| std::mem::take(&mut p.asks).then_some(*node)) {
             self.send_order(to, self.log.stable(), self.log.end(), 0, bounds);
         }
-        self.watch.tick_at = match self.waits() {
+        self.loss.tick_at = match self.waits() {
             [None, None] => None,
-            _ => self.watch.tick_at.or_else(|| Some(now + bounds.tick)),
+            _ => self.loss.tick_at.or_else(|| Some(now + bounds.tick)),
         };
     }
 
@@ -278,9 +285,11 @@ impl Term {
     }
 
     fn lead(&mut self, now: Duration, bounds: Bounds) {
-        // Without others, each turn is stable at once.
+        // Without followers, each batch is stable at once.
         loop {
-            self.settle(self.others().map(|(_, peer)| peer.holds).min().unwrap_or(u64::MAX));
+            // The minimum over all members, not a majority: as with safe delivery, any single survivor must be able to
+            // carry an answered change into the next view. [SV-18.4] 2
+            self.deliver_up_to(self.others().map(|(_, peer)| peer.holds).min().unwrap_or(u64::MAX));
             if !self.leads() {
                 return;
             }
@@ -289,13 +298,13 @@ impl Term {
             }
         }
         let (stable, end) = (self.log.stable(), self.log.end());
-        let alone = self.leisurely && self.run.0 == self.me && self.run.1 >= ALONE;
-        // Said early, beside new entries, it needs no datagram of its own.
-        let early = if self.sent < end { LEISURE / 2 } else { Duration::ZERO };
-        let later = alone && now + early < self.announce_at && stable < self.announced + UNDER_WAY;
+        let alone = self.batch_announcements && self.run.0 == self.me && self.run.1 >= SOLE_SENDER_BATCHES;
+        // Announce early if it can be piggybacked on new entries.
+        let early = if self.sent < end { ANNOUNCE_INTERVAL / 2 } else { Duration::ZERO };
+        let later = alone && now + early < self.announce_at && stable < self.announced + MAX_IN_FLIGHT;
         let announces = stable > self.announced && !later;
         if announces {
-            (self.announced, self.announce_at) = (stable, now + LEISURE);
+            (self.announced, self.announce_at) = (stable, now + ANNOUNCE_INTERVAL);
         }
         if announces || self.sent < end {
             let others: SmallVec<[_; 8]> = self.others().map(|(node, _)| node).collect();
@@ -304,13 +313,14 @@ impl Term {
         }
     }
 
-    /// One turn: puts the members' parts in order, one of each after the other, as far as there is room. Returns
-    /// whether there were any.
+    /// Orders one batch of parts, round robin over the members, until the window is full. Returns whether there were
+    /// any.
     fn order(&mut self, bounds: Bounds) -> bool {
-        let (begin, (mut last, turns)) = (self.log.end(), self.run);
+        let (begin, (mut last, batches)) = (self.log.end(), self.run);
         let mut senders = 0;
+        // Nothing may follow a handover: the next numbers are the new leader's to assign.
         while !self.leaving
-            && self.log.end() < self.log.stable() + UNDER_WAY
+            && self.log.end() < self.log.stable() + MAX_IN_FLIGHT
             && self.log.bytes() < bounds.window
             && let Some(entry) = self.next_part(last)
         {
@@ -321,8 +331,8 @@ impl Term {
         if self.log.end() == begin {
             return false;
         }
-        self.run = (last, if senders == 0 { turns.saturating_add(1) } else { 0 });
-        if last != self.me && self.run.1 >= ALONE {
+        self.run = (last, if senders == 0 { batches.saturating_add(1) } else { 0 });
+        if last != self.me && self.run.1 >= SOLE_SENDER_BATCHES {
             self.append(Entry { member: last, kind: Kind::Handover, bytes: Bytes::new() });
             self.leaving = true;
         }
@@ -333,41 +343,42 @@ impl Term {
     fn next_part(&mut self, last: NodeId) -> Option<Entry> {
         let has = |(node, peer): &(&NodeId, &Peer)| match **node == self.me {
             true => !self.own.is_empty(),
+            // Only the next number in sequence, so that retransmitted or reordered parts are ordered once, and FIFO.
             false => peer.waiting.contains_key(&(peer.ordered + 1)),
         };
         let (&node, _) = self.peers.iter().filter(has).min_by_key(|(node, _)| (**node <= last, **node))?;
         if node == self.me { self.own.pop_front() } else { Some(self.peers.get_mut(&node)?.waiting.pop_first()?.1) }
     }
 
-    /// Tells a member what is stable, and the entries behind `after` that begin within `room` bytes.
-    fn send_order(&mut self, to: NodeId, stable: u64, after: u64, room: usize, bounds: Bounds) {
+    /// Tells a member what is stable, and the entries behind `after` that begin within `budget` bytes.
+    fn send_order(&mut self, to: NodeId, stable: u64, after: u64, budget: usize, bounds: Bounds) {
         let after = after.max(self.log.stable());
         // It has its own parts.
         let bare = |entry: &Entry| Entry { bytes: Bytes::new(), ..*entry };
-        let entries = within(room, self.log.after(after))
+        let entries = within(budget, self.log.after(after))
             .map(|entry| if entry.member == to { bare(entry) } else { entry.clone() });
-        let note =
-            Note { from: self.me, term: self.name, says: Says::Order { stable }, first: after + 1, entries: vec![] };
-        send(&mut self.steps, to, note, entries, bounds);
+        let packet =
+            Packet { from: self.me, term: self.name, body: Body::Order { stable }, first: after + 1, entries: vec![] };
+        send(&mut self.steps, to, packet, entries, bounds);
     }
 
-    /// Tells the leader what this member holds, and hands in its parts as far as there is room.
+    /// Acknowledges the log to the leader, and submits own parts as far as the window allows.
     fn offer(&mut self, bounds: Bounds) {
         // All others share the leader's socket.
-        let room = bounds.window / (self.peers.len() - 1);
-        let count = within(room, self.own.iter()).take(UNDER_WAY as usize).count().max(self.offered);
+        let budget = bounds.window / (self.peers.len() - 1);
+        let count = within(budget, self.own.iter()).take(MAX_IN_FLIGHT as usize).count().max(self.offered);
         if self.owes_report || count > self.offered {
             self.report(self.offered..count, false, bounds);
             self.offered = count;
         }
     }
 
-    /// Sends a report with these of the own parts.
+    /// Sends a report with this range of its own parts.
     fn report(&mut self, parts: Range<usize>, asks: bool, bounds: Bounds) {
-        let says = Says::Report { holds: self.log.end(), digest: self.log.digest(), asks };
+        let body = Body::Report { holds: self.log.end(), digest: self.log.digest(), asks };
         let first = self.ordered() + parts.start as u64 + 1;
-        let note = Note { from: self.me, term: self.name, says, first, entries: Vec::new() };
-        send(&mut self.steps, self.leader, note, self.own.range(parts).cloned(), bounds);
+        let packet = Packet { from: self.me, term: self.name, body, first, entries: Vec::new() };
+        send(&mut self.steps, self.leader, packet, self.own.range(parts).cloned(), bounds);
         self.owes_report = false;
     }
 
@@ -382,10 +393,10 @@ impl Term {
         [(self.log.end() > stable).then_some(stable), (!self.own.is_empty()).then(|| self.ordered())]
     }
 
-    /// When to call [`handle_timeout`](Self::handle_timeout) and [`speak`](Self::speak).
+    /// When to call [`handle_timeout`](Self::handle_timeout) and [`flush`](Self::flush).
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
         let announcement = (self.leads() && self.announced < self.log.stable()).then_some(self.announce_at);
-        earliest(&[self.watch.tick_at, announcement])
+        earliest(&[self.loss.tick_at, announcement])
     }
 
     /// Repeats what has waited from one tick to the next. `visit` is the number of the token's last visit.
@@ -393,51 +404,59 @@ impl Term {
     /// A message is submitted without a reading of the clock, so the first tick may come at once: it only notes what
     /// waits.
     pub(super) fn handle_timeout(&mut self, now: Duration, visit: u64, bounds: Bounds) {
-        if self.watch.tick_at.take_if(|at| *at <= now).is_none() {
+        if self.loss.tick_at.take_if(|at| *at <= now).is_none() {
             return;
         }
-        let (waits, watch) = (self.waits(), &mut self.watch);
-        if !waits.iter().zip(watch.waits).any(|(new, old)| new.is_some() && *new == old) {
-            *watch = Watch { waits, visit, ..Watch::default() };
+        let (waits, loss) = (self.waits(), &mut self.loss);
+        if !waits.iter().zip(loss.waits).any(|(new, old)| new.is_some() && *new == old) {
+            *loss = LossDetector { waits, visit, ..LossDetector::default() };
             return;
         }
-        (watch.waits, watch.ticks) = (waits, watch.ticks.wrapping_add(1));
-        if !watch.ticks.is_power_of_two() && !watch.ticks.is_multiple_of(PATIENCE) {
+        (loss.waits, loss.ticks) = (waits, loss.ticks.wrapping_add(1));
+        if !loss.ticks.is_power_of_two() && !loss.ticks.is_multiple_of(MAX_BACKOFF_TICKS) {
             return;
         }
-        watch.visits += u32::from(std::mem::replace(&mut watch.visit, visit) != visit && watch.ticks > 1);
-        self.stuck |= watch.visits >= VISITS;
-        self.steps.push_back(Step::Repeat);
+        // Only token visits count as evidence that the ring works while the fast path does not. If the token is missing
+        // too, a membership change ends the term anyway.
+        loss.visits += u32::from(std::mem::replace(&mut loss.visit, visit) != visit && loss.ticks > 1);
+        self.stuck |= loss.visits >= MAX_STALLED_VISITS;
+        self.steps.push_back(Step::Retransmit);
         if !self.leads() {
-            return self.report(0..within(REPEATED, self.own.range(..self.offered)).count(), true, bounds);
+            return self.report(0..within(RETRANSMIT_BYTES, self.own.range(..self.offered)).count(), true, bounds);
         }
         let behind = self.others().map(|(node, peer)| (node, peer.holds)).filter(|(_, holds)| *holds < self.sent);
         for (to, holds) in behind.collect::<Vec<_>>() {
-            self.send_order(to, self.log.stable(), holds, REPEATED, bounds);
+            self.send_order(to, self.log.stable(), holds, RETRANSMIT_BYTES, bounds);
         }
     }
 }
 
 /// The entries that begin within so many bytes.
-fn within<'a>(mut room: usize, entries: impl Iterator<Item = &'a Entry>) -> impl Iterator<Item = &'a Entry> {
+fn within<'a>(mut budget: usize, entries: impl Iterator<Item = &'a Entry>) -> impl Iterator<Item = &'a Entry> {
     entries.take_while(move |entry| {
-        let left = room.saturating_sub(entry.bytes.len());
-        std::mem::replace(&mut room, left) > 0
+        let left = budget.saturating_sub(entry.bytes.len());
+        std::mem::replace(&mut budget, left) > 0
     })
 }
 
-/// Sends entries in as many datagrams like `note` as they need, one at least.
-fn send(steps: &mut VecDeque<Step>, to: NodeId, mut note: Note, entries: impl Iterator<Item = Entry>, bounds: Bounds) {
+/// Sends entries in as many datagrams like `packet` as they need, one at least.
+fn send(
+    steps: &mut VecDeque<Step>,
+    to: NodeId,
+    mut packet: Packet,
+    entries: impl Iterator<Item = Entry>,
+    bounds: Bounds,
+) {
     let mut size = HEAD;
     for entry in entries {
         let len = ENTRY + entry.bytes.len();
-        if size + len > bounds.datagram && !note.entries.is_empty() {
-            let next = Note { first: note.first + note.entries.len() as u64, entries: Vec::new(), ..note };
-            steps.push_back(Step::Send(to, std::mem::replace(&mut note, next)));
+        if size + len > bounds.datagram && !packet.entries.is_empty() {
+            let next = Packet { first: packet.first + packet.entries.len() as u64, entries: Vec::new(), ..packet };
+            steps.push_back(Step::Send(to, std::mem::replace(&mut packet, next)));
             size = HEAD;
         }
         size += len;
-        note.entries.push(entry);
+        packet.entries.push(entry);
     }
-    steps.push_back(Step::Send(to, note));
+    steps.push_back(Step::Send(to, packet));
 }

@@ -1,4 +1,4 @@
-//! Users who work while everything fails, and what must have become of their work in the end.
+//! A chaos test: a random workload under all kinds of faults, with a check of the final state.
 
 use super::world::{Tally, World, id, ms};
 use rand::RngExt;
@@ -36,8 +36,8 @@ pub(crate) fn run(seed: u64) -> Report {
     // In two of seven, one member or all know only the ring.
     let old = [0, 0, 0, 0, 0, 1, nodes][(seed % 7) as usize];
     world.machines.iter_mut().rev().take(old).for_each(|machine| machine.old = true);
-    world.judge.nodes = nodes;
-    world.judge.may_lose = world.config.recovery == Recovery::Present;
+    world.checker.nodes = nodes;
+    world.checker.may_lose = world.config.recovery == Recovery::Present;
     let mut faults = Tally::new();
     for i in 0..nodes {
         world.start(i);
@@ -60,7 +60,7 @@ pub(crate) fn run(seed: u64) -> Report {
     recover(world, faults)
 }
 
-/// Ends all faults, and lets the judge see what is left.
+/// Ends all faults, and lets the checker see what is left.
 pub(crate) fn recover(mut world: World, faults: Tally) -> Report {
     let nodes = world.machines.len();
     world.heal();
@@ -74,8 +74,15 @@ pub(crate) fn recover(mut world: World, faults: Tally) -> Report {
     let healed = world.settle(ms(90_000));
     finish(&mut world);
     world.log.iter().flatten().for_each(|line| println!("{line}"));
-    let short_way = world.short_way();
-    Report { answers: world.judge.answered, grants: world.judge.held, healed, faults, short_way, events: world.steps }
+    let short_way = world.fast_path();
+    Report {
+        answers: world.checker.answered,
+        grants: world.checker.held,
+        healed,
+        faults,
+        short_way,
+        events: world.steps,
+    }
 }
 
 /// What each user does next.
@@ -85,9 +92,9 @@ pub(crate) fn work(world: &mut World) {
             continue;
         }
         for _ in 0..world.rng.random_range(0..4) {
-            let line = world.judge.line();
+            let line = world.checker.line();
             if let Some(request) = world.request(i, Request::command("journal", line.to_le_bytes().to_vec())) {
-                world.judge.asked_line(i, request, line);
+                world.checker.asked_line(i, request, line);
             }
         }
         let key = format!("key{}", world.rng.random_range(0..4));
@@ -104,32 +111,32 @@ pub(crate) fn work(world: &mut World) {
             1 => drop(world.request(i, Request::receive("queue"))),
             2 => drop(world.request(i, Request::timer("bell", ms(500), "queue", "ring"))),
             3 if world.rng.random_range(0..8) == 0 => {
-                for (request, _) in world.judge.locks_of(i) {
-                    world.judge.released(i, request);
+                for (request, _) in world.checker.locks_of(i) {
+                    world.checker.released(i, request);
                 }
                 world.request(i, Request::leave());
             }
             _ => {}
         }
-        for (node, taken) in std::mem::take(&mut world.judge.taken) {
+        for (node, taken) in std::mem::take(&mut world.checker.taken) {
             if world.rng.random_range(0..3) == 0 {
                 world.request(node, Request::give_back("queue", taken.message));
             } else if let Some(request) = world.request(node, Request::confirm("queue", taken.message)) {
-                world.judge.asked_to_finish(node, request, taken.message);
+                world.checker.asked_to_finish(node, request, taken.message);
             }
         }
     }
 }
 
 pub(crate) fn use_locks(world: &mut World, i: usize) {
-    let mine = world.judge.locks_of(i);
+    let mine = world.checker.locks_of(i);
     for (request, _) in &mine {
         let standing = world.services(i).map(|services| services.standing(world.clock(i), *request));
         if matches!(standing, Some(Standing::Held { .. })) && world.rng.random_range(0..3) == 0
             || standing == Some(Standing::Lost)
         {
             world.request(i, Request::release(*request));
-            world.judge.released(i, *request);
+            world.checker.released(i, *request);
         }
     }
     let lock = world.rng.random_range(0..3);
@@ -138,7 +145,7 @@ pub(crate) fn use_locks(world: &mut World, i: usize) {
         let request = if world.rng.random_range(0..5) == 0 { request.at_once() } else { request };
         let shared = world.rng.random_range(0..4) == 0;
         if let Some(request) = world.request(i, if shared { request.shared() } else { request }) {
-            world.judge.asked_lock(i, request, lock, shared);
+            world.checker.asked_lock(i, request, lock, shared);
         }
     }
 }
@@ -152,7 +159,7 @@ pub(crate) fn disturb(world: &mut World) -> &'static str {
         let held = |(request, _)| {
             matches!(world.services(i).unwrap().standing(world.clock(i), request), Standing::Held { .. })
         };
-        world.is_running(i) && world.judge.locks_of(i).into_iter().any(held)
+        world.is_running(i) && world.checker.locks_of(i).into_iter().any(held)
     });
     let i = if world.rng.random_range(0..2) == 0 { holder.unwrap_or(i) } else { i };
     match world.rng.random_range(0..14) {
@@ -202,8 +209,8 @@ pub(crate) fn disturb(world: &mut World) -> &'static str {
             "one-way cut"
         }
         11 => {
-            world.weather.loss = [10, 50, 150][world.rng.random_range(0..3)];
-            world.weather.disk = [5, 100, 2000][world.rng.random_range(0..3)];
+            world.profile.loss = [10, 50, 150][world.rng.random_range(0..3)];
+            world.profile.disk = [5, 100, 2000][world.rng.random_range(0..3)];
             "loss and slow disks"
         }
         12 => {
@@ -228,17 +235,17 @@ fn finish(world: &mut World) {
     let nodes = world.machines.len();
     let end = world.now + ms(90_000);
     for i in 0..nodes {
-        // a ring that was still falling apart when it looked whole may cost a request or two their patience
-        let done = world.judge.answered[0];
-        while world.judge.answered[0] == done {
-            let (line, answered) = (world.judge.line(), world.judge.answered);
+        // A ring that looked complete while it was still breaking up may make a request or two time out.
+        let done = world.checker.answered[0];
+        while world.checker.answered[0] == done {
+            let (line, answered) = (world.checker.line(), world.checker.answered);
             let request = world.request(i, Request::command("journal", line.to_le_bytes().to_vec()));
-            world.judge.asked_line(i, request.expect("it runs"), line);
+            world.checker.asked_line(i, request.expect("it runs"), line);
             // where it has no majority for a moment, the request is refused at once
-            if world.judge.answered[1] > answered[1] {
+            if world.checker.answered[1] > answered[1] {
                 world.run(ms(20));
             }
-            while world.judge.answered == answered && world.now < end {
+            while world.checker.answered == answered && world.now < end {
                 world.run(ms(20));
             }
             if world.now >= end {

@@ -1,12 +1,12 @@
-//! Packets that cannot be used, and what that says about whoever sends them.
+//! Diagnoses misconfigured peers from the packets that are rejected.
 
 use crate::wire::NodeId;
 use std::net::SocketAddr;
 
-/// What is known of somebody who sends, although no link to them is up.
+/// Why no link is up to a host that is sending.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(not(feature = "links"), expect(dead_code, reason = "only links can tell"))]
-pub(crate) enum Strange {
+pub(crate) enum Anomaly {
     /// This host's packets cannot be decrypted, or only it encrypts them.
     Key(NodeId),
     /// This host is heard, but answers nothing.
@@ -27,7 +27,7 @@ pub(crate) struct Unusable {
 
 #[cfg(feature = "links")]
 mod examine {
-    use super::{Strange, Unusable};
+    use super::{Anomaly, Unusable};
     use crate::link::{Knet, LinkStatus};
     use crate::wire::NodeId;
     use bytes::Bytes;
@@ -42,7 +42,7 @@ mod examine {
             socket: u8,
             from: SocketAddr,
             datagram: &Bytes,
-        ) -> Option<Strange> {
+        ) -> Option<Anomaly> {
             let before = self.refusals();
             self.handle_datagram_at(now, socket, from, datagram);
             let after = self.refusals();
@@ -50,13 +50,13 @@ mod examine {
                 || after.other_key > before.other_key
                 || after.malformed > before.malformed;
             match self.unreached_at(from) {
-                Some(host) if unreadable => Some(Strange::Key(host)),
+                Some(host) if unreadable => Some(Anomaly::Key(host)),
                 _ if after.unlisted > before.unlisted => {
                     let listed = self.links().find(|link| link.remote == from);
                     let down = listed.as_ref().is_none_or(|link| !link.connected);
-                    down.then(|| Strange::Unlisted(listed.map(|link| link.host)))
+                    down.then(|| Anomaly::Unlisted(listed.map(|link| link.host)))
                 }
-                host => host.map(Strange::Unanswered),
+                host => host.map(Anomaly::Unanswered),
             }
         }
 

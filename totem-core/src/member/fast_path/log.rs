@@ -1,6 +1,6 @@
 //! The entries of a term that a member holds and has not delivered. [SV-18.2]
 
-use super::note::Entry;
+use super::packet::Entry;
 use std::collections::VecDeque;
 use twox_hash::XxHash3_128;
 
@@ -35,14 +35,14 @@ impl Log {
         self.digest
     }
 
-    /// Whether another member that holds the order up to `number`, with this digest, has the same. What is stable was
-    /// compared before.
+    /// Whether this log has the same digest at `number`. Stable entries were compared earlier.
     pub(super) fn agrees(&self, number: u64, digest: u64) -> bool {
         let Some(place) = number.checked_sub(self.stable + 1) else { return true };
         usize::try_from(place).ok().and_then(|place| self.entries.get(place)).is_some_and(|(_, own)| *own == digest)
     }
 
     pub(super) fn push(&mut self, entry: Entry) {
+        // Chaining makes one digest cover the whole prefix, including the sender and kind of each entry.
         let seed = self.digest ^ (u64::from(entry.member.0) << 8 | entry.kind as u64);
         self.digest = XxHash3_128::oneshot_with_seed(seed, &entry.bytes) as u64;
         self.bytes += entry.bytes.len();

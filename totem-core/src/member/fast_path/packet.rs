@@ -1,10 +1,10 @@
-//! The datagrams of the short way. [SV-18.5]
+//! The datagrams of the fast path. [SV-18.5]
 
 use crate::wire::{HEADER_LEN, MAGIC, NodeId, VERSION};
 use bytes::{Buf, BufMut, Bytes};
 
-/// How they begin: as those of the ring, with a type that it does not have, and their format.
-const BEGINNING: [u8; 5] = [MAGIC.to_le_bytes()[0], MAGIC.to_le_bytes()[1], VERSION, 76, 1];
+/// The ring's header prefix, with a message type that the ring does not use, and the format number.
+const PREFIX: [u8; 5] = [MAGIC.to_le_bytes()[0], MAGIC.to_le_bytes()[1], VERSION, 76, 1];
 /// Bytes before the first entry, at most.
 pub(super) const HEAD: usize = HEADER_LEN + 34;
 /// Bytes of an entry beside its content.
@@ -29,13 +29,13 @@ pub(super) struct Entry {
     pub(super) bytes: Bytes,
 }
 
-/// What a datagram says beside its entries.
+/// The type of a datagram, with its fields.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Says {
+pub(super) enum Body {
     /// The entries are in order, and all members hold those up to `stable`.
     Order { stable: u64 },
-    /// The sender holds the order up to `holds`, and the entries are parts that it wants in there. It `asks` to be told
-    /// what is stable.
+    /// The sender acknowledges the log up to `holds`, and submits the entries for ordering. With `asks` it requests the
+    /// stable position.
     Report { holds: u64, digest: u64, asks: bool },
     /// The sender's disk has the services' changes up to this number. There are no entries.
     Stored { number: u64 },
@@ -43,35 +43,35 @@ pub(super) enum Says {
 
 /// One datagram.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Note {
+pub(super) struct Packet {
     pub(super) from: NodeId,
     pub(super) term: u64,
-    pub(super) says: Says,
+    pub(super) body: Body,
     /// The number of the first entry: in the order, or among the sender's parts.
     pub(super) first: u64,
     pub(super) entries: Vec<Entry>,
 }
 
-impl Note {
+impl Packet {
     /// Whether a datagram is one of these, and nothing for the ring.
-    pub(super) fn is_one(datagram: &[u8]) -> bool {
-        datagram.starts_with(&BEGINNING)
+    pub(super) fn matches(datagram: &[u8]) -> bool {
+        datagram.starts_with(&PREFIX)
     }
 
     pub(super) fn encoded(&self, to: NodeId) -> Bytes {
         let mut out = Vec::with_capacity(HEAD + self.entries.iter().map(|e| ENTRY + e.bytes.len()).sum::<usize>());
-        out.put_slice(&BEGINNING);
+        out.put_slice(&PREFIX);
         out.put_u32_le(self.from.0);
         out.put_u32_le(to.0);
-        out.put_u8(match self.says {
-            Says::Order { .. } => 0,
-            Says::Report { .. } => 1,
-            Says::Stored { .. } => 2,
+        out.put_u8(match self.body {
+            Body::Order { .. } => 0,
+            Body::Report { .. } => 1,
+            Body::Stored { .. } => 2,
         });
         out.put_u64_le(self.term);
-        match self.says {
-            Says::Order { stable: number } | Says::Stored { number } => out.put_u64_le(number),
-            Says::Report { holds, digest, asks } => {
+        match self.body {
+            Body::Order { stable: number } | Body::Stored { number } => out.put_u64_le(number),
+            Body::Report { holds, digest, asks } => {
                 out.put_u64_le(holds);
                 out.put_u64_le(digest);
                 out.put_u8(asks.into());
@@ -90,17 +90,17 @@ impl Note {
 
     /// `None` if it ends too early, or has a kind that does not exist.
     pub(super) fn decoded(mut bytes: Bytes) -> Option<Self> {
-        take(&mut bytes, BEGINNING.len())?;
+        take(&mut bytes, PREFIX.len())?;
         let from = NodeId(bytes.try_get_u32_le().ok()?);
         bytes.try_get_u32_le().ok()?;
         let (kind, term) = (bytes.try_get_u8().ok()?, number(&mut bytes)?);
-        let says = match kind {
-            0 => Says::Order { stable: number(&mut bytes)? },
+        let body = match kind {
+            0 => Body::Order { stable: number(&mut bytes)? },
             1 => {
                 let (holds, digest) = (number(&mut bytes)?, number(&mut bytes)?);
-                Says::Report { holds, digest, asks: bytes.try_get_u8().ok()? != 0 }
+                Body::Report { holds, digest, asks: bytes.try_get_u8().ok()? != 0 }
             }
-            2 => Says::Stored { number: number(&mut bytes)? },
+            2 => Body::Stored { number: number(&mut bytes)? },
             _ => return None,
         };
         let (first, mut entries) = (number(&mut bytes)?, Vec::new());
@@ -110,7 +110,7 @@ impl Note {
             let len = bytes.try_get_u32_le().ok()? as usize;
             entries.push(Entry { member, kind, bytes: take(&mut bytes, len)? });
         }
-        Some(Self { from, term, says, first, entries })
+        Some(Self { from, term, body, first, entries })
     }
 }
 
@@ -129,15 +129,15 @@ mod tests {
     #[test]
     fn a_note_is_read_as_it_was_written_and_one_that_is_cut_off_is_not() {
         let entries = vec![Entry { member: NodeId(2), kind: Kind::Last, bytes: "abc".into() }];
-        for says in
-            [Says::Order { stable: 4 }, Says::Report { holds: 5, digest: 6, asks: true }, Says::Stored { number: 8 }]
+        for body in
+            [Body::Order { stable: 4 }, Body::Report { holds: 5, digest: 6, asks: true }, Body::Stored { number: 8 }]
         {
-            let note = Note { from: NodeId(1), term: 9, says, first: 7, entries: entries.clone() };
-            let bytes = note.encoded(NodeId(3));
-            assert!(Note::is_one(&bytes) && bytes.len() <= HEAD + ENTRY + 3);
-            assert_eq!(Note::decoded(bytes.clone()), Some(note));
-            let cut = (0..bytes.len()).filter_map(|len| Note::decoded(bytes.slice(..len)));
-            assert!(cut.map(|note| note.entries).eq([Vec::new()]), "only where the entry begins");
+            let packet = Packet { from: NodeId(1), term: 9, body, first: 7, entries: entries.clone() };
+            let bytes = packet.encoded(NodeId(3));
+            assert!(Packet::matches(&bytes) && bytes.len() <= HEAD + ENTRY + 3);
+            assert_eq!(Packet::decoded(bytes.clone()), Some(packet));
+            let cut = (0..bytes.len()).filter_map(|len| Packet::decoded(bytes.slice(..len)));
+            assert!(cut.map(|packet| packet.entries).eq([Vec::new()]), "only where the entry begins");
         }
     }
 }

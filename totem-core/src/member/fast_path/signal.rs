@@ -1,5 +1,4 @@
-//! What the services and their member say to each other about the short way. It travels where their messages do, so a
-//! driver carries it unknowingly.
+//! Fast path signals between the services and their member. They are sent in band, so drivers need not know them.
 
 use crate::wire::NodeId;
 use bytes::{Buf, BufMut, Bytes};
@@ -14,7 +13,7 @@ pub(crate) enum Signal {
     Begin(u64),
     /// Makes the token come.
     Call,
-    /// The short way is stuck in the ring of this sequence: the members agree anew, and do without it.
+    /// The fast path is stuck in the ring of this sequence. The members change the view, and fall back to the ring.
     Quit(u64),
     /// A message of this term follows, on its way out or in.
     Led(u64),
@@ -23,7 +22,7 @@ pub(crate) enum Signal {
     /// The sender's disk has the changes up to this number. It goes straight to one member, beside the order, and may
     /// be lost. [SV-18.6]
     Stored { term: u64, to: NodeId, number: u64 },
-    /// The sender has waited for that in vain: all are to say it in the order.
+    /// The sender has timed out waiting for `Stored`. All repeat theirs in the total order.
     Remind(u64),
 }
 

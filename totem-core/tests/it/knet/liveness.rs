@@ -1,4 +1,4 @@
-//! Hosts that have ended, and hosts of which the network only says so.
+//! Hosts that have exited, and false reports of that from the network.
 
 use super::network::{Key, MS, Net};
 use std::collections::BTreeMap;
@@ -49,7 +49,7 @@ fn what_the_network_reports_brings_a_question_and_no_verdict() {
 }
 
 #[test]
-fn who_was_hung_up_and_answers_no_more_has_ended() {
+fn a_node_that_was_hung_up_and_answers_no_more_has_ended() {
     for key in [Key::Clear, Key::Stock(7), Key::Own(7)] {
         let mut net = settled(key);
         let now = net.now;
@@ -68,7 +68,7 @@ fn who_was_hung_up_and_answers_no_more_has_ended() {
 }
 
 #[test]
-fn who_was_hung_up_and_answers_is_there() {
+fn a_node_that_was_hung_up_and_answers_is_there() {
     let mut net = settled(Key::Clear);
     let now = net.now;
     first(&mut net).handle_hang_up(now, SECOND);
@@ -82,7 +82,7 @@ fn who_was_hung_up_and_answers_is_there() {
 }
 
 #[test]
-fn who_stood_still_after_a_hang_up_asks_before_it_judges() {
+fn a_paused_node_after_a_hang_up_asks_before_it_judges() {
     let mut net = settled(Key::Clear);
     let now = net.now;
     first(&mut net).handle_hang_up(now, SECOND);
@@ -108,7 +108,7 @@ fn a_host_whose_links_were_down_already_is_told_of_too() {
 }
 
 #[test]
-fn pings_tell_where_lifelines_begin() {
+fn pings_tell_where_liveness_connections_begin() {
     for key in [Key::Clear, Key::Own(7)] {
         let mut net = Net::new(2, "passive", key);
         first(&mut net).offer_lifelines(BTreeMap::from([(0, 5405), (1, 41_234)]));

@@ -1,6 +1,6 @@
-//! A term before members that do not keep the rules. Its ordinary life is tested with the services.
+//! A term with misbehaving members. Normal operation is tested with the services.
 
-use super::note::{Entry, Kind, Note, Says};
+use super::packet::{Body, Entry, Kind, Packet};
 use super::term::{Bounds, Step, Term};
 use crate::wire::NodeId;
 use bytes::Bytes;
@@ -13,15 +13,15 @@ fn term(me: u32) -> Term {
     Term::new(7, NodeId(me), [NodeId(1), NodeId(2)].into_iter(), false)
 }
 
-/// Lets one speak, and the other hear it. Returns what the speaker has delivered.
-fn talk(from: &mut Term, to: &mut Term) -> Vec<Bytes> {
-    from.speak(Duration::ZERO, BOUNDS);
+/// Flushes one member's datagrams to the other. Returns what the sender has delivered.
+fn exchange(from: &mut Term, to: &mut Term) -> Vec<Bytes> {
+    from.flush(Duration::ZERO, BOUNDS);
     let mut delivered = Vec::new();
     for step in from.steps.drain(..) {
         match step {
-            Step::Send(node, note) => to.handle_note(Note::decoded(note.encoded(node)).unwrap()),
+            Step::Send(node, packet) => to.handle_packet(Packet::decoded(packet.encoded(node)).unwrap()),
             Step::Deliver(_, message) => delivered.push(message),
-            Step::Stored(..) | Step::Repeat | Step::Handover => {}
+            Step::Stored(..) | Step::Retransmit | Step::Handover => {}
         }
     }
     delivered
@@ -34,9 +34,9 @@ fn a_leader_that_has_forgotten_what_it_ordered_delivers_nothing() {
     for (message, forgot) in [("first", false), ("again", true)] {
         let mut leader = term(1);
         leader.submit(message.into(), BOUNDS);
-        talk(&mut leader, &mut follower);
-        talk(&mut follower, &mut leader);
-        assert_eq!((talk(&mut leader, &mut term(2)).is_empty(), leader.stuck), (forgot, forgot));
+        exchange(&mut leader, &mut follower);
+        exchange(&mut follower, &mut leader);
+        assert_eq!((exchange(&mut leader, &mut term(2)).is_empty(), leader.stuck), (forgot, forgot));
     }
 }
 
@@ -45,14 +45,14 @@ fn round(leader: &mut Term, follower: &mut Term, now: Duration) -> usize {
     leader.submit("own".into(), BOUNDS);
     let mut sent = 0;
     for _ in 0..2 {
-        leader.speak(now, BOUNDS);
+        leader.flush(now, BOUNDS);
         for step in leader.steps.drain(..) {
-            if let Step::Send(_, note) = step {
-                follower.handle_note(note);
+            if let Step::Send(_, packet) = step {
+                follower.handle_packet(packet);
                 sent += 1;
             }
         }
-        talk(follower, leader);
+        exchange(follower, leader);
     }
     sent
 }
@@ -61,11 +61,11 @@ fn round(leader: &mut Term, follower: &mut Term, now: Duration) -> usize {
 fn a_term_in_which_nothing_waits_has_no_timer() {
     let (mut leader, mut follower) = (term(1), term(2));
     leader.submit("own".into(), BOUNDS);
-    talk(&mut leader, &mut follower);
-    talk(&mut follower, &mut leader);
+    exchange(&mut leader, &mut follower);
+    exchange(&mut follower, &mut leader);
     assert!(leader.poll_timeout().is_some() && follower.poll_timeout().is_some());
-    talk(&mut leader, &mut follower);
-    talk(&mut follower, &mut leader);
+    exchange(&mut leader, &mut follower);
+    exchange(&mut follower, &mut leader);
     assert_eq!((leader.poll_timeout(), follower.poll_timeout()), (None, None));
 }
 
@@ -84,7 +84,7 @@ fn no_more_than_a_window_is_sent_before_a_confirmation() {
     for me in [1, 2] {
         let mut term = term(me);
         term.submit(vec![0; 1 << 20].into(), BOUNDS);
-        (0..3).for_each(|_| term.speak(Duration::ZERO, BOUNDS));
+        (0..3).for_each(|_| term.flush(Duration::ZERO, BOUNDS));
         assert_eq!(term.steps.len(), BOUNDS.window.div_ceil(44), "44 bytes of content fit into each");
     }
 }
@@ -93,18 +93,18 @@ fn number() -> impl Strategy<Value = u64> {
     prop_oneof![8 => 0..6u64, 1 => u64::MAX - 1..=u64::MAX]
 }
 
-fn note() -> impl Strategy<Value = Note> {
+fn packet() -> impl Strategy<Value = Packet> {
     let kind = prop::sample::select(&[Kind::More, Kind::Last, Kind::Handover][..]);
     let entry = (1..3u32, kind).prop_map(|(node, kind)| Entry { member: NodeId(node), kind, bytes: "x".into() });
-    let says = prop_oneof![
-        number().prop_map(|stable| Says::Order { stable }),
-        number().prop_map(|number| Says::Stored { number }),
-        (number(), any::<bool>()).prop_map(|(holds, asks)| Says::Report { holds, digest: 0, asks }),
+    let body = prop_oneof![
+        number().prop_map(|stable| Body::Order { stable }),
+        number().prop_map(|number| Body::Stored { number }),
+        (number(), any::<bool>()).prop_map(|(holds, asks)| Body::Report { holds, digest: 0, asks }),
     ];
-    (0..3u32, says, number(), prop::collection::vec(entry, 0..4)).prop_map(|(from, says, first, entries)| Note {
+    (0..3u32, body, number(), prop::collection::vec(entry, 0..4)).prop_map(|(from, body, first, entries)| Packet {
         from: NodeId(from),
         term: 7,
-        says,
+        body,
         first,
         entries,
     })
@@ -114,14 +114,14 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn no_datagram_makes_a_term_panic_or_spin(me in 1..3u32, notes in prop::collection::vec(note(), 0..30)) {
+    fn no_datagram_makes_a_term_panic_or_spin(me in 1..3u32, notes in prop::collection::vec(packet(), 0..30)) {
         let mut term = term(me);
-        for (n, note) in (0..).zip(notes) {
+        for (n, packet) in (0..).zip(notes) {
             let now = Duration::from_millis(n);
             term.submit("own".into(), BOUNDS);
-            term.handle_note(note);
+            term.handle_packet(packet);
             term.handle_timeout(now, n, BOUNDS);
-            term.speak(now, BOUNDS);
+            term.flush(now, BOUNDS);
             prop_assert!(term.poll_timeout().is_none_or(|at| at > now));
         }
     }

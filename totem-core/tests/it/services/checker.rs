@@ -1,12 +1,41 @@
-//! What must hold at every moment, whatever fails. [SV-14.1]
+//! The safety invariants of the services. [SV-14.1]
 
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
+use totem_core::NodeId;
 use totem_core::services::{
-    Context, Event, Outcome, Output, Position, Primary, RequestId, Services, Snapshot, Standing, State, Token,
+    Context, Event, Malformed, Outcome, Output, Position, Primary, RequestId, Services, Snapshot, Standing, State,
+    Token,
 };
+
+/// A broken invariant.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Violation {
+    #[error("no journal")]
+    NoJournal,
+    #[error("line {line} of node {node} at {at} was asked for after {before} was answered")]
+    Reordered { line: u64, node: usize, at: Position, before: Position },
+    #[error("{from} sent what cannot be read: {error}")]
+    Unreadable { from: NodeId, error: Malformed },
+    #[error("node {node} gets message {message} again, whose work is done")]
+    Redelivered { node: usize, message: Position },
+    #[error("node {node} has a line twice")]
+    Duplicate { node: usize },
+    #[error("node {node} at {at} lacks line {line}, which was done at {place}: {found:?}")]
+    Lost { node: usize, at: Position, line: u64, place: Position, found: Option<Position> },
+    #[error("node {node} at {at} has line {line}, which was refused")]
+    AppliedRefused { node: usize, at: Position, line: u64 },
+    #[error("node {node} at {at} differs from another member")]
+    Diverged { node: usize, at: Position },
+    #[error("nodes {other} and {node} both hold lock {lock}, with tokens {before} and {token}")]
+    TwoHolders { other: usize, node: usize, lock: usize, before: Token, token: Token },
+    #[error("node {node} acts with token {token} after {highest}")]
+    StaleToken { node: usize, token: Token, highest: Token },
+    #[error("nodes {of} and {node} have the same token {token}")]
+    SharedToken { of: usize, node: usize, token: Token },
+}
 
 /// A list of numbers, each with the place at which it was written: what was done twice stands there twice.
 #[derive(Default)]
@@ -53,9 +82,9 @@ impl State for Journal {
     }
 }
 
-/// What nodes were promised, and what they would do.
+/// What was acknowledged to each node, and which locks it may hold.
 #[derive(Default)]
-pub(crate) struct Judge {
+pub(crate) struct Checker {
     /// Lines whose fate is open, with the last place that anybody had been told of when they were asked for.
     asked: BTreeMap<(usize, RequestId), (u64, Position)>,
     told: Position,
@@ -87,7 +116,7 @@ pub(crate) struct Judge {
     pub(crate) taken: Vec<(usize, totem_core::services::Taken)>,
 }
 
-impl Judge {
+impl Checker {
     pub(crate) fn equip(services: &mut Services) {
         services.register("journal", Journal::default()).unwrap();
     }
@@ -135,7 +164,7 @@ impl Judge {
         self.locks.remove(&(node, request));
     }
 
-    pub(crate) fn hear(&mut self, node: usize, services: &Services, output: Output) -> Result<(), String> {
+    pub(crate) fn check_output(&mut self, node: usize, services: &Services, output: Output) -> Result<(), Violation> {
         if let Output::Event(Event::View(view)) = &output {
             self.standings.push(view.standing);
         }
@@ -153,9 +182,7 @@ impl Judge {
                 match (self.asked.remove(&(node, request)), outcome) {
                     // what was answered before another was asked for stands before it
                     (Some((line, before)), Outcome::Done { at, .. }) if at <= before => {
-                        return Err(format!(
-                            "line {line} of node {node} at {at} was asked for after {before} was answered"
-                        ));
+                        return Err(Violation::Reordered { line, node, at, before });
                     }
                     (Some((line, _)), Outcome::Done { at, .. }) => {
                         self.told = self.told.max(at);
@@ -172,7 +199,7 @@ impl Judge {
                 }
                 Ok(())
             }
-            Output::Event(Event::Malformed { from, error }) => Err(format!("{from} sent what cannot be read: {error}")),
+            Output::Event(Event::Malformed { from, error }) => Err(Violation::Unreadable { from, error }),
             Output::Event(Event::View(_) | Event::Replaced { .. })
                 if services.is_primary() && self.stopped != Some(node) =>
             {
@@ -183,7 +210,7 @@ impl Judge {
             Output::Event(Event::Taken(taken))
                 if self.finished.get(&taken.message).is_some_and(|at| *at <= services.position()) =>
             {
-                Err(format!("node {node} gets message {} again, whose work is done", taken.message))
+                Err(Violation::Redelivered { node, message: taken.message })
             }
             Output::Event(Event::Taken(taken)) => {
                 self.taken.push((node, taken));
@@ -195,21 +222,18 @@ impl Judge {
 
     /// What a member of a primary view has: everything that was answered, nothing that was refused, nothing twice, and
     /// what others had at the same place.
-    pub(crate) fn check_state(&mut self, node: usize, services: &Services) -> Result<(), String> {
+    pub(crate) fn check_state(&mut self, node: usize, services: &Services) -> Result<(), Violation> {
         let at = services.position();
-        let journal = services.state::<Journal>("journal").ok_or("no journal")?;
+        let journal = services.state::<Journal>("journal").ok_or(Violation::NoJournal)?;
         let lines: BTreeMap<u64, Position> = journal.lines.iter().copied().collect();
         if lines.len() != journal.lines.len() {
-            return Err(format!("node {node} has a line twice"));
+            return Err(Violation::Duplicate { node });
         }
         if let Some((line, place)) = self.done.iter().find(|(line, p)| **p <= at && lines.get(line) != Some(p)) {
-            return Err(format!(
-                "node {node} at {at} lacks line {line}, which was done at {place}: {:?}",
-                lines.get(line)
-            ));
+            return Err(Violation::Lost { node, at, line: *line, place: *place, found: lines.get(line).copied() });
         }
         if let Some(line) = self.refused.iter().find(|line| lines.contains_key(line)) {
-            return Err(format!("node {node} at {at} has line {line}, which was refused"));
+            return Err(Violation::AppliedRefused { node, at, line: *line });
         }
         let mut hasher = DefaultHasher::new();
         journal.digest.hash(&mut hasher);
@@ -225,17 +249,17 @@ impl Judge {
         services.voters().hash(&mut hasher);
         let digest = hasher.finish();
         match self.digests.insert(at, digest) {
-            Some(other) if other != digest => Err(format!("node {node} at {at} differs from another member")),
+            Some(other) if other != digest => Err(Violation::Diverged { node, at }),
             _ => Ok(()),
         }
     }
 
     /// No two nodes may act under one lock at one moment of true time, and whoever acts has a greater token than
     /// whoever did before.
-    pub(crate) fn look<'a>(
+    pub(crate) fn check_locks<'a>(
         &mut self,
         nodes: impl Iterator<Item = Option<(&'a Services, Duration)>>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Violation> {
         let nodes: Vec<_> = nodes.collect();
         let mut holders: BTreeMap<usize, (usize, Token, bool)> = BTreeMap::new();
         for (&(node, request), &(lock, shared)) in &self.locks {
@@ -246,8 +270,7 @@ impl Judge {
             {
                 self.overlaps += 1;
                 if !self.lenient {
-                    let tokens = format!("with tokens {before} and {token}");
-                    return Err(format!("nodes {other} and {node} both hold lock {lock}, {tokens}"));
+                    return Err(Violation::TwoHolders { other, node, lock, before, token });
                 }
             }
             if shared {
@@ -255,10 +278,10 @@ impl Judge {
             }
             match self.tokens.get(&lock) {
                 Some((highest, _)) if *highest > token && !self.lenient => {
-                    return Err(format!("node {node} acts with token {token} after {highest}"));
+                    return Err(Violation::StaleToken { node, token, highest: *highest });
                 }
                 Some((highest, of)) if *highest == token && *of != node => {
-                    return Err(format!("nodes {of} and {node} have the same token {token}"));
+                    return Err(Violation::SharedToken { of: *of, node, token });
                 }
                 Some((highest, _)) if *highest == token => {}
                 _ => {

@@ -1,45 +1,48 @@
-//! Ring sequences that are stored in advance.
+//! Reserved ring sequence numbers.
 //!
-//! A member enters a ring only when its sequence is on disk, so that it never enters another ring with the same one
-//! ([TM-8.3]). With some of them in stock, that waits for no disk.
+//! A member enters a ring only when its sequence number is durable, so that it never reuses one ([TM-8.3]). Reserving a
+//! range in advance keeps the disk out of membership changes.
 
 use super::{Member, Output};
 use std::collections::VecDeque;
 
-/// How far the stored ring sequence is ahead of the ring's own, for a member that [keeps a stock](Member::keep_stock).
+/// How many ring sequence numbers are [reserved](Member::keep_stock) at a time.
+#[doc(alias = "reserve")]
 pub const STOCK: u64 = 256;
 /// The most datagrams that wait for the disk. Beyond that the oldest are dropped, as on a busy network.
 const HELD: usize = 1024;
 
 impl Member {
-    /// From here on the driver does not wait for its disk. [`Output::PersistRingSequence`] comes only when it is time
-    /// for more sequences, and is answered with [`handle_stored`](Self::handle_stored). Datagrams that rely on it come
-    /// after that.
+    /// Reserves ring sequence numbers in advance, so that the driver need not wait for its disk.
+    /// [`Output::PersistRingSequence`] then comes only when the reservation runs low, and is answered with
+    /// [`handle_stored`](Self::handle_stored). Datagrams that depend on it are held until then.
     ///
     /// `stored` is on disk, and `used` is the highest sequence that the member may have used. A second call changes
     /// nothing.
+    #[doc(alias = "reserve")]
     pub fn keep_stock(&mut self, used: u64, stored: u64) {
-        if self.stock.is_none() {
-            self.stock = Some(Stock::new(stored));
+        if self.reservation.is_none() {
+            self.reservation = Some(Reservation::new(stored));
             self.outputs.push_front(Output::PersistRingSequence(used));
         }
     }
 
-    /// Whether [`keep_stock`](Self::keep_stock) was called.
+    /// Whether ring sequence numbers are [reserved](Self::keep_stock) in advance.
+    #[doc(alias = "reserve")]
     pub fn keeps_stock(&self) -> bool {
-        self.stock.is_some()
+        self.reservation.is_some()
     }
 
-    /// A ring sequence is on disk. Only a member that [keeps a stock](Self::keep_stock) has to be told.
+    /// Reports that a ring sequence number is durable. Needed only if they are [reserved](Self::keep_stock).
     pub fn handle_stored(&mut self, sequence: u64) {
-        if let Some(stock) = &mut self.stock {
-            stock.note_stored(sequence);
+        if let Some(reservation) = &mut self.reservation {
+            reservation.note_stored(sequence);
         }
     }
 }
 
-/// What is on disk, what was asked for, and what waits for it.
-pub(super) struct Stock {
+/// The durable and the requested end of the reserved range, and the datagrams that wait for it.
+pub(super) struct Reservation {
     stored: u64,
     asked: u64,
     /// The sequence of a ring that cannot be entered yet.
@@ -47,13 +50,14 @@ pub(super) struct Stock {
     held: VecDeque<Output>,
 }
 
-impl Stock {
+impl Reservation {
     fn new(stored: u64) -> Self {
-        Stock { stored, asked: stored, wanted: None, held: VecDeque::new() }
+        Reservation { stored, asked: stored, wanted: None, held: VecDeque::new() }
     }
 
     /// The next of the member's outputs that the driver is to see.
     pub(super) fn poll(&mut self, outputs: &mut VecDeque<Output>) -> Option<Output> {
+        // Held datagrams go first, so that a token does not overtake the messages before it.
         if self.wanted.is_none() && !self.held.is_empty() {
             return self.held.pop_front();
         }
@@ -66,6 +70,8 @@ impl Stock {
 
     /// The member enters a ring of this sequence. Returns the one that must be stored, if it is time for more.
     fn enter(&mut self, sequence: u64) -> Option<u64> {
+        // Compare with what is durable, not with what was requested. After a crash the member restarts from the stored
+        // number, and could reuse a ring id that others have already seen.
         if sequence > self.stored {
             self.wanted = Some(sequence);
         }
@@ -103,17 +109,17 @@ mod tests {
         Output::Transmit { link: LinkIx(0), to: ([10, 0, 0, 2], 5405).into(), datagram: content.into() }
     }
 
-    fn seen<const N: usize>(stock: &mut Stock, outputs: [Output; N]) -> Vec<Output> {
+    fn seen<const N: usize>(reservation: &mut Reservation, outputs: [Output; N]) -> Vec<Output> {
         let mut outputs = VecDeque::from(outputs);
-        std::iter::from_fn(|| stock.poll(&mut outputs)).collect()
+        std::iter::from_fn(|| reservation.poll(&mut outputs)).collect()
     }
 
     #[test]
     fn a_ring_is_entered_when_its_sequence_is_stored() {
-        let mut stock = Stock::new(10);
-        assert_eq!(seen(&mut stock, [Store(10), Store(14), datagram("a")]), [Store(266)], "14 is not stored yet");
-        stock.note_stored(266);
-        assert_eq!(seen(&mut stock, [datagram("b"), Store(138)]), [datagram("a"), datagram("b")]);
-        assert_eq!(seen(&mut stock, [Store(142), datagram("c")]), [Store(398), datagram("c")], "142 is in stock");
+        let mut reservation = Reservation::new(10);
+        assert_eq!(seen(&mut reservation, [Store(10), Store(14), datagram("a")]), [Store(266)], "14 is not stored yet");
+        reservation.note_stored(266);
+        assert_eq!(seen(&mut reservation, [datagram("b"), Store(138)]), [datagram("a"), datagram("b")]);
+        assert_eq!(seen(&mut reservation, [Store(142), datagram("c")]), [Store(398), datagram("c")], "142 is reserved");
     }
 }

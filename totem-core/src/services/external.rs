@@ -1,20 +1,20 @@
-//! States that their user applies elsewhere, at their own pace. [SV-17.5]
+//! External states: the user applies their commands outside the services, asynchronously. [SV-17.5]
 //!
 //! The services keep the last snapshot of such a state and the commands since, as for one that nobody has registered.
 //! That is all that joiners and the disk need, so nothing ever waits for the user's code.
 
-use super::copies::Dormant;
+use super::copies::Buffered;
 use super::{Check, Context, Services, StateFault};
 use bytes::Bytes;
 use std::collections::VecDeque;
 
-/// What a state that is kept apart has to do next.
+/// The next step for an external state.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Step {
-    /// Become this snapshot; `None`: what it was in the beginning.
+    /// Restore this snapshot; `None` means the initial state.
     Restore(Option<Bytes>),
-    /// Carry out a command.
+    /// Apply a command.
     Apply(Bytes, Context),
     /// Give a [report](super::Fingerprint::report) to [`Services::handle_report`]. Only with
     /// [`Config::check_interval`](super::Config::check_interval); [`Services::handle_snapshot`] does not count this
@@ -22,10 +22,10 @@ pub enum Step {
     Check(Check),
 }
 
-/// Such a state, as far as the services know it.
+/// The snapshot and the log of an external state.
 #[derive(Default)]
-pub(super) struct Apart {
-    pub(super) kept: Dormant,
+pub(super) struct External {
+    pub(super) kept: Buffered,
     /// Steps that were handed out.
     steps: u64,
     /// How many of the kept commands were among them; `None` if not even the snapshot was.
@@ -35,8 +35,8 @@ pub(super) struct Apart {
     pub(super) checks: VecDeque<Check>,
 }
 
-impl Apart {
-    pub(super) fn replace(&mut self, kept: Dormant) {
+impl External {
+    pub(super) fn replace(&mut self, kept: Buffered) {
         (self.inherited, self.kept, self.handed) = (kept.bytes, kept, None);
         self.checks.clear();
     }
@@ -68,63 +68,64 @@ impl Apart {
 }
 
 impl Services {
-    /// Names a state that its user keeps and applies: [`poll_step`](Self::poll_step) says what. A command for it is
-    /// [done](super::Outcome::Done) when it has its place in the order; the reply is what the user's state answers
-    /// there. `false` if the name is registered already, or has stopped.
+    /// Registers an external state, which the user drives with [`poll_step`](Self::poll_step). A command for it is
+    /// [done](super::Outcome::Done) once it is ordered; the reply is what the user's state returns for it. `false` if
+    /// the name is registered already, or has stopped.
+    #[doc(alias = "external")]
     pub fn register_apart(&mut self, name: &str) -> bool {
-        let registered = self.bar_to_registering(name).is_none() && self.replica.copies.register_apart(name);
+        let registered = self.registration_error(name).is_none() && self.replica.copies.register_apart(name);
         self.check_now();
         registered
     }
 
-    /// The next step for a state that is kept apart.
+    /// The next step for an external state.
     pub fn poll_step(&mut self, name: &str) -> Option<Step> {
-        let apart = self.replica.copies.apart(name)?;
+        let external = self.replica.copies.external(name)?;
         // What was there when it was restored is no sign that it is slow.
-        if self.config.check_interval.is_some() && apart.kept.exceeds(apart.inherited + self.config.backlog) {
+        if self.config.check_interval.is_some() && external.kept.exceeds(external.inherited + self.config.backlog) {
             let reason = format!("it is more than {} MiB of commands behind", self.config.backlog >> 20);
             self.stop_state(name, StateFault::Failed(reason));
             return None;
         }
-        apart.next()
+        external.next()
     }
 
     /// A snapshot of such a state after so many steps, counted from its registration. The commands before it are
     /// forgotten.
     pub fn handle_snapshot(&mut self, name: &str, steps: u64, snapshot: Bytes) {
-        self.replica.copies.apart(name).and_then(|apart| apart.shorten(steps, snapshot));
+        self.replica.copies.external(name).and_then(|external| external.shorten(steps, snapshot));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::services::copies::Kept;
+    use crate::services::copies::BufferedCommand;
     use crate::services::{Position, Session};
     use crate::wire::NodeId;
 
-    fn commands(all: &[&'static str]) -> Dormant {
+    fn commands(all: &[&'static str]) -> Buffered {
         let at = Position::default();
         let from = Session { node: NodeId(1), opened: at };
-        let kept = |command: &&'static str| Kept { at, from, number: 0, command: (*command).into() };
-        let mut dormant = Dormant::default();
-        all.iter().for_each(|command| dormant.push(kept(command)));
-        dormant
+        let kept = |command: &&'static str| BufferedCommand { at, from, number: 0, command: (*command).into() };
+        let mut buffered = Buffered::default();
+        all.iter().for_each(|command| buffered.push(kept(command)));
+        buffered
     }
 
     #[test]
     fn a_snapshot_stands_for_the_commands_before_it_unless_the_copy_was_replaced() {
-        let mut apart = Apart::default();
-        apart.replace(commands(&["a", "b", "c"]));
-        assert_eq!(std::iter::from_fn(|| apart.next()).count(), 4);
-        assert_eq!(apart.shorten(3, "ab".into()), Some(()));
-        assert_eq!(apart.kept.commands, commands(&["c"]).commands);
-        apart.replace(commands(&["x"]));
+        let mut external = External::default();
+        external.replace(commands(&["a", "b", "c"]));
+        assert_eq!(std::iter::from_fn(|| external.next()).count(), 4);
+        assert_eq!(external.shorten(3, "ab".into()), Some(()));
+        assert_eq!(external.kept.commands, commands(&["c"]).commands);
+        external.replace(commands(&["x"]));
         for _ in 0..3 {
-            assert_eq!(apart.shorten(4, "abc".into()), None);
-            apart.next();
+            assert_eq!(external.shorten(4, "abc".into()), None);
+            external.next();
         }
-        assert_eq!(apart.shorten(6, "x".into()), Some(()));
-        assert!(apart.kept.commands.is_empty() && apart.next().is_none());
+        assert_eq!(external.shorten(6, "x".into()), Some(()));
+        assert!(external.kept.commands.is_empty() && external.next().is_none());
     }
 }
