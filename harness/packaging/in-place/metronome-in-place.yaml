@@ -1,4 +1,4 @@
-# The tools in the place of the released ones, for nfpm: `.ci/packages build` calls it, and sets the variables.
+# The replacement for Pacemaker and Corosync. `.ci/packages build` sets the variables and runs nfpm.
 name: metronome-in-place
 arch: all
 platform: linux
