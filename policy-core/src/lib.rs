@@ -23,9 +23,9 @@
 //!
 //! Planning does no I/O and keeps no state: the same cluster at the same time gives the same plan.
 //!
-//! Below these, [`prepare`] and [`schedule`] turn a CIB into scores and Pacemaker's transition graph, which the feature
-//! `petgraph` opens to that library. [`coordinator`] carries out such graphs in a running cluster, and [`display`]
-//! prints what `crm_mon` and `crm_simulate` do.
+//! Below these, [`prepare`] and [`schedule`] turn a CIB into scores and Pacemaker's transition graph, which can be
+//! converted for `petgraph`. [`coordinator`] carries out such graphs in a running cluster, and [`display`] prints what
+//! `crm_mon` and `crm_simulate` do.
 //!
 //! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of
 //! the repository.

@@ -153,7 +153,7 @@ impl Shell {
         require(subjects.0 != subjects.1, primary, &needed).map(|()| subjects)
     }
 
-    /// The id of a constraint, such as `web-after-db`. An earlier constraint of this resource with that id makes way.
+    /// The id of a constraint, such as `web-after-db`. An earlier constraint of this resource with that id is replaced.
     fn id(&mut self, resource: &str, relation: &str, other: &str) -> String {
         let id = valid_id(&format!("{resource}-{relation}-{other}").replace(':', "-"));
         let cib = self.copy.document();

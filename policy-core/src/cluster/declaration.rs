@@ -1,4 +1,4 @@
-//! What the calls of a [`Cluster`](super::Cluster) note down.
+//! The declarations that the builder methods of [`Cluster`](super::Cluster) record.
 
 use crate::display::simulate::{Condition, Target};
 use std::time::Duration;
@@ -8,11 +8,11 @@ use std::time::Duration;
 pub(super) enum Declaration {
     Object(Object),
     Setting(Setting),
-    /// It works on all that was declared before it.
+    /// An edit of everything that was declared before it.
     Edit(Edit),
 }
 
-/// What is one statement of `crm configure`.
+/// One statement of `crm configure`.
 #[derive(Clone, Debug)]
 pub(super) enum Object {
     Service { name: String, agent: String },

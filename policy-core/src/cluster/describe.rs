@@ -1,4 +1,4 @@
-//! The calls that describe a cluster.
+//! The builder methods that describe a cluster.
 
 use super::configuration::score_text;
 use super::declaration::{Declaration, Edit, Fact, Object, Set, Setting};
@@ -32,8 +32,8 @@ impl Cluster {
         self.node(node.into(), Target::Fail)
     }
 
-    /// How much of something, such as `"cpu"` or `"memory"`, a node has for what services [`need`](Self::needs); none
-    /// unless it is said. This sets the option `placement-strategy` to `balanced`, unless that has a value.
+    /// How much of something, such as `"cpu"` or `"memory"`, a node has for what services [`need`](Self::needs); 0 by
+    /// default. This sets the option `placement-strategy` to `balanced`, unless that has a value.
     pub fn capacity(self, node: impl Into<String>, what: impl Into<String>, amount: u32) -> Self {
         self.set(Set::Capacity(node.into()), what, amount)
     }
@@ -115,7 +115,7 @@ impl Cluster {
         self.set(Set::Defaults, "resource-stickiness", score_text(score))
     }
 
-    /// When there is no room for all, resources with a higher priority run. It is 0 unless it is set.
+    /// When capacity is insufficient, resources with a higher priority run. It is 0 unless it is set.
     pub fn priority(self, resource: impl Into<String>, priority: i32) -> Self {
         self.meta(resource, "priority", priority)
     }
@@ -198,10 +198,10 @@ impl Cluster {
     }
 }
 
-/// # What is so at the moment
+/// # Current state
 ///
-/// Nothing runs unless it is said here, or comes from a CIB or an [applied](crate::Plan::apply) plan. These calls are
-/// events, and count in their order.
+/// Nothing runs unless it is declared here, or comes from a CIB or an [applied](crate::Plan::apply) plan. These calls
+/// are events, and count in their order.
 impl Cluster {
     /// The resource runs on this node. A service that runs on two nodes and is no clone is stopped on both, and started
     /// once.
@@ -224,7 +224,7 @@ impl Cluster {
         self.condition(resource.into(), node.into(), Condition::Failed)
     }
 
-    /// The resource could not be started on this node, which is then closed to it until a [`cleanup`](Self::cleanup).
+    /// The resource could not be started on this node, and is banned from it until a [`cleanup`](Self::cleanup).
     pub fn failed_to_start(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
         self.condition(resource.into(), node.into(), Condition::FailedToStart)
     }
@@ -241,7 +241,7 @@ impl Cluster {
     }
 
     /// How fit the copy on this node is for promotion, as its agent would report it; a negative score rules it out. It
-    /// is 1 unless it is said. In a cluster [from a CIB](Self::from_cib), copies without a score are not promoted.
+    /// is 1 by default. In a cluster [from a CIB](Self::from_cib), copies without a score are not promoted.
     pub fn promotion_score(self, clone: impl Into<String>, node: impl Into<String>, score: i32) -> Self {
         self.condition(clone.into(), node.into(), Condition::PromotionScore(score))
     }
@@ -264,13 +264,13 @@ impl Cluster {
     /// Removes a resource with its constraints, or one constraint by its id. A service that runs is stopped; the
     /// members of a group or clone stay.
     pub fn remove(self, name: impl Into<String>) -> Self {
-        // That it runs can be written only while it is configured.
+        // Its running state can be recorded only while it is still configured.
         let has_conditions = self.facts.iter().any(|fact| matches!(fact, Fact::Resource { .. }));
         let cluster = if has_conditions { self.written() } else { self };
         cluster.declare(Declaration::Edit(Edit::Remove(name.into())))
     }
 
-    /// Takes back the bans and preferences of a resource for a node.
+    /// Removes the bans and preferences of a resource for a node.
     pub fn clear(self, resource: impl Into<String>, node: impl Into<String>) -> Self {
         self.declare(Declaration::Edit(Edit::Clear { resource: resource.into(), node: node.into() }))
     }

@@ -54,7 +54,7 @@ pub struct Cluster {
     facts: Vec<Fact>,
 }
 
-/// What a cluster began with, which decides what is assumed where it is silent.
+/// The source of a cluster's description, which determines the defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Origin {
     Calls,
@@ -68,7 +68,7 @@ impl Default for Cluster {
     }
 }
 
-/// # In and out
+/// # Input and output
 impl Cluster {
     /// A cluster without nodes and services. It has quorum, and fencing is off unless it gets a
     /// [`fence_device`](Self::fence_device).
@@ -106,7 +106,7 @@ impl Cluster {
     ///
     /// # Errors
     /// A call named an unknown node or resource, or asked for something that no configuration can hold. What a real
-    /// cluster would accept and then stumble over, such as orders in a circle, is among [`Plan::problems`].
+    /// cluster would accept and then fail to execute, such as an ordering cycle, is among [`Plan::problems`].
     pub fn plan(&self, now: impl Into<Time>) -> Result<Plan, ClusterError> {
         let Time(now) = now.into();
         let (cib, resume) = self.build(now)?;

@@ -109,7 +109,7 @@ impl<'a> Sets<'a> {
         self.put(options, "cluster_property_set", name, value);
     }
 
-    /// The name under which an option is set: its present or its older one.
+    /// The name under which an option is set: its current or its older one.
     fn spelling(&self, name: &str) -> Option<&'static str> {
         let option = cluster_option(name)?;
         let is_set = |name: &&str| within(self.cib, "crm_config").any(|n| self.cib.attr(n, "name") == Some(name));

@@ -1,4 +1,4 @@
-//! Writes what is so at the moment into the status section.
+//! Writes the declared current state into the status section.
 
 use super::declaration::Fact;
 use super::error::require;

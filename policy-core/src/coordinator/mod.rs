@@ -7,6 +7,6 @@ pub mod attributes;
 pub mod controller;
 pub mod transition;
 
-/// Up to so many members say everything one by one, as Pacemaker's do. Each message costs every member, so more of them
-/// share messages and writes.
+/// Up to this many members send messages and writes individually, as Pacemaker does. Every member processes each
+/// message, so larger clusters batch them.
 pub const FEW_MEMBERS: usize = 8;

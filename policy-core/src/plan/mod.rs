@@ -1,4 +1,4 @@
-//! A schedule that answers questions.
+//! A schedule with typed queries.
 
 mod change;
 mod places;
@@ -152,8 +152,7 @@ impl Plan {
         &self.changes
     }
 
-    /// All that is to be done, each step after those that it waits for. What can never run stands last, as
-    /// [`Step::Never`].
+    /// All steps, each after those that it waits for. Steps that can never run come last, as [`Step::Never`].
     #[must_use]
     pub fn steps(&self) -> &[Step] {
         &self.steps
@@ -165,7 +164,7 @@ impl Plan {
         self.stages.iter().scan(self.steps(), |rest, &count| rest.split_off(..count))
     }
 
-    /// Circles, constraints without effect, and changes that are blocked. Empty for a sound cluster.
+    /// Ordering cycles, constraints without effect, and changes that are blocked. Empty for a sound cluster.
     #[must_use]
     pub fn problems(&self) -> &[Problem] {
         &self.problems
@@ -197,13 +196,13 @@ impl Plan {
         self.places.difference(&earlier.places)
     }
 
-    /// The cluster as it is when all steps have succeeded. Say what happens next, and plan again.
+    /// The cluster as it is when all steps have succeeded. Declare further events, and plan again.
     pub fn apply(&self) -> Cluster {
         self.applied.clone()
     }
 }
 
-/// The service that a step would start, stop, promote or demote, if its turn ever came.
+/// The service that a step would start, stop, promote or demote, if it could run.
 fn stuck_service(step: &Step) -> Option<&str> {
     let Step::Never { step, .. } = step else { return None };
     match &**step {

@@ -9,11 +9,11 @@ use core::fmt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Something that a person should look at. The rest of the plan holds.
+/// A problem that needs attention. The rest of the plan is still valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Problem {
-    /// Orders go round in a circle, so none of its steps can be the first.
+    /// An ordering cycle: none of its steps can be the first.
     Circle(Circle),
     /// A constraint from a text or a CIB names a node that the cluster does not have, and has no effect.
     UnknownNode {
@@ -33,7 +33,7 @@ pub enum Problem {
     Configuration(String),
 }
 
-/// Steps that wait for each other.
+/// An ordering cycle: steps that wait for each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Circle(Arc<[String]>);
 
@@ -77,8 +77,8 @@ pub(super) fn blocked_services(m: &Model) -> impl Iterator<Item = Problem> {
     })
 }
 
-/// Circles among the orders of two resources each. They hold nothing up while their services run, but will at the next
-/// start.
+/// Cycles among order constraints between two resources. They block nothing while their services run, but will at the
+/// next start.
 pub(super) fn circles_of_orders(cib: &Document) -> Vec<Circle> {
     let mut waits: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for order in constraints(cib, "rsc_order").filter(|&n| cib.attr(n, "kind") != Some("Serialize")) {

@@ -69,11 +69,11 @@ pub enum Step {
         /// The node.
         on: String,
     },
-    /// A step that is needed, but whose turn never comes. These stand last.
+    /// A step that is needed, but can never run. These come last.
     Never {
         /// The step.
         step: Box<Step>,
-        /// The circle that it is in or waits for, or `None` if it waits for an action that is impossible.
+        /// The cycle that it is in or waits for, or `None` if it waits for an action that is impossible.
         circle: Option<Circle>,
     },
 }
@@ -119,7 +119,7 @@ pub(super) fn stages(graph: &CompactGraph, sequence: &Sequence) -> Vec<Vec<Step>
     stages
 }
 
-/// The steps that cannot be taken, and the circles that are to blame.
+/// The steps that cannot run, and the cycles that block them.
 pub(super) fn never(graph: &CompactGraph, sequence: &Sequence) -> (Vec<Step>, Vec<Circle>) {
     let steps = |all: &[usize]| all.iter().filter_map(|&at| Step::of(&graph.steps[at].action)).collect::<Vec<_>>();
     let (mut stuck, mut circles) = (Vec::new(), Vec::new());

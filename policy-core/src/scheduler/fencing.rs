@@ -29,7 +29,7 @@ pub struct Device {
 /// # Errors
 /// [`Error`] if the document is not a CIB, or only a newer release can read it.
 pub fn devices(cib: &Document, node: &str, options: &Options) -> Result<Vec<Device>, Error> {
-    // A short cut, because most clusters change their resources often, and some have no fence devices.
+    // A fast path, because most clusters change their resources often, and some have no fence devices.
     let stonith = |&n: &_| cib.attr(n, "class").is_some_and(|class| class.eq_ignore_ascii_case("stonith"));
     if !cib.descendants(cib.root()).any(|n| stonith(&n)) {
         return Ok(Vec::new());

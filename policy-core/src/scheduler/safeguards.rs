@@ -76,7 +76,7 @@ impl Model {
 }
 
 impl Safeguards {
-    /// Why actions are blocked, in words for an administrator.
+    /// Why actions are blocked, as text for an administrator.
     pub fn reasons(&self) -> impl Iterator<Item = &str> {
         self.blocked.values().map(String::as_str)
     }

@@ -1,4 +1,4 @@
-//! Strict planning: the rules by which a coordinator decides otherwise than Pacemaker's scheduler.
+//! Strict planning: the rules by which a coordinator decides differently from Pacemaker's scheduler.
 //!
 //! They are switched on by options that the coordinator adds to its input. So `crm_simulate` gives Pacemaker's answer
 //! for any CIB, and the coordinator's for a saved input. `docs/differences.md` lists the rules.

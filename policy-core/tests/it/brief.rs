@@ -7,7 +7,7 @@ use policy_core::scheduler::model::Model;
 use policy_core::{Options, prepare};
 use std::path::Path;
 
-/// All that `crm_mon` can say, as text and as elements.
+/// All output of `crm_mon`, as text and as XML.
 fn shown(cib: Document) -> Option<Vec<String>> {
     let cib = prepare(cib).ok()?;
     let all = Monitor { display: Display { inactive: true, detail: true, ..Display::default() }, ..Monitor::whole() };

@@ -1,4 +1,4 @@
-//! What the controller makes of cluster options [IN-8.1].
+//! How the controller reads cluster options [IN-8.1].
 
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ControllerOptions;

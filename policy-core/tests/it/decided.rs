@@ -1,5 +1,5 @@
-//! Cases in which the released program (2.1.5) and the specification differ, or which the specification leaves to an
-//! experiment with the released program. Each test says which it is.
+//! Cases in which Pacemaker (2.1.5) and the specification differ, or which the specification leaves to an experiment
+//! with Pacemaker. Each test says which it is.
 
 use cib_core::xml::Document;
 use policy_core::display::report::{self, Report};
@@ -79,7 +79,7 @@ fn a_degraded_start_is_a_start() {
     assert_eq!(promoted.len(), 1, "{promoted:?}");
 }
 
-/// A group after one of its own members, or before, is a circle. Both programs say that the transition is invalid when
+/// A group after one of its own members, or before, is a cycle. Both programs say that the transition is invalid when
 /// it waits for itself, and have no trouble with the other direction.
 #[test]
 fn a_group_after_its_own_member_waits_for_itself() {

@@ -8,7 +8,7 @@ use policy_core::scheduler::model::{Model, Wants};
 use policy_core::{Options, schedule};
 use std::path::Path;
 
-/// A generator of numbers that is the same everywhere.
+/// A deterministic pseudo-random number generator.
 struct Numbers(u64);
 
 impl Numbers {

@@ -1,4 +1,4 @@
-//! Orderings, tickets and fencing on small clusters, read as a person would: what is done, and what waits for what.
+//! Orderings, tickets and fencing on small clusters: the planned actions and their dependencies.
 
 use cib_core::xml::Document;
 use policy_core::scheduler::graph::{CompactGraph, DotOptions, Graph, dot};
@@ -156,7 +156,7 @@ fn a_lost_ticket_stops_what_depends_on_it() {
     assert!(!cluster.dot().contains("A_stop_0"));
 }
 
-/// Nobody's stack is long enough for this recursion; it must not matter.
+/// A chain that would overflow the stack with plain recursion.
 #[test]
 fn a_long_chain_restarts_to_its_end() {
     const LENGTH: usize = 2_000;
@@ -193,15 +193,15 @@ fn both_forms_of_a_graph_say_the_same() {
     assert_eq!(Graph::from(compact), full);
 }
 
-/// An ordering of a resource with itself aborts the reference program; it means nothing [OR-1.4].
+/// An ordering of a resource with itself aborts Pacemaker; it means nothing [OR-1.4].
 #[test]
 fn an_ordering_with_itself_means_nothing() {
     let cluster = Cluster::default().dummy("A", "", false).constraint(r#"<rsc_order id="o" first="A" then="A"/>"#);
     assert!(cluster.dot().contains("\"A_start_0 n1\" [ style=bold"));
 }
 
-/// Found with the released scheduler: with unfencing in use, the probe of a cloned fence device comes before the
-/// instance's own start.
+/// Observed with Pacemaker: with unfencing in use, the probe of a cloned fence device comes before the instance's own
+/// start.
 #[test]
 fn a_cloned_fence_device_is_probed_before_its_own_start() {
     let cluster = Cluster {

@@ -9,7 +9,7 @@ const NODES: &str = r#"<cib have-quorum="1" dc-uuid="1" validate-with="pacemaker
   <nodes><node id="1" uname="n1"/><node id="2" uname="n2"/><node id="3" uname="n3"/><node id="4" uname="n4"/></nodes><resources/><constraints/></configuration><status>
   STATES</status></cib>"#;
 
-/// Four nodes, of which the last is away; what runs and failed stands in the histories.
+/// Four nodes, of which the last is offline; the histories say what runs and what has failed.
 fn cluster(text: &str, histories: [&str; 3]) -> Document {
     let state = |(id, history): (usize, &&str)| {
         let id = id + 1;

@@ -6,7 +6,7 @@
 //! its delay.
 //!
 //! Every manager announces its protocol version in the private attribute `#attrd-protocol` of its node ([CT-8.3]),
-//! which tools show. The released managers treat older versions differently. This one need not, because its messages
+//! which tools show. Pacemaker's managers treat older versions differently. This one need not, because its messages
 //! have been complete from the start.
 
 mod request;
@@ -22,7 +22,7 @@ use crate::coordinator::controller::{Answers, Ballot, CibWrite, ElectionState, E
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-/// The protocol of the specification, as the released managers number it ([CT-8.3]).
+/// The protocol version, in Pacemaker's numbering ([CT-8.3]).
 const PROTOCOL: &str = "7";
 
 /// What the driver has to do, in order.
@@ -186,7 +186,7 @@ impl Attributes {
     pub fn handle_group(&mut self, now: Duration, joined: &[(NodeId, String)], left: &[NodeId]) {
         self.elector.set_age(self.age + (now - self.started));
         self.repeated.clear();
-        // One table stands for those that the writer would send to each of them.
+        // One broadcast of the table replaces a separate message to each new node.
         let is_crowd = joined.len() > FEW_MEMBERS;
         for (id, name) in joined {
             // A machine that replaces another one may have its name and a new id ([CT-1.6]).

@@ -387,8 +387,8 @@ fn late_ballots_make_no_storm() {
     for manager in &mut managers {
         manager.handle_group(ms(u64::from(manager.me)), &nodes, &[]);
     }
-    // A token goes round a lossy ring: the node that has it sends its messages, and gets those sent since its last
-    // turn.
+    // A token goes round a lossy ring: the node that has it sends its messages, and gets those sent since it last held
+    // the token.
     let (mut ballots, mut order, mut heard) = (0, Vec::new(), [0; 5]);
     for turn in 0..200 {
         let (now, node) = (ms(1000 + turn * 400), turn as usize % 5);

@@ -121,7 +121,7 @@ impl Attributes {
         })
     }
 
-    /// Completes an update: adds this node's name if there is none, and computes increments from the present value.
+    /// Completes an update: adds this node's name if there is none, and computes increments from the current value.
     fn expand(&self, mut update: Update) -> Update {
         let node = update.node.get_or_insert_with(|| self.name.clone()).to_lowercase();
         if let Some(increment) = update.value.as_deref().and_then(increment_of) {
@@ -329,8 +329,8 @@ impl Attributes {
                 }
             }
         }
-        // What is still on its way reaches this writer, too. When many nodes meet, each of which was its own writer,
-        // that saves an answer to each.
+        // Updates in flight reach this writer, too. When many nodes merge, each of which was its own writer, that saves
+        // a reply to each.
         lacking.retain(|update| self.nodes.len() <= crate::coordinator::FEW_MEMBERS || !self.repeated.contains(update));
         if !lacking.is_empty() {
             self.repeated.extend_from_slice(&lacking);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use std::collections::BTreeSet;
 
-/// How long a client waits at most.
+/// The timeout of a waiting client.
 const PATIENCE: Duration = Duration::from_secs(15);
 
 /// One client.

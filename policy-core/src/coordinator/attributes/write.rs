@@ -133,7 +133,7 @@ impl Attributes {
                 };
                 failures.into_iter().filter_map(unset).collect()
             }
-            // A delay holds back the values of all nodes, so it takes the right to remove them.
+            // A delay holds back the values of all nodes, so it requires permission to remove them.
             Ok(Some(Request::UpdateDelay { name, .. })) => {
                 let attribute = &self.table[&name];
                 attribute

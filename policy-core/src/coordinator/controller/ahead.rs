@@ -1,11 +1,11 @@
-//! Probes that are sent ahead, and wait for their turn on their node.
+//! Pipelined probes: sent ahead by the coordinator, and queued on their node.
 //!
 //! A node takes only a few jobs at once ([CT-5.7]). If the coordinator sent each probe only when another has ended, a
-//! first start would need an order and a write for every few probes, and every member receives each of those. So in a
+//! first start would need a request and a write for every few probes, and every member receives each of those. So in a
 //! large cluster it sends a node many probes together, and tells it how many may run at once.
 //!
-//! An aborted transition has to wait for all that it has sent. Therefore a node gives a probe back that has not begun
-//! within [`TURN`]. The coordinator sends it again later, and sends that node one fewer ahead.
+//! An aborted transition has to wait for every action that it has sent. Therefore a node rejects a probe that has not
+//! started within [`QUEUE_TIMEOUT`]. The coordinator resends it later, and shrinks that node's window by one.
 
 use super::record::op_status;
 use super::{ActionEnd, Controller, Event, Message, Receiver, Report, Timer};
@@ -13,35 +13,35 @@ use crate::coordinator::transition::TransitionKey;
 use crate::scheduler::graph::Action;
 use std::time::Duration;
 
-/// The longest wait of a probe for its turn.
+/// How long a probe may stay queued.
 pub(super) const TURN: Duration = Duration::from_secs(1);
 
 /// The attribute of an action that says how many probes may run at once. Agents do not get it.
 const AT_ONCE: &str = "CRM_meta_probes_at_once";
 
-/// The reason in the answer that gives a probe back. Its status is that of any operation that was refused, so nobody
-/// can take it for a result.
+/// The exit reason of a rejected probe. Coordinators match on this text, so it is part of the wire format. The status
+/// is that of any refused operation, so the reply cannot be mistaken for a result.
 const GIVEN_BACK: &str = "The probe did not get its turn";
 
-/// A probe that waits on its node.
+/// A probe that is queued on its node.
 #[derive(Debug)]
 pub(super) struct Waiting {
     action: Box<Action>,
     key: String,
     feature_set: String,
     at_once: usize,
-    /// When it is given back.
+    /// When it is rejected.
     until: Duration,
 }
 
-/// Whether an answer gives a probe back.
+/// Whether a reply rejects a queued probe.
 pub(super) fn gives_back(report: &Report) -> bool {
     report.op_status == op_status::INVALID && report.exit_reason == GIVEN_BACK
 }
 
 impl Controller {
-    /// Whether this node, as coordinator, may send probes ahead: many at once, which wait for their turn on their node.
-    /// It saves most messages of a first start, and all members must run a release that knows it. At first it may not.
+    /// Enables pipelining of probes while this node is coordinator: many are sent at once, and queued on their node. It
+    /// saves most messages of a first start, and all members must run a release that supports it. Off by default.
     pub fn send_probes_ahead(&mut self, may: bool) {
         self.sends_ahead = may;
     }
@@ -54,7 +54,7 @@ impl Controller {
         order
     }
 
-    /// Takes an order of the coordinator. It is carried out at once, unless it was sent ahead.
+    /// Handles an action from the coordinator. It is executed at once, unless it is a pipelined probe.
     pub(super) fn take_order(&mut self, now: Duration, mut action: Box<Action>, key: String, feature_set: String) {
         let is_probe = action.is_probe();
         match action.attributes.pop_if(|(name, _)| is_probe && name == AT_ONCE) {
@@ -66,7 +66,7 @@ impl Controller {
         }
     }
 
-    /// Begins the probes whose turn it is, and gives back those that cannot wait any longer.
+    /// Starts queued probes up to the job limit, and rejects those that have timed out.
     pub(super) fn take_turns(&mut self, now: Duration) {
         while let Some(first) = self.ahead.front() {
             let is_over = first.until <= now || self.refusal_to_run("monitor").is_some();
@@ -94,14 +94,14 @@ impl Controller {
         self.send(Receiver::Dc, Message::Result { place: self.place_of(None), resource, key, operation_key, report });
     }
 
-    /// A node has given back the probe with this transition key. If it is of another transition, nobody waits for it.
+    /// Requeues the rejected probe with this transition key, unless it belongs to another transition.
     pub(super) fn take_back(&mut self, key: &str) {
         let number = self.transition.number();
         let is_own = |key: &TransitionKey| key.transition == number && key.uuid == self.me.uuid.trim_end();
         let Some(id) = key.parse().ok().filter(is_own).and_then(|key| u32::try_from(key.action).ok()) else { return };
         if self.transition.take_back(id) {
             self.timers.remove(&Timer::Action(id));
-            // This order has its answer, like any that was refused. The probe gets a new one.
+            // The rejection ends this request. The probe is sent again in a new one.
             self.log(Event::ActionEnded { number, action: id, end: ActionEnd::Confirmed });
             self.pass_wanted = true;
         }

@@ -1,8 +1,8 @@
 //! Keeps the answers in an election of a large group from growing with the square of its size.
 //!
 //! When all nodes vote at once, each would answer all others ([CT-3.5]). But a candidate that is worse than one that
-//! was answered just before will lose to that one, and all nodes see it give up. So its answer waits, and is dropped
-//! then. If it does not give up, the answer is only late.
+//! was answered just before will lose to that one, and all nodes see it concede. So its answer waits, and is dropped
+//! then. If it does not concede, the answer is only late.
 
 use super::{Ballot, Candidate, FeatureSet, NodeId};
 use crate::coordinator::FEW_MEMBERS;
@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use std::collections::BTreeMap;
 
-/// How long a candidate keeps those waiting that are worse.
+/// How long replies to worse candidates are delayed.
 const WAIT: Duration = Duration::from_secs(1);
 
 /// What candidates are compared by; the lowest wins.
@@ -33,7 +33,7 @@ impl Answers {
         self.due = self.due.filter(|_| !self.waiting.is_empty());
     }
 
-    /// Returns the `answer` to a `vote` of `peer`, if it is to be sent at once. `gives_up`: this node was a candidate
+    /// Returns the `answer` to a `vote` of `peer`, if it is to be sent at once. `concedes`: this node was a candidate
     /// itself until that vote, which the others have to learn. `known`: number of known peers.
     pub(crate) fn admit(
         &mut self,
@@ -61,7 +61,7 @@ impl Answers {
         }
     }
 
-    /// This node votes itself. An answer after that would tell the others that it has given up.
+    /// This node votes itself. An answer after that would tell the others that it has conceded.
     pub(crate) fn clear(&mut self) {
         *self = Answers::default();
     }

@@ -1,4 +1,4 @@
-//! Reactions to changes of the CIB, above all for the present transition ([CT-5.12]).
+//! Reactions to changes of the CIB, above all for the current transition ([CT-5.12]).
 
 use super::coordinate::Abort;
 use super::{Controller, Generation, Membership, NodeId, Output, Peer, State};
@@ -179,7 +179,7 @@ impl Controller {
                 ["configuration/nodes/node", "status/node_state"].map(|entry| format!("/cib/{entry}[@id='{id}']"));
             changes.iter().any(|change| change.kind == ChangeKind::Delete && paths.contains(&change.path))
         };
-        // Whoever erases all nodes does not mean this one, which may have yet to be fenced.
+        // Erasing all nodes is not a removal of this one, which may still have to be fenced.
         let is_gone = |peer: &&Peer| {
             peer.state == Some(Membership::Lost) && deleted(peer.id) && !recorded(peer.id) && recorded(self.me.id)
         };
@@ -339,7 +339,7 @@ fn last_id(path: &str) -> Option<&str> {
     quoted(path.rsplit_once("[@id=")?.1)
 }
 
-/// What stands between the first character of a text and the next of that kind.
+/// The text between the opening quote and the matching closing one.
 fn quoted(text: &str) -> Option<&str> {
     let mut rest = text.chars();
     let quote = rest.next()?;

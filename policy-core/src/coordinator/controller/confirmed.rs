@@ -1,4 +1,4 @@
-//! Keeps the results that a node records while its confirmation of a join is on its way.
+//! Keeps the results that a node records while its confirmation of a join is in flight.
 //!
 //! The coordinator replaces the node's history in the CIB by the confirmed one ([CT-4.7]). That lacks everything that
 //! the node has written after it sent its confirmation. If an operation ended in between, its result would be lost, and
@@ -16,7 +16,7 @@ use cib_core::xml::{Document, XmlNode};
 pub(super) const REFRESH: &str = "build_active_RAs";
 
 /// Writes to the node's own history since the last confirmation, each with the names of its entries: a later write of
-/// the same entries replaces an earlier one. `None`: no confirmation is on its way.
+/// the same entries replaces an earlier one. `None`: no confirmation is in flight.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SinceConfirmed(Option<Vec<(String, CibWrite)>>);
 
@@ -27,8 +27,8 @@ impl SinceConfirmed {
         self.0 = to_another.then(Vec::new);
     }
 
-    /// Whether a confirmation is on its way. One of an empty history leaves no trace in the CIB, and counts as on its
-    /// way until the next.
+    /// Whether a confirmation is in flight. One of an empty history leaves no trace in the CIB, and counts as in flight
+    /// until the next.
     fn keeps(&self) -> bool {
         self.0.is_some()
     }

@@ -73,7 +73,7 @@ pub enum RemoteInput {
 pub(super) struct Monitor {
     interval: Duration,
     timeout: Duration,
-    /// When to ask next; or, if a question is open, how long to wait for the answer.
+    /// When to send the next ping; or, if one is outstanding, when it times out.
     at: Duration,
     asked: bool,
     reported: bool,
@@ -95,7 +95,7 @@ pub(super) struct Connection {
     port: u16,
     pub(super) up: bool,
     going: Option<Going>,
-    /// When to give up the present attempt; or, after it, when to make the next one.
+    /// When to give up the current attempt; or, after it, when to make the next one.
     attempt: Option<Duration>,
     trying: bool,
     pub(super) monitors: BTreeMap<u32, Monitor>,
@@ -254,7 +254,8 @@ impl Controller {
         let has_restarted = next_call <= 1 && self.remotes.get(name).is_some_and(|r| r.member && r.since + 1 < started);
         let Some(connection) = self.connections.get_mut(name) else { return };
         let Some(going) = connection.going.clone() else { return };
-        // The node that hands the connection over has not noticed yet that it is broken, and the history void.
+        // The node that hands the connection over has not noticed yet that it is broken, and that the history is
+        // invalid.
         if has_restarted && going.task == "migrate_from" {
             return self.give_up(now, name, going.call, 1, op_status::ERROR, "Remote executor has restarted");
         }

@@ -1,5 +1,4 @@
-//! The connections of one node to remote nodes. There may be hundreds, so the next timer among them is not searched
-//! for.
+//! The connections of one node to remote nodes. There may be hundreds, so their timers are indexed by deadline.
 
 use super::connection::Connection;
 use std::time::Duration;
@@ -45,7 +44,7 @@ impl Connections {
         self.by_name.iter().map(|(name, (connection, _))| (name, connection))
     }
 
-    /// Notes the times of those that have changed, so that they need not be looked at again.
+    /// Indexes the deadlines of the connections that have changed.
     pub(super) fn note_times(&mut self) {
         while let Some(name) = self.changed.pop_first() {
             let Some((connection, noted)) = self.by_name.get_mut(&name) else { continue };

@@ -32,12 +32,12 @@ impl Abort {
         Abort::new(INFINITY, Completion::Restart, reason)
     }
 
-    /// The same because a remote node has come, which is no reason to keep others waiting.
+    /// An abort because a remote node has joined. Other connections still start.
     pub(super) fn for_remote(reason: &str) -> Self {
         Abort { spared: Spared::Connections, ..Abort::restart(reason) }
     }
 
-    /// The same abort, after which the graph goes on with its probes.
+    /// The same abort, except that probes still start.
     pub(super) fn but_probe(self) -> Self {
         Abort { spared: Spared::ConnectionsAndProbes, ..self }
     }
@@ -52,7 +52,7 @@ pub(super) struct Scheduling {
     runs: u32,
     source: String,
     delayed: Option<String>,
-    /// When the last plan has to be made anew, even if it was not carried out, in seconds since 1970.
+    /// When the last plan has to be recomputed, even if it was not carried out, in seconds since 1970.
     expires: Option<i64>,
 }
 
@@ -129,7 +129,8 @@ impl Controller {
         }
     }
 
-    /// Something outside the CIB has changed on which the last plan depends. Only the coordinator does anything.
+    /// Aborts the transition and schedules again, because an input outside the CIB has changed. Has no effect unless
+    /// this node is the coordinator.
     #[doc(hidden)]
     pub fn plan_again(&mut self, now: Duration, reason: &str) {
         if self.is_dc {

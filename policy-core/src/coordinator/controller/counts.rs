@@ -49,7 +49,7 @@ impl Controller {
         }
     }
 
-    /// Waits no longer.
+    /// Stops waiting for the fail counts.
     pub(super) fn forget_counts(&mut self) {
         self.timers.remove(&Timer::Counts);
         if std::mem::take(&mut self.counts).hold_plans {

@@ -6,7 +6,7 @@
 //! the age went on growing, two processes of nearly the same age would each find themselves older than a ballot that
 //! took long to arrive. Both would win and vote again, and flood a lossy ring with votes.
 //!
-//! A vote that is still on its way answers all votes that arrive before it: their senders receive it later in the same
+//! A vote that is still in flight answers all votes that arrive before it: their senders receive it later in the same
 //! order, and lose. The rule asks for a new vote for each of them. If all nodes of a group elect at once, that costs
 //! the fourth power of its size in messages.
 
@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use std::collections::BTreeSet;
 
-/// For this long after a loss, wins do not count; and storms are counted in windows of this length.
+/// For this long after a loss, wins do not count; and election storms are counted in windows of this length.
 const WINDOW: Duration = Duration::from_secs(2);
 
 /// The state of an elector.
@@ -74,7 +74,7 @@ pub struct Elector {
     age: Duration,
     /// Whether its age has to compare with those of Pacemaker's processes.
     like_pacemaker: bool,
-    /// Storms seen.
+    /// The number of election storms detected: bursts of repeated votes.
     pub storms: u64,
 }
 
@@ -97,7 +97,7 @@ impl Elector {
         }
     }
 
-    /// Where it stands.
+    /// The current state.
     pub fn state(&self) -> ElectionState {
         self.state
     }
@@ -140,8 +140,8 @@ impl Elector {
     }
 
     /// Pacemaker's age is the processor time of its process, in whole microseconds ([CT-3.2]). Among such voters a
-    /// thousandth of the age counts, about what one of them uses. So a newcomer does not take the office from a node
-    /// that has had it for long.
+    /// thousandth of the age counts, about what one of them uses. So a newcomer does not take the coordinator role from
+    /// a node that has had it for long.
     pub(crate) fn count_like_pacemaker(&mut self, like: bool) {
         self.like_pacemaker = like;
     }
@@ -381,7 +381,7 @@ mod tests {
         assert_eq!(ask(20, 1), ElectionState::Start);
     }
 
-    /// A node that cannot store votes with this age.
+    /// A node with a failed disk votes with age zero.
     #[test]
     fn a_node_without_age_loses_to_all_others() {
         assert_eq!(elect(&[0, 20, 10], &[0]).0, 1);

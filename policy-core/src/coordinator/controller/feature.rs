@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::fmt;
 use std::str::FromStr;
 
-/// More formats than there will ever be.
+/// An upper bound on format numbers.
 const MOST_FORMATS: u32 = 64;
 
 /// A version such as `3.20.5`, compared number by number; missing numbers are 0.

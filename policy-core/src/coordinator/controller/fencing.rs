@@ -80,12 +80,12 @@ impl Controller {
         }));
     }
 
-    /// Tells the id and name of a node that may never have been seen, so that its fencing can be recorded.
+    /// Registers the id and name of a node that may never have been seen, so that its fencing can be recorded.
     pub fn know_node(&mut self, id: NodeId, name: &str) {
         self.peers.learn(id, name);
     }
 
-    /// A fencing operation has ended; every controller hears of it.
+    /// A fencing operation has ended; every controller is notified.
     pub fn handle_fenced(&mut self, now: Duration, outcome: &FencingOutcome) {
         self.tell_fenced(outcome);
         if outcome.action != "on" {
@@ -95,7 +95,7 @@ impl Controller {
     }
 
     /// A fencing operation has ended, but its target has booted since the operation began, and is back. So the
-    /// operation says nothing about its present state.
+    /// operation says nothing about its current state.
     pub fn handle_fenced_before(&mut self, now: Duration, outcome: &FencingOutcome) {
         self.tell_fenced(outcome);
         if outcome.action != "on" {
@@ -237,8 +237,8 @@ impl Controller {
         if peer.state.is_none() {
             peer.state = Some(Membership::Lost);
         }
-        // Also for a node that was never seen: unless the CIB says that it is not a member, it would be fenced again
-        // and again.
+        // Also for a node that was never seen: unless the CIB says that it is not a member, it would be fenced
+        // repeatedly.
         let absent = peer.state == Some(Membership::Lost);
         peer.set_phase(JoinPhase::None);
         peer.expected = Some(Expected::Down);

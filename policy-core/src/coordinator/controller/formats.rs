@@ -43,7 +43,7 @@ impl Formats {
         Formats { confirmed: format.max(1), ..self }
     }
 
-    /// Why a node with this feature set may not join, or may not coordinate.
+    /// The version mismatch, if any, that keeps a node with this feature set from joining or coordinating.
     pub fn misfit(&self, other: &FeatureSet) -> Option<Misfit> {
         let theirs = other.format();
         if theirs < self.oldest {
@@ -56,7 +56,7 @@ impl Formats {
     }
 }
 
-/// Why two nodes cannot be members of one cluster.
+/// A version mismatch: why two nodes cannot be members of one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Misfit {

@@ -19,7 +19,7 @@ pub struct Identity {
     pub version: String,
     /// `cluster-name` to write if none is known.
     pub cluster_name: Option<String>,
-    /// Identifies the transitions of this process; 36 characters, unique for ever in this cluster.
+    /// Identifies the transitions of this process; 36 characters, unique forever in this cluster.
     pub uuid: String,
     /// Age of the process at the driver's time 0, which elections compare.
     pub age: Duration,

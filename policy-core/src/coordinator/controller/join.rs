@@ -344,7 +344,7 @@ impl Controller {
         }
     }
 
-    /// Takes the coordinator's verdict ([CT-4.4]).
+    /// Handles the coordinator's join result ([CT-4.4]).
     pub(super) fn take_result(&mut self, _now: Duration) {
         let Some(message) = self.message.clone() else { return };
         let (from, Message::JoinResult { join, accepted, dc_leaving, remotes, .. }) = &*message else { return };
@@ -356,7 +356,7 @@ impl Controller {
         if *from == self.me.id && !self.is_dc {
             return;
         }
-        // A verdict of an earlier round must not confirm the present one.
+        // A result of an earlier round must not confirm the current one.
         if Some((*from, *join)) != self.join.asked || !self.set_dc(*from) {
             return;
         }

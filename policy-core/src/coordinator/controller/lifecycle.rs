@@ -158,7 +158,7 @@ impl Controller {
         let Some(peer) = self.peers.get(id) else { return };
         let (active, node) = (peer.is_active(), peer.name.clone());
         self.repetitions.forget();
-        // Every member takes note of a greeting, whomever it is for. So one is enough for all that come together.
+        // Every member processes a `Hello`, whatever its receiver. So one is enough for all nodes that join together.
         let greets = |output: &Output| matches!(output, Output::Send { message: Message::Hello, .. });
         if change == Change::Online && !self.is_dc && id != self.me.id && !self.outputs.iter().any(greets) {
             self.send(Receiver::Node(id), Message::Hello);
@@ -404,7 +404,7 @@ impl Controller {
         self.outputs.push_back(Output::Attribute(request));
         let news = self.leaving.insert(from, epoch).is_none();
         if news && (!self.transition.is_complete() || self.schedule.is_awaited()) {
-            // Until the attribute is in the CIB, the graph in hand might still start something there.
+            // Until the attribute is in the CIB, the current graph might still start something there.
             self.abort(now, Abort::restart("Shutdown requested"));
         }
     }

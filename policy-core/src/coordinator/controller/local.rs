@@ -233,7 +233,7 @@ impl Controller {
         self.delete_in_history(&place.uuid, xpath);
     }
 
-    /// The running or waiting operation of a resource on this node, as a history entry. The released controller leaves
+    /// The running or waiting operation of a resource on this node, as a history entry. Pacemaker's controller leaves
     /// it out when it joins a coordinator, which may then start the resource on another node while the first start is
     /// still running here. So this controller includes it ([CT-6.4]: "the pending entry tells the scheduler that
     /// something may be running").

@@ -80,7 +80,7 @@ impl Controller {
     /// Ends the pending entries of a resource's recurring operations. If such an operation failed at once, or never
     /// reported a result, its entry stays pending, and the stop of its resource does not overwrite it ([CT-6.3],
     /// [CT-6.4]). The scheduler would take the stopped instance for a monitored one, and with a clone it would start
-    /// and stop another instance again and again.
+    /// and stop another instance repeatedly.
     pub(super) fn end_pending_of(&mut self, remote: Option<&str>, resource: &str) {
         let place = self.place_of(remote);
         let Some(lrm) = self.lrm(remote) else { return };
@@ -96,7 +96,7 @@ impl Controller {
     }
 
     /// Cancels the recurring operations whose failure was cleared although it lasts, and deletes their entries, so that
-    /// they are scheduled again. An executor reports only changes: the resource would count as healthy for ever.
+    /// they are scheduled again. An executor reports only changes: the resource would count as healthy forever.
     pub(super) fn restart_failing(&mut self, remote: Option<&str>, is_cleared: impl Fn(&Record) -> bool) {
         let Some(lrm) = self.lrm(remote) else { return };
         let fails = |r: &&Record| r.operation.interval_ms > 0 && !r.is_pending() && !r.is_awaited() && r.is_failed();

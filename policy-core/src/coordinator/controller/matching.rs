@@ -97,7 +97,7 @@ impl Controller {
         self.match_own(now, place, &key, operation_key, rc, countable);
     }
 
-    /// Handles a result of the present graph: steps 7 and 8 of [CT-5.9].
+    /// Handles a result of the current graph: steps 7 and 8 of [CT-5.9].
     fn match_own(
         &mut self,
         now: Duration,
@@ -176,7 +176,7 @@ impl Controller {
         }
         let Some(action) = self.transition.action(id).cloned() else { return };
         if action.element.operation == "notify" {
-            // An agent that hangs says as little as one that fails, and to ask it again would not help.
+            // A notification that times out is ignored like one that fails; retrying would not help.
             self.end_action(id, ActionEnd::Lost, false);
             self.pass_wanted = true;
             return;

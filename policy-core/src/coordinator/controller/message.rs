@@ -81,11 +81,11 @@ pub enum Message {
         /// Version of its CIB, if it has one, and whether its schema is known.
         generation: Option<Generation>,
     },
-    /// The coordinator's verdict.
+    /// The coordinator accepts or refuses the join.
     JoinResult {
         /// Round of offers.
         join: u32,
-        /// Accepted, or refused for good.
+        /// Accepted, or refused permanently.
         accepted: bool,
         /// The coordinator is about to leave.
         dc_leaving: bool,

@@ -148,7 +148,7 @@ pub struct Controller {
     queue: VecDeque<Entry>,
     message: Option<Arc<(NodeId, Message)>>,
     stalled: bool,
-    /// Whether to make a pass over the graph after the present input.
+    /// Whether to make a pass over the graph after the current input.
     pass_wanted: bool,
     outputs: VecDeque<Output>,
     timers: timers::Timers,
@@ -322,8 +322,8 @@ impl Controller {
         self.state
     }
 
-    /// A plan that the coordinator makes over and over, and carries out only after pauses from now on. Reported once
-    /// for each such series: worth a line of the log. Ask after [`Controller::handle_compact_graph`].
+    /// A plan that the coordinator makes repeatedly, and carries out only after pauses from now on. Reported once for
+    /// each such series: the driver should log it. Call it after [`Controller::handle_compact_graph`].
     pub fn poll_repetition(&mut self) -> Option<Repetition> {
         self.repetitions.poll()
     }

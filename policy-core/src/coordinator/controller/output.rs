@@ -35,7 +35,7 @@ pub enum Output {
         /// The node with the best copy.
         holder: NodeId,
     },
-    /// Compute a schedule from the present CIB; answer with [`Controller::handle_graph`].
+    /// Compute a schedule from the current CIB; answer with [`Controller::handle_graph`].
     Schedule(ScheduleRequest),
     /// Run an operation on this node, or over its connection on a remote node ([`Operation::remote`]). Answer with
     /// [`Controller::handle_report`], for recurring operations each time the result changes.

@@ -13,9 +13,9 @@ impl Controller {
     /// Makes this controller a peer of Pacemaker's, or, with `false`, of Metronome's alone. It announces `feature_set`
     /// from here on.
     ///
-    /// Beside Pacemaker it writes the states of nodes in the form of that feature set, and votes with an age that
-    /// compares with theirs. It writes the coordinator's options only into the cluster's own document, and holds no
-    /// connections to remote nodes.
+    /// In a mixed cluster with Pacemaker it writes the states of nodes in the form of that feature set, and votes with
+    /// an age that compares with theirs. It writes the coordinator's options only into the cluster's own document, and
+    /// holds no connections to remote nodes.
     pub fn set_beside_pacemaker(&mut self, beside: bool, feature_set: FeatureSet) {
         self.beside_pacemaker = beside;
         self.me.feature_set = feature_set;

@@ -7,7 +7,7 @@ use super::message::NodeId;
 /// Whether a node is a member in the messaging layer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Membership {
-    /// It is in the present view.
+    /// It is in the current view.
     Member,
     /// It was a member, but is not any more.
     Lost,

@@ -156,12 +156,13 @@ impl Controller {
         }
     }
 
-    /// Writes which release coordinates. That raises the epoch if it was another one before. Beside Pacemaker it
-    /// therefore waits for quorum and the end of the join: otherwise an outdated copy could become the newest one.
+    /// Writes which release coordinates. That raises the epoch if it was another one before. In a mixed cluster with
+    /// Pacemaker it therefore waits for quorum and the end of the join: otherwise an outdated copy could become the
+    /// newest one.
     pub(super) fn write_office(&mut self) {
         let mut writes = vec![CibWrite::root(&[("crm_feature_set", self.me.feature_set.to_string())])];
         let watchdog = self.me.watchdog.to_string();
-        // In the order in which a coordinator of the released programs writes them.
+        // In the order in which Pacemaker's coordinator writes them.
         let mut options = vec![
             ("have-watchdog", watchdog),
             ("dc-version", self.me.version.clone()),

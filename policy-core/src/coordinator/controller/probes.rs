@@ -3,7 +3,7 @@
 //! At a first start every resource is probed on every node, and every member applies every write to the CIB. Each probe
 //! would make two: its pending entry ([CT-6.4]) and its result. So after the first few probes of a series, only those
 //! that take long get a pending entry, and results that are as expected wait a moment for each other. Any other write
-//! of this node takes them along first, so writes keep their order.
+//! of this node flushes them first, so writes keep their order.
 
 use super::record::Record;
 use super::{Controller, Operation, Timer};
@@ -13,9 +13,9 @@ use std::time::Duration;
 
 use std::collections::BTreeMap;
 
-/// So many probes of a series are recorded one by one, among [`FEW_MEMBERS`].
+/// How many probes of a series are recorded individually, in a cluster of up to [`FEW_MEMBERS`].
 const SINGLY: usize = 8;
-/// A probe that takes so long gets its pending entry, and a pause so long ends a series.
+/// A probe that takes this long gets its pending entry, and a pause this long ends a series.
 const LONG: Duration = Duration::from_secs(1);
 /// How long a result waits for those of probes that still run.
 const WAIT: Duration = Duration::from_millis(20);
@@ -28,7 +28,7 @@ const BATCH: usize = 256;
 /// An operation: the remote node on which it runs, and its number there.
 type Call = (Option<String>, u32);
 
-/// The present series of probes of this node, and of the remote nodes that are connected to it.
+/// The current series of probes of this node, and of the remote nodes that are connected to it.
 #[derive(Debug, Default)]
 pub(super) struct Probes {
     /// How many have begun.
@@ -42,7 +42,7 @@ pub(super) struct Probes {
 }
 
 impl Controller {
-    /// An operation begins. Returns whether it is a probe whose pending entry is put off.
+    /// An operation begins. Returns whether it is a probe whose pending entry is deferred.
     pub(super) fn puts_off_pending(&mut self, now: Duration, operation: &Operation) -> bool {
         if !operation.is_probe() {
             return false;
@@ -84,7 +84,7 @@ impl Controller {
         waits
     }
 
-    /// Writes the results that wait, if no others are to come or they are many. Otherwise they wait a moment.
+    /// Writes the buffered results if the batch is full or no more are expected. Otherwise they stay buffered.
     pub(super) fn batch_results(&mut self, now: Duration) {
         let Probes { results, unrecorded, .. } = &self.probes;
         if results.is_empty() {
@@ -99,7 +99,7 @@ impl Controller {
         }
     }
 
-    /// Writes the results that wait.
+    /// Flushes the buffered results.
     pub(super) fn write_results(&mut self) {
         let mut results = std::mem::take(&mut self.probes.results);
         if results.is_empty() {

@@ -69,7 +69,7 @@ impl Operation {
         operation_key(&self.resource, self.recorded_task(0), self.interval_ms, &self.parameters)
     }
 
-    /// Whether it asks once if its resource is active.
+    /// Whether it is a probe: a non-recurring monitor.
     pub(super) fn is_probe(&self) -> bool {
         self.task == "monitor" && self.interval_ms == 0
     }
@@ -87,8 +87,8 @@ impl Operation {
         self.parameters.iter().find(|(n, _)| n.strip_prefix("CRM_meta_") == Some(name)).map(|(_, v)| v.as_str())
     }
 
-    /// Status and exit code with which a result of it is told to the coordinator and recorded. Whatever an agent
-    /// answers to `notify`, it counts as heard ([CT-6.3]): many agents do not have this action.
+    /// The status and exit code that are reported to the coordinator and recorded. A `notify` always counts as
+    /// successful ([CT-6.3]): many agents do not implement it.
     pub(super) fn recorded_codes(&self, report: &Report) -> (i32, i32) {
         match self.task.as_str() {
             "notify" if report.op_status != op_status::PENDING => (op_status::DONE, 0),
@@ -470,7 +470,7 @@ mod tests {
         assert_eq!(entry("start"), ["5", "7"]);
     }
 
-    /// Otherwise the resource would be restarted for ever, because the scheduler compares its digest with that of the
+    /// Otherwise the resource would be restarted forever, because the scheduler compares its digest with that of the
     /// node.
     #[test]
     fn nodes_and_scheduler_agree_on_parameters_that_no_attribute_is_named_after() {

@@ -9,12 +9,12 @@ use std::time::Duration;
 /// Quorum that lasts this long is not just the wait for a power switch: the default of `stonith-timeout`.
 const LASTING: Duration = Duration::from_secs(60);
 
-/// The present or last period with quorum.
+/// The current or last period with quorum.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LastQuorum {
     since: Duration,
     /// Whether it has lasted, or this node has acted in it. Only then does `no-quorum-policy=suicide` apply. Otherwise
-    /// nodes would be fenced in turn for ever, each restoring quorum just before the next loses its power.
+    /// nodes would be fenced in turn forever, each restoring quorum just before the next loses its power.
     pub(super) counts: bool,
 }
 
@@ -41,7 +41,7 @@ impl Controller {
         self.arrived.insert(id);
     }
 
-    /// Only the present coordinator learns that a node is a member again, and writes that to the CIB. A later one must
+    /// Only the current coordinator learns that a node is a member again, and writes that to the CIB. A later one must
     /// not overwrite it with what it remembers of the node's last shutdown.
     fn forget_shutdown(&mut self, id: NodeId) {
         if let Some(peer) = self.peers.get_mut(id).filter(|_| id != self.me.id) {

@@ -158,7 +158,7 @@ impl Controller {
         self.send(Receiver::All, Message::RemoteState(node));
     }
 
-    /// Handles the news of a remote node, which all controllers get; only the coordinator acts on it ([CT-7.4]).
+    /// Handles a state change of a remote node, which all controllers get; only the coordinator acts on it ([CT-7.4]).
     pub(super) fn note_remote(&mut self, now: Duration, node: RemoteNode) {
         let was = self.remotes.get(&node.name).is_some_and(|r| r.member);
         let (name, member, since) = (node.name.clone(), node.member, node.since);

@@ -1,4 +1,4 @@
-//! Keeps the history of a remote node true when partitions merge.
+//! Keeps the history of a remote node correct when partitions merge.
 //!
 //! A member reports its own history in every join. That of a remote node is only in the CIB, and the copy that wins may
 //! lack what was done over this node's connections meanwhile.

@@ -1,4 +1,4 @@
-//! Slows down a coordinator that makes the same plan over and over.
+//! Exponential backoff for a coordinator that repeats the same plan.
 //!
 //! Usually a failure changes the next plan, because it is recorded. But an action can also fail without a trace: then
 //! the next plan is the same, fails the same way, and so on, as fast as the cluster can. So after some attempts equal
@@ -12,21 +12,21 @@ use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
-/// So many equal plans are carried out without a pause: as many as the attempts to fence a node by default.
+/// How many equal plans are executed without backoff: the default number of fencing attempts.
 const AT_ONCE: u32 = 10;
-/// The same if failures were counted. Each count brings a resource nearer to its `migration-threshold`, so there the
-/// plans do lead somewhere.
+/// The same if failures were counted. Each count brings a resource nearer to its `migration-threshold`, so these plans
+/// make progress.
 const COUNTED_AT_ONCE: u32 = 30;
-/// After so many, the next one is no longer interrupted by attributes that agents write.
+/// After this many equal plans, the next one is no longer interrupted by attributes that agents write.
 const INTERRUPTED: u32 = 5;
 /// The longest pause; the first is a second, and each is twice as long as the one before.
 const LONGEST: Duration = Duration::from_secs(60);
-/// After so long without a transition, a plan counts as new.
+/// After this long without a transition, a plan counts as new.
 const REST: Duration = Duration::from_secs(5);
-/// So many different plans are remembered.
+/// How many different plans are tracked.
 const REMEMBERED: usize = 1024;
 
-/// A plan that is made over and over.
+/// A plan that is made repeatedly.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Repetition {
@@ -58,17 +58,17 @@ impl fmt::Display for Repetition {
 pub(super) struct Repetitions {
     /// How often each was made.
     plans: BTreeMap<u64, u32>,
-    /// How often the present one was made.
+    /// How often the current one was made.
     times: u32,
     /// The end of the last transition.
     rests_since: Duration,
     /// The plan that waits, and until when.
     waiting: Option<(u64, Duration)>,
-    /// The action that failed last in the present transition.
+    /// The action that failed last in the current transition.
     failed: Option<String>,
     /// Failures were counted.
     counted: bool,
-    /// That plans wait is told once.
+    /// The backoff is logged only once.
     wait_logged: bool,
     news: Option<Repetition>,
 }
@@ -87,7 +87,7 @@ impl Repetitions {
         self.failed = Some(action);
     }
 
-    /// Whether the present plan has been made before so often that something must interrupt it each time.
+    /// Whether the current plan has been made before so often that something must interrupt it each time.
     pub(super) fn never_ends(&self) -> bool {
         self.times > INTERRUPTED
     }

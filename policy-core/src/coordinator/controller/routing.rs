@@ -33,7 +33,7 @@ impl Controller {
         let element = &action.element;
         self.tell_initiating(action, true, None);
         match (element.kind, element.operation.as_str(), &element.node) {
-            // A notification never fails, whatever becomes of it.
+            // A notification always counts as successful.
             (ElementKind::Resource, "notify", _) => self.confirm(element.id, false),
             // Nobody receives the results of the operation, and the next connection cancels it.
             (ElementKind::Resource, "cancel", Some(place)) => {

@@ -137,9 +137,9 @@ pub struct Status {
     pub active: Vec<NodeId>,
     /// Nodes that have confirmed the join, as the coordinator knows.
     pub confirmed: Vec<NodeId>,
-    /// The graph in hand is complete.
+    /// The current graph is complete.
     pub graph_complete: bool,
-    /// Number of the graph in hand.
+    /// Number of the current graph.
     pub graph: i64,
     /// Actions started whose end has not been seen.
     pub in_flight: usize,
@@ -152,7 +152,7 @@ pub struct Status {
 }
 
 impl Controller {
-    /// The present status.
+    /// The current status.
     pub fn status(&self) -> Status {
         Status {
             state: self.state,

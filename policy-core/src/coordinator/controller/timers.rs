@@ -1,4 +1,4 @@
-//! The controller's timers. There is one for each action in flight, so the next one is not searched for.
+//! The controller's timers. There is one for each action in flight, so they are indexed by deadline.
 
 use super::Timer;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A coordinator whose disk takes no writes leaves its office to a node that can store what it decides.
+//! A coordinator whose disk fails steps down in favour of a node that can still write.
 
 use super::fsa::Input;
 use super::{Controller, State};
@@ -10,7 +10,7 @@ const ATTEMPTS: u8 = 3;
 /// that they lose counts.
 const APART: Duration = Duration::from_secs(3);
 
-/// Whether this node should not coordinate.
+/// Whether this node's disk fails, and its attempts to step down.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Unfit {
     now: bool,
@@ -20,9 +20,9 @@ pub(super) struct Unfit {
 }
 
 impl Controller {
-    /// Tells whether this node can store at present; call it again after each attempt that fails. While it cannot, it
-    /// votes as the youngest node, which loses to all others by the rules of every release. A coordinator then calls an
-    /// election, if `others` says that another member can store.
+    /// Reports whether this node's disk fails; call it again after each failed write. Meanwhile the node votes with age
+    /// zero, and so loses to all others in every release. A coordinator calls an election if `others` says that another
+    /// member can still write.
     pub fn handle_disk(&mut self, now: Duration, fails: bool, others: bool) {
         self.unfit.now = fails;
         if !fails || !others {

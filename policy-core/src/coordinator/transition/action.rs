@@ -70,7 +70,7 @@ impl Action {
         matches!(self.element.operation.as_str(), "migrate_to" | "migrate_from")
     }
 
-    /// The words for it in messages, as `db_start_0 on n1` or `fencing (reboot) of n3`.
+    /// Its description in messages, as `db_start_0 on n1` or `fencing (reboot) of n3`.
     pub(in crate::coordinator) fn name(&self) -> String {
         let node = self.element.node.as_ref().map_or("an unknown node", |node| node.name.as_str());
         match self.meta("stonith_action") {

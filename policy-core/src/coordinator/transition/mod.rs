@@ -50,11 +50,12 @@ pub enum Completion {
     Shutdown,
 }
 
-/// What an abort lets go on, so that one plan takes in all that these actions find, and not one plan each.
+/// The actions that are exempt from an abort, so that one new plan covers all their results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Spared {
     Nothing,
-    /// The actions that connect remote nodes, and all that only wait for room: without limits they would have begun.
+    /// The actions that connect remote nodes, and all that only wait for a job slot: without limits they would have
+    /// begun.
     Connections,
     ConnectionsAndProbes,
 }
@@ -97,7 +98,7 @@ pub struct Tally {
     pub incomplete: usize,
 }
 
-/// How far a step is.
+/// The execution state of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     /// Its inputs are not done.
@@ -383,13 +384,13 @@ impl Transition {
         Pass { fired, progress }
     }
 
-    /// Whether passes may start more probes on a member than it takes at once, because it lets them wait for their
-    /// turn.
+    /// Whether passes may exceed a member's job limit with probes, which the member then queues.
     pub(super) fn send_ahead(&mut self, may: bool) {
         self.sends_ahead = may;
     }
 
-    /// For a probe that the last pass has started: how many may run at once on its node, if that has to see to it.
+    /// For a probe that the last pass has started: how many may run at once on its node, if the node has to enforce the
+    /// limit.
     pub(super) fn probes_at_once(&self, id: u32) -> Option<usize> {
         self.queue.probes_at_once(*self.by_action.get(&id)?)
     }

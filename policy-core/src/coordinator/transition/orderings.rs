@@ -70,8 +70,8 @@ impl Transition {
         actions().filter(|(_, a)| is_then(a)).filter_map(|(at, a)| Some((firsts.get(&key(a)?)?.clone(), at))).collect()
     }
 
-    /// Lets a graph go on whose remaining actions wait for each other, by dropping one dispensable ordering of a cycle.
-    /// Returns whether there was one. The next plan would have the same cycle.
+    /// Resolves a deadlock among the remaining actions by dropping one dispensable ordering of a cycle. Returns whether
+    /// there was one. Scheduling again would produce the same cycle.
     pub(in crate::coordinator) fn break_cycle(&mut self) -> bool {
         let of =
             |first: usize| self.followers[first].iter().enumerate().map(move |(at, &then)| (first, at, then as usize));
@@ -87,7 +87,8 @@ impl Transition {
         true
     }
 
-    /// All synapses that wait for this one, directly or not.
+    /// All synapses that wait for this one, directly or not. `followers` is not a `petgraph` graph because it can have
+    /// millions of edges, which take 4 bytes each here and 16 there.
     fn waiting_for(&self, first: usize) -> BTreeSet<usize> {
         let (mut found, mut open) = (BTreeSet::new(), vec![first]);
         while let Some(at) = open.pop() {

@@ -1,7 +1,7 @@
-//! What may start next, and what holds the rest back ([CT-5.4], [CT-5.7]).
+//! The queue of ready actions, and the job limits of nodes ([CT-5.4], [CT-5.7]).
 //!
-//! Nothing here searches the graph. A step whose inputs are done, but whose node has no room, waits at that node, and
-//! is looked at again when something ends there.
+//! Nothing here searches the graph. A step whose inputs are done, but whose node has no free job slot, waits at that
+//! node, and is looked at again when something ends there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ const WINDOW: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Need {
     Nothing,
-    /// Room for a job on its nodes. If nobody waits for its end, it takes none of that room.
+    /// A free job slot on its nodes. An action whose result is not awaited does not occupy the slot.
     Room {
         awaited: bool,
         migration: bool,
@@ -27,7 +27,7 @@ enum Need {
     Rest,
 }
 
-/// A step, as far as nodes are concerned.
+/// The nodes that a step uses.
 #[derive(Clone, Debug)]
 struct Demand {
     need: Need,
@@ -49,7 +49,7 @@ struct Node {
     migrations: usize,
     /// Those of its jobs that can be sent ahead.
     probes: usize,
-    /// How many probes it has given back.
+    /// How many probes it has rejected.
     given_back: usize,
     /// Jobs that run there or could start.
     open: usize,
@@ -87,8 +87,8 @@ pub(super) struct Queue {
 impl Queue {
     /// An empty queue for the steps of a graph.
     pub(super) fn new(steps: &[Step], migration_limit: usize) -> Self {
-        // A node has as much room again for connections to remote nodes, which run no agent. So hundreds of them keep
-        // none of its services waiting.
+        // Connections to remote nodes run no agent and have their own job slots, so hundreds of them do not delay the
+        // node's services.
         let mut rooms = BTreeMap::new();
         let mut number = |name, for_connections: bool| {
             let next = rooms.len();
@@ -189,12 +189,12 @@ impl Queue {
         (self.ahead && is_own_probe && jobs > limit).then_some(limit)
     }
 
-    /// The node of a step has given it back, and gets one fewer ahead.
+    /// Shrinks the probe window of a step's node, which has rejected the step.
     pub(super) fn narrow(&mut self, step: usize) {
         self.nodes[self.demands[step].receiver].given_back += 1;
     }
 
-    /// Makes a step wait, if a node has no room for it.
+    /// Makes a step wait, if a node has no free slot for it.
     fn hold(&mut self, step: usize) -> bool {
         let Demand { need, loads, receiver, is_own_probe } = &self.demands[step];
         let waiting = match need {
@@ -245,15 +245,15 @@ impl Queue {
         }
     }
 
-    /// Something has changed at the nodes of a step: calls the next that wait there.
+    /// Wakes the next steps that wait at the nodes of this step.
     fn call_others(&mut self, step: usize) {
         for at in 0..self.demands[step].loads.len() {
             self.call(self.demands[step].loads[at]);
         }
     }
 
-    /// If a node has room, the first that waits for it is looked at. That one calls the next, so all start for which
-    /// there is room, in graph order.
+    /// Wakes the first waiting step if the node has a free slot. That step wakes the next, so free slots are filled in
+    /// graph order.
     fn call(&mut self, node: usize) {
         let node = &mut self.nodes[node];
         if node.jobs < node.limit {

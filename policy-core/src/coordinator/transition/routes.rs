@@ -1,4 +1,4 @@
-//! Keeps actions on a remote node apart from the moves of its connection, so that none is lost in between.
+//! Serialises actions on a remote node with the moves of its connection, so that none is lost during a move.
 
 use super::Transition;
 use crate::scheduler::graph::Action;

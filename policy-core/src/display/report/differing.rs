@@ -6,11 +6,11 @@ use super::scope::View;
 use super::text::Report;
 use crate::scheduler::model::Model;
 
-/// The node attribute in which a node says what differs between its configuration of the ring and that of others, in
-/// words for an administrator, with "; " between them.
+/// The node attribute in which a node says what differs between its configuration of the ring and that of others, as
+/// text for an administrator, with "; " between them.
 pub const CONFIGURATION_DIFFERS: &str = "configuration-differs";
 
-/// Writes a line for each difference, whoever says it.
+/// Writes a line for each difference, whichever node reports it.
 pub(super) fn section(m: &Model, view: View<'_>, printed: &mut bool, report: &mut Report) {
     let said = |n| m.attribute(n, CONFIGURATION_DIFFERS).filter(|_| m[n].online());
     let differences: BTreeSet<_> = view.nodes(m).into_iter().filter_map(said).flat_map(|all| all.split("; ")).collect();

@@ -4,8 +4,8 @@ use super::scope::View;
 use super::text::Report;
 use crate::scheduler::model::Model;
 
-/// The node attribute in which a node says why its disk takes no writes, in words for an administrator. It has none
-/// while all is well. Reports of elements have it among the node attributes.
+/// The node attribute with the reason why writes to the node's disk fail, as text for an administrator. It is unset
+/// while the disk works. XML reports list it among the node attributes.
 pub const DISK_FAILURE: &str = "disk-failure";
 
 /// Writes a line for each of these nodes.

@@ -83,7 +83,7 @@ fn by_action(graph: &Graph) -> FxHashMap<u32, usize> {
     graph.synapses.iter().enumerate().map(|(at, s)| (s.action.element.id, at)).collect()
 }
 
-/// The layer of each synapse: one below the lowest of its inputs. Synapses in a loop go to the end.
+/// The layer of each synapse: one below the lowest of its inputs. Synapses in or after a cycle go to the end.
 fn layers(graph: &Graph) -> Vec<usize> {
     let index = by_action(graph);
     let n = graph.synapses.len();

@@ -226,7 +226,7 @@ pub(super) fn masked_probe_failure(m: &Model, r: ResourceIx, node: Option<NodeIx
         let masked = entry.task == Some(Task::Monitor)
             && entry.interval_ms == 0
             && (rc == 5 || rc == 2 || entry.status == Some(7));
-        // Found with the released program: entries that do not name their node are ignored.
+        // Observed with Pacemaker: entries that do not name their node are ignored.
         let on = entry.on_node?;
         let here = node.is_none_or(|n| m.text(on).eq_ignore_ascii_case(m.node_name(n)));
         let named = entry.key.is_some_and(|k| m.text(k).strip_suffix("_monitor_0") == Some(wanted));

@@ -205,7 +205,7 @@ fn listed(m: &Model, r: ResourceIx, node: NodeIx, counts: impl Fn(Score) -> bool
             true => reason.cause.clone(),
             false => format!("{} ({})", reason.cause, reason.score),
         };
-        // A failure is a reason of its own, and the beginning of what is said about the fail count.
+        // A failure is a separate reason, and also the prefix of the text about the fail count.
         said.retain(|before| !line.starts_with(&format!("{before};")));
         if !said.contains(&line) {
             said.push(line);

@@ -9,7 +9,7 @@ use crate::scheduler::model::{Element, Model, NodeIx, ResourceFlags, ResourceIx,
 use crate::scheduler::status::digest::digests;
 use cib_core::rules::parse_boolean;
 
-/// What is said about a service on one node.
+/// The declared state of a service on one node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Condition {
     Running,
@@ -75,7 +75,7 @@ impl Copy<'_> {
         }
     }
 
-    /// Records an operation, with its interval in milliseconds, as if it had run with the present parameters.
+    /// Records an operation, with its interval in milliseconds, as if it had run with the current parameters.
     fn happened(&mut self, m: &mut Model, r: ResourceIx, node: NodeIx, operation: (Task, u32), rc: i32) {
         let digest = digests(m, r, node, operation, None, &TextMap::new()).all.hash;
         let (task, fatal) = match operation {

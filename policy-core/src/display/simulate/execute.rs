@@ -77,7 +77,8 @@ struct Run {
     waiting: Vec<usize>,
     /// Synapses that wait for an action.
     waiters: FxHashMap<u32, Vec<u32>>,
-    /// Synapses without missing inputs, with the round of their turn: each round goes through all synapses in order.
+    /// Synapses without missing inputs, with the round in which they fire. Each round goes through all synapses in
+    /// order. That is the order of `crm_simulate`'s output, which a topological sort by `petgraph` would not give.
     ready: BinaryHeap<Reverse<(usize, usize)>>,
     abort_priority: i32,
 }

@@ -258,7 +258,7 @@ mod tests {
     use super::*;
     use cib_core::xml::Document;
 
-    /// Found with the released program.
+    /// Observed with Pacemaker.
     #[test]
     fn changes_are_counted_as_in_a_cluster() {
         let text = r#"<cib epoch="5" num_updates="3"><configuration><nodes><node id="1" uname="a"/></nodes></configuration>

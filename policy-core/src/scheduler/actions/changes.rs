@@ -131,7 +131,7 @@ pub fn deferred_changes(m: &mut Model) {
     }
 }
 
-/// Whether the parameters of an entry differ from the present configuration. If so, plans the necessary actions
+/// Whether the parameters of an entry differ from the current configuration. If so, plans the necessary actions
 /// `[AC-6.4]`.
 fn check_entry(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> bool {
     let e = &m[entry];

@@ -1,4 +1,4 @@
-//! Creates the operations that lead from the present roles to the next ones.
+//! Creates the operations that lead from the current roles to the next ones.
 
 mod changes;
 mod create;

@@ -77,8 +77,8 @@ fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     } else if m[r].role == Role::Promoted {
         set_meta(m, probe, "op_target_rc", "8");
     }
-    // Found with the released scheduler: if unfencing is in use, the probe of a cloned fence device comes before the
-    // start of its instance, because an order before the clone's start would close a loop.
+    // Observed with Pacemaker: if unfencing is in use, the probe of a cloned fence device comes before the start of its
+    // instance, because an order before the clone's start would close a cycle.
     let top = m.top(r);
     let unfences = m.unfencing && m[r].is(ResourceFlags::FENCE_DEVICE);
     let target = if m[top].kind() == Kind::Clone && !unfences { top } else { r };

@@ -12,9 +12,9 @@ pub(super) enum Connection {
     Unknown,
     /// Up all the time.
     Alive,
-    /// Down for a moment.
+    /// Temporarily down.
     Resting,
-    /// Down as wanted.
+    /// Stopped on purpose.
     Stopped,
     /// Lost.
     Failed,

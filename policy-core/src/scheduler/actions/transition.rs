@@ -1,4 +1,4 @@
-//! Creates the actions that lead from the present role of a primitive to its next role `[AC-10]`.
+//! Creates the actions that lead from the current role of a primitive to its next role `[AC-10]`.
 
 use super::create::{create_op, find_exact};
 use super::{migrate, recurring, unfence};
@@ -51,7 +51,7 @@ fn step(from: Role, to: Role) -> Option<(Role, Step)> {
     })
 }
 
-/// The present place of a resource, and what has to be done `[AC-10.3]` steps 2 to 8.
+/// The current place of a resource, and what has to be done `[AC-10.3]` steps 2 to 8.
 struct Plan {
     assigned: Option<NodeIx>,
     needs_stop: bool,

@@ -80,7 +80,7 @@ impl Happenings {
 }
 
 impl Keys {
-    /// The keys of a clone in its present state [CL-14.5].
+    /// The keys of a clone in its current state [CL-14.5].
     pub(super) fn collect(m: &mut Model, c: ResourceIx, leaves: &[ResourceIx]) -> Keys {
         let mut found = Happenings::of(m, leaves);
         let wanted = [0, 1, 2, 3].map(|at| !found.doing[at].is_empty());
@@ -204,7 +204,7 @@ pub(super) fn notify_leaves(m: &mut Model, leaves: &[ResourceIx], around: Around
     }
 }
 
-/// Notifications of stops and demotions go to the present nodes of instances [CL-14.6] step 3.
+/// Notifications of stops and demotions go to the current nodes of instances [CL-14.6] step 3.
 fn notify_active(m: &mut Model, p: ResourceIx, around: Around, kept: Kept, keys: &Keys) {
     let stop = first(m, p, Task::Stop, None);
     let optional = stop.is_none_or(|stop| m[stop].optional());

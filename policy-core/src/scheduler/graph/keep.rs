@@ -120,7 +120,8 @@ fn is_ignored_failed_stop(m: &Model, a: ActionIx, f: ActionIx) -> bool {
         && m[then].kind() == Kind::Clone
 }
 
-/// Whether an input of `start` leads back to `start` `[OR-9.4]`. Iterative: chains may be long.
+/// Whether an input of `start` leads back to `start` `[OR-9.4]`. Iterative: chains may be long. It does not use
+/// `petgraph`, because [`keeps`] disables inputs as they are visited, so the search has to follow Pacemaker's order.
 pub(crate) fn closes_loop(m: &mut Model, start: ActionIx, at: usize) -> bool {
     let mut path: Vec<(ActionIx, usize)> = Vec::new();
     let mut marked: SmallVec<[ActionIx; 16]> = SmallVec::new();

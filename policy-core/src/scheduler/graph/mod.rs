@@ -3,7 +3,7 @@
 //! A [`Graph`] consists of owned text and numbers, so it outlives the schedule that made it.
 //! [`crate::coordinator::transition`] or the simulator can carry it out, and [`Graph::write`] writes it. A
 //! [`CompactGraph`] has the same content with each action written once, for graphs of any size. Programs that store,
-//! compare or search schedules use a [`Plan`]; the feature `petgraph` adds a graph for the algorithms of that library.
+//! compare or search schedules use a [`Plan`]; [`Graph::to_petgraph`] gives a graph for the algorithms of that library.
 
 mod attributes;
 mod build;

@@ -1,22 +1,25 @@
-//! Puts things that wait for each other in order, and finds those that wait in a circle.
+//! Topological order of a dependency graph that may have cycles.
+//!
+//! `petgraph` does not give this result: `toposort` fails at the first cycle, its strongly connected components do not
+//! give the path of a cycle, and `depth_first_search` recurses, which long chains of actions rule out.
 
 use super::Steps;
 use rustc_hash::FxHashMap;
 
-/// The order of things that are numbered from 0.
+/// A topological order of vertices numbered from 0.
 pub(crate) struct Sequence {
-    /// What each one waits for.
+    /// The dependencies of each vertex.
     pub(crate) inputs: Vec<Vec<usize>>,
-    /// Those that get their turn, each after its inputs.
+    /// The vertices that can run, each after its inputs.
     pub(crate) order: Vec<usize>,
     pub(crate) deadlocks: Vec<Deadlock>,
 }
 
-/// Things that never get their turn, for one reason.
+/// Vertices that are blocked by the same cycle or missing input.
 pub(crate) struct Deadlock {
     /// Each waits for the next, and the last for the first. Empty if the reason is an input that does not exist.
     pub(crate) circle: Vec<usize>,
-    /// The circle, and all that waits for it.
+    /// The cycle, and all that waits for it.
     pub(crate) stuck: Vec<usize>,
 }
 
@@ -43,7 +46,7 @@ impl Sequence {
         sequence
     }
 
-    /// Follows a path, of things with the number of their next input, until nothing is left of it.
+    /// Continues the search until `path` is empty. Each entry is a vertex and the index of its next input.
     fn search(&mut self, path: &mut Vec<(usize, usize)>, marks: &mut [Mark]) {
         while let Some((at, next)) = path.last_mut() {
             marks[*at] = Mark::OnPath;

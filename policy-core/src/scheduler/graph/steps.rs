@@ -1,4 +1,4 @@
-//! The graph for `petgraph`, whose algorithms search, sort and draw it.
+//! Conversion of the transition graph for `petgraph`.
 
 use super::{Graph, Synapse};
 use petgraph::graph::DiGraph;

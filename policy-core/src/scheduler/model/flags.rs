@@ -144,11 +144,11 @@ flag_set! {
         UNASSIGNED,
         /// Assignment is in progress.
         ASSIGNING,
-        /// Guard against merging node tables in a circle.
+        /// Guard against merging node tables in a cycle.
         MERGING,
-        /// Its wishes are part of a chain that is summed up.
+        /// Its preferences are part of a chain that is summed up.
         CHAINED,
-        /// Visited while looking for a loop among resources.
+        /// Visited while looking for a cycle among resources.
         DETECT_LOOP,
         /// `critical`, the default influence of its colocations.
         CRITICAL,
@@ -178,7 +178,7 @@ flag_set! {
         MIGRATION_ABORT,
         /// Written to the graph.
         IN_GRAPH,
-        /// Visited while looking for a loop.
+        /// Visited while looking for a cycle.
         LOOP_MARK,
         /// The instance attributes of the `op` were evaluated.
         EXTRA_EVALUATED,

@@ -147,7 +147,7 @@ pub struct Wants {
 pub(crate) type OpMetaKey =
     (Option<OpIx>, std::ops::Range<u32>, Option<Symbol>, Option<Symbol>, Option<Symbol>, Task, u32);
 
-/// The present depth of recursion in placement. Colocations may form chains and lattices of any size. Beyond these
+/// The current depth of recursion in placement. Colocations may form chains and lattices of any size. Beyond these
 /// limits, which no sensible configuration reaches, placement ignores further ones, and reports that once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Effort {

@@ -207,7 +207,7 @@ pub struct Resource {
     pub multiple_active: MultipleActive,
     /// `target-role`, if it has an effect.
     pub target_role: Option<Role>,
-    /// Its present role according to the history (primitives).
+    /// Its current role according to the history (primitives).
     pub role: Role,
     /// Its next role (primitives).
     pub next_role: Role,

@@ -91,7 +91,7 @@ impl Score {
     }
 }
 
-/// The present or next role of a resource on a node. The order matters [PL-1.2].
+/// The current or next role of a resource on a node. The order matters [PL-1.2].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub enum Role {
     /// Not known, or no particular role is wanted.

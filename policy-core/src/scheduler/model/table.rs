@@ -132,7 +132,7 @@ impl NodeTable {
         self.copies
     }
 
-    /// Records that the reference replaces this table by a copy of itself at this point [PL-A].
+    /// Records that Pacemaker replaces this table by a copy of itself at this point [PL-A].
     pub fn note_copied(&mut self) {
         self.copies = self.copies.saturating_add(1);
     }

@@ -41,7 +41,7 @@ pub(crate) fn newest(m: &Model, r: ResourceIx, task: Task, node: Option<NodeIx>)
 /// The completion action of an action of a collective `[OR-7.3]`.
 pub(super) fn completion(m: &Model, f: ActionIx, r: ResourceIx) -> ActionIx {
     let ActionKey::Op { task, interval_ms: 0 } = m[f].key else { return f };
-    // The reference searches for the text in the whole key, including ids.
+    // Pacemaker searches for the text in the whole key, including ids.
     if m.id(r).contains("notify") {
         return f;
     }

@@ -257,7 +257,7 @@ fn order_inside(m: &mut Model, set: &Set, constraint: Element, inherited: Strict
     }
 }
 
-/// Orderings between two sets; `inverted` when `one` is the later set and both let go `[OR-3.7.2]`.
+/// Orderings between two sets; `inverted` when `one` is the later set and the actions are inverted `[OR-3.7.2]`.
 fn order_between(m: &mut Model, one: &Set, two: &Set, strict: Strictness, symmetry: Symmetry, inverted: bool) {
     let task = |set: &Set| if inverted { inverse(set.task) } else { Some(set.task) };
     let (Some(first), Some(then)) = (task(one), task(two)) else { return };

@@ -3,7 +3,7 @@
 use crate::scheduler::graph::keep::{closes_loop, is_just};
 use crate::scheduler::model::{ActionIx, Kinds, Model, ResourceIx, Task};
 
-/// Disables orderings between a guest's resources and its launcher, and load orderings that would close a loop.
+/// Disables orderings between a guest's resources and its launcher, and load orderings that would close a cycle.
 pub(super) fn disable_invalid(m: &mut Model) {
     for at in (0..m.actions.len()).rev() {
         let a = ActionIx::new(at);

@@ -96,7 +96,7 @@ fn order_before_inactive_starts(m: &mut Model, probe: ActionIx, r: ResourceIx, s
 /// The state that is shared by walks.
 #[derive(Default)]
 struct Notes {
-    /// The actions that the present walk has visited.
+    /// The actions that the current walk has visited.
     marked: Vec<ActionIx>,
     /// Assigned instances by node; assignments do not change meanwhile.
     partners: rustc_hash::FxHashMap<ResourceIx, Partners>,
@@ -110,7 +110,8 @@ struct Visit {
 }
 
 /// Follows mandatory orderings from an action after the probe, and orders stops and demotes of other resources after
-/// the probe. It is iterative, because chains of orderings may be long.
+/// the probe. It is iterative, because chains of orderings may be long. It does not use `petgraph`, because it adds
+/// relations during the search, in Pacemaker's order.
 fn walk(m: &mut Model, probe: ActionIx, probed: ResourceIx, start: ActionIx, worthwhile: &[bool], notes: &mut Notes) {
     if !worthwhile[start.index()] {
         return;

@@ -1,6 +1,6 @@
 //! Propagates flags along relations until nothing changes `[OR-7]`.
 //!
-//! The reference is a depth-first recursion, and its order is visible, because the first soft reason wins. So this
+//! Pacemaker uses a depth-first recursion, and its order is visible, because the first soft reason wins. So this
 //! recursion has exactly the same order, but skips steps without effect: an input is checked again only if something
 //! that it depends on has changed since it last had no effect. [`Clock`] keeps the times for that. The remaining work
 //! is proportional to the number of changes, times the relations of the changed actions.
@@ -427,7 +427,7 @@ impl<'m> Propagation<'m> {
         if has(self, Kinds::THEN_IMPLIES_FIRST) {
             match first {
                 Some(r) => changed.join(self.rules(r, f, t, node, ff, Kinds::THEN_IMPLIES_FIRST)),
-                // This is odd, but as in the reference.
+                // This is odd, but as in Pacemaker.
                 None if !ff.has(ActionFlags::OPTIONAL) && self.m[f].runnable() => {
                     self.clear_flag(f, ActionFlags::RUNNABLE);
                     changed.first = true;

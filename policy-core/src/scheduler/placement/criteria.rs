@@ -96,7 +96,7 @@ fn lock_primitive(m: &mut Model, r: ResourceIx) {
     });
 }
 
-/// Adds the stickiness of a managed primitive to its present node [PL-9.3].
+/// Adds the stickiness of a managed primitive to its current node [PL-9.3].
 fn stick(m: &mut Model, r: ResourceIx) {
     let resource = &m[r];
     if let [node] = resource.active[..]

@@ -1,5 +1,5 @@
-//! The iteration order of hash tables, where it is visible [PL-A], and a merge sort with the same steps as the
-//! reference's, which matters if a comparison is not transitive.
+//! The iteration order of hash tables, where it is visible [PL-A], and a merge sort with the same steps as Pacemaker's,
+//! which matters if a comparison is not transitive.
 
 use core::cmp::Ordering;
 

@@ -80,7 +80,7 @@ fn compare_instances(m: &mut Model, a: ResourceIx, b: ResourceIx, scores: &mut H
         .then_with(|| instance_number(m.id(a)).cmp(&instance_number(m.id(b)))) // 10
 }
 
-/// The score of colocations for an instance on its present node [CL-4.3.1].
+/// The score of colocations for an instance on its current node [CL-4.3.1].
 fn home_score(m: &mut Model, r: ResourceIx, scores: &mut HomeScores) -> Score {
     if let Some(&score) = scores.get(&r) {
         return score;

@@ -49,7 +49,7 @@ pub(super) fn compare_nodes(
     m.text(x.name).as_bytes().cmp(m.text(y.name).as_bytes())
 }
 
-/// The nodes of a table in the order in which the reference iterates over it [PL-A].
+/// The nodes of a table in the order in which Pacemaker iterates over it [PL-A].
 #[must_use]
 pub(super) fn iteration_order(m: &Model, table: &NodeTable) -> Vec<NodeIx> {
     let inserted = table.insertion_order();

@@ -57,7 +57,7 @@ pub(super) fn print_utilization(m: &mut Model, r: ResourceIx, node: NodeIx) {
     }
 }
 
-/// Amounts in the order in which the reference's tables iterate [PL-A].
+/// Amounts in the order in which Pacemaker's tables iterate [PL-A].
 fn in_table_order(m: &Model, amounts: &[(Symbol, String)]) -> Vec<(Symbol, String)> {
     let keys: Vec<&str> = amounts.iter().map(|&(name, _)| m.text(name)).collect();
     table_order(&keys, 0).into_iter().map(|at| amounts[at].clone()).collect()

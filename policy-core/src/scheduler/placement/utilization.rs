@@ -14,7 +14,7 @@ use crate::scheduler::model::{ColocationIx, Kind, Model, Node, NodeIx, ResourceF
 /// Names and amounts needed together.
 type Need = Vec<(Symbol, i64)>;
 
-/// The amount in a configured text: its leading integer; without digits -2147483648, as in the reference [PL-20.1].
+/// The amount in a configured text: its leading integer; without digits -2147483648, as in Pacemaker [PL-20.1].
 #[must_use]
 pub(super) fn amount(text: &str) -> i64 {
     let text = text.trim_start();
@@ -144,7 +144,8 @@ fn colocation_set(m: &Model, r: ResourceIx) -> Together {
     set
 }
 
-/// Collect(R, for O, set) [PL-20.3]: everything that mandatory colocations bind to R.
+/// Collect(R, for O, set) [PL-20.3]: everything that mandatory colocations bind to R. The edges depend on O and on the
+/// assignments so far, so they are computed on demand instead of building a `petgraph` graph for each call.
 fn collect(m: &Model, o: ResourceIx, set: &mut Together) {
     let mut waiting = vec![o];
     while let Some(r) = waiting.pop() {

@@ -1,9 +1,9 @@
-//! Puts into words which failure keeps a resource from a node.
+//! Describes the failure that bans a resource from a node.
 
 use super::entry::status;
 use crate::scheduler::model::{EntryIx, Model, NodeIx, ResourceIx, Score, Symbol, Task};
 
-/// The operation that has failed, and what its agent said.
+/// The operation that has failed, and its exit reason.
 pub(super) fn failure(m: &Model, r: ResourceIx, entry: EntryIx) -> String {
     let entry = &m[entry];
     let agent = [m[r].class, m[r].provider, m[r].agent].into_iter().flatten().map(|part| m.text(part));

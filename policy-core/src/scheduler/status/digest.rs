@@ -170,7 +170,7 @@ impl Digested {
     }
 }
 
-/// The digests of an operation on a node with the present configuration, for people who want to know why a resource was
+/// The digests of an operation on a node with the current configuration, for people who want to know why a resource was
 /// restarted [TR-5.11].
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -204,7 +204,7 @@ pub fn digests(
     }
 }
 
-/// The order for output: given parameters, then configured ones in the order of the reference's tables [PL-A], and the
+/// The order for output: given parameters, then configured ones in the order of Pacemaker's tables [PL-A], and the
 /// timeout last.
 fn shown_order(m: &Model, parameters: Parameters, given: &TextMap) -> Parameters {
     let (mut first, rest): (Parameters, Parameters) =

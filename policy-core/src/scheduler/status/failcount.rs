@@ -100,7 +100,7 @@ pub fn fail_count(
         }
     }
     if with_launched && !m[r].launched.is_empty() && !m.in_bundle(r) {
-        // each once, so that launchers in a circle do no harm
+        // Visit each resource once: launchers may form a cycle.
         let mut inside = vec![r];
         let mut at = 0;
         while at < inside.len() {

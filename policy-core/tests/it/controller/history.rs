@@ -1,7 +1,7 @@
-//! Compares the status that a running cluster writes with that of a cluster of the released programs (Corosync 3.1.7,
-//! Pacemaker 2.1.5, three nodes, `ocf:pacemaker:Dummy`) after the same events: ids, attributes and their order,
-//! digests, fail counts. Times, origins and the numbers of transitions cannot be equal; and that release writes
-//! `in_ccm` and `crmd` in the form of feature sets below 3.18.
+//! Compares the status that a running cluster writes with that of a Pacemaker cluster (Corosync 3.1.7, Pacemaker 2.1.5,
+//! three nodes, `ocf:pacemaker:Dummy`) after the same events: ids, attributes and their order, digests, fail counts.
+//! Times, origins and the numbers of transitions cannot be equal; and that release writes `in_ccm` and `crmd` in the
+//! form of feature sets below 3.18.
 
 use super::fixture::Cluster;
 use cib_core::xml::{Document, XmlNode};
@@ -162,7 +162,7 @@ fn a_probe_that_finds_it_running_after_clean_up() {
     let deletion = Deletion { resource: Some("d1".into()), ..Deletion::default() };
     cluster.with(1, |c, now| c.handle_message(now, 1, Receiver::Node(1), Message::DeleteHistory(deletion)));
     cluster.pass(10);
-    // A failure that stands twice shows what the meta-data tells only once.
+    // Of the two entries of a failure, only one has the attributes that depend on the meta-data.
     assert_eq!(
         history(&cluster, "n1", "d1"),
         "d1_last_0 monitor rc=0 expected=7 digest=860a3e restart=[  state  ]860a3e secure=[  passwd  ]860a3e\n\

@@ -39,8 +39,7 @@ fn stop_stops_everything_when_quorum_is_lost() {
     assert_eq!(cluster.logged("aborted: Quorum lost") + cluster.logged("aborted: Quorum gained"), 2);
 }
 
-/// A failed fencing leaves no trace in the CIB. Without a limit for its attempts, the coordinator would do nothing
-/// else.
+/// A failed fencing leaves no trace in the CIB. Without a limit on its attempts, the coordinator would do nothing else.
 #[test]
 fn a_plan_that_fails_again_and_again_is_tried_less_and_less_often() {
     let mut cluster = Cluster::configured(&[("fencing-max-attempts", "1000000")], DEVICE, "").up(3);
@@ -467,7 +466,7 @@ fn who_wants_to_leave_is_known_before_the_attribute_is_written() {
     assert!(!outputs.iter().any(|o| matches!(o, Output::Schedule(_))), "idle: the attribute will tell");
     cluster.set_option("cluster-delay", "50s");
     assert_eq!(cluster.requests.last().unwrap().leaving, [(3, EPOCH + cluster.now.as_secs())]);
-    // A graph that is on its way does not know it: another one is asked for.
+    // A graph that is in flight does not know it: another one is asked for.
     let count = cluster.requests.len();
     cluster.with(dc, |c, now| c.handle_message(now, 2, Receiver::All, Message::ShutdownRequest));
     cluster.settle();

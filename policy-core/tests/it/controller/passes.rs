@@ -16,7 +16,7 @@ struct State {
     waiting: usize,
 }
 
-/// The rules, as plainly as possible.
+/// A naive implementation of the rules.
 struct Walk {
     graph: Graph,
     states: Vec<State>,
@@ -131,7 +131,7 @@ fn graph(rows: &[Row]) -> Graph {
         action
     };
     // An action waits only for those that are before it in another order than that of the graph, so there are no
-    // circles.
+    // cycles.
     let rank = |i: usize| (i * 7) % rows.len().max(1);
     let inputs = |i: usize| {
         let mut all: Vec<usize> = rows[i].4.iter().map(|j| j % rows.len()).filter(|&j| rank(j) < rank(i)).collect();

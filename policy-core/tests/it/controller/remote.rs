@@ -32,7 +32,7 @@ fn resources_run_on_a_remote_node_through_its_connection() {
     assert_eq!(state(&cluster, "node_fenced").as_deref(), Some("0"));
     assert!(state(&cluster, "in_ccm").unwrap().parse::<u64>().unwrap() > 1_000_000_000);
     assert_eq!(state(&cluster, "join"), None);
-    // Its history lies under its own name, written by the node that holds the connection.
+    // Its history is stored under its own name, written by the node that holds the connection.
     let entry = "//node_state[@id='rem']/lrm[@id='rem']//lrm_rsc_op[@id='d_monitor_10000']";
     assert_eq!(cluster.value(entry, "rc-code").as_deref(), Some("0"));
     assert_eq!(cluster.value(entry, "on_node").as_deref(), Some("n1"));
@@ -70,7 +70,7 @@ fn the_connection_moves_and_the_resources_behind_it_stay() {
     assert!(touched.is_empty(), "{touched:?}");
     let known: Vec<_> = cluster.members[&3].controller.remotes().map(|r| (r.member, r.host)).collect();
     assert_eq!(known, [(true, Some(2))]);
-    // Its monitors go on, and the new host hears of them.
+    // Its monitors continue, and report to the new host.
     cluster.empty("rem");
     cluster.remote_monitor_finds("rem", "d", 7);
     cluster.pass(20);
@@ -154,8 +154,7 @@ fn a_remote_host_that_cannot_be_reached_fails_the_start_in_time() {
     assert_eq!(cluster.attribute("n1", "fail-count-rem#start_0").as_deref(), Some("INFINITY"));
 }
 
-/// [CT-7.8], [CT-4.4]: what the host says of its start holds whenever its connection is started, not when it only
-/// moves.
+/// [CT-7.8], [CT-4.4]: the host's start state applies whenever its connection is started, not when it only moves.
 #[test]
 fn a_remote_host_may_start_in_standby() {
     let mut cluster = Cluster::configured(NO_FENCING, &format!("{CONNECTION}{DUMMY}"), "");
@@ -179,7 +178,7 @@ fn a_remote_host_may_start_in_standby() {
     assert_eq!(cluster.runs_on("d"), ["rem"]);
 }
 
-/// [CT-6.9]: without a target, what runs on remote nodes that are connected here is looked at anew, too.
+/// [CT-6.9]: without a target, what runs on remote nodes that are connected here is probed again, too.
 #[test]
 fn probing_again_takes_the_remote_nodes_along() {
     let mut cluster = with_remote(NO_FENCING);

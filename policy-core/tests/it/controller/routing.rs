@@ -62,7 +62,7 @@ fn who_is_not_in_its_own_view_leaves() {
     assert_eq!(cluster.exits, [(3, 1)]);
 }
 
-/// [CT-1.4]: a node that is gone for good is forgotten by name or by id, one that is there is not.
+/// [CT-1.4]: a node that is gone permanently is forgotten by name or by id, one that is there is not.
 #[test]
 fn nodes_are_forgotten_on_request() {
     let mut cluster = Cluster::new(DUMMY).up(4);
@@ -80,7 +80,7 @@ fn nodes_are_forgotten_on_request() {
     }
     cluster.pass(5);
     assert_eq!(cluster.dc(), Some(1));
-    // Who is not known any more is not told of in the states of all nodes, which a view has written.
+    // A forgotten node is missing from the node states that are written after a view.
     for id in ["3", "4"] {
         let state = format!("//node_state[@id='{id}']");
         cluster.change(policy_core::coordinator::controller::CibWrite::Delete { xpath: state.clone() });

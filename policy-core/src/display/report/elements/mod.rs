@@ -1,4 +1,4 @@
-//! The element layer: it writes the content of the text as XML elements with attributes.
+//! XML output: the content of the text report as elements with attributes.
 //!
 //! Sections with the same content in both forms write both at once, through [`Report::open_as`](super::Report::open_as)
 //! and [`Report::tell`](super::Report::tell). This module has the sections that differ: text summarises nodes and
@@ -61,7 +61,7 @@ impl Tree {
     }
 }
 
-/// Sets attributes of an element that was just added. Has no effect in a report of lines.
+/// Sets attributes of an element that was just added. Has no effect in a text report.
 #[derive(Debug)]
 pub struct Attributes<'a>(pub(super) Option<(&'a mut Document, Element)>);
 

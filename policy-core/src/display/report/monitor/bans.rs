@@ -23,7 +23,7 @@ pub(super) fn section(m: &mut Model, prefix: &str, view: View<'_>, printed: &mut
         let role = if promoted { "in Promoted role " } else { "" };
         let mut nodes: Vec<(NodeIx, Score)> = location.nodes.clone();
         nodes.retain(|(_, score)| score.value() < 0);
-        // The released program lists the nodes of a rule in reverse, unless its conditions are joined by "or".
+        // Pacemaker lists the nodes of a rule in reverse, unless its conditions are joined by "or".
         if rule.is_some_and(|rule| m.config.attr(rule, "boolean-op") != Some("or")) {
             nodes.reverse();
         }

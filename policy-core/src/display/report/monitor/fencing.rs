@@ -98,7 +98,7 @@ impl Fencing {
         line
     }
 
-    /// Adds it to a report of elements.
+    /// Adds it to an XML report.
     pub fn write_element(&self, utc_offset: i32, report: &mut Report) {
         let completed = self.completed.filter(|_| self.is_over());
         let wording = Wording { utc_offset, ..Wording::default() };
@@ -132,7 +132,7 @@ fn date((seconds, nanoseconds): (i64, u32), utc_offset: i32) -> String {
     format!("{clock}.{:06}{zone}", nanoseconds / 1000)
 }
 
-/// Puts pending actions first, in their present order, and then the completed ones, the latest first.
+/// Puts pending actions first, in their current order, and then the completed ones, the latest first.
 pub fn sort(history: &mut [Fencing]) {
     history.sort_by_key(|f| (f.is_over(), Reverse(f.completed)));
 }
@@ -302,7 +302,7 @@ mod tests {
         let whole = FencingDisplay { succeeded: true, ..display.clone() };
         whole.write_failed(Wording::default(), &mut false, &mut elements);
         whole.write_others(Wording::default(), &mut false, &mut elements);
-        // A part of the history is none.
+        // A partial history is not written.
         display.write_others(Wording::default(), &mut false, &mut elements);
         let text = elements.elements().expect("a report of elements").write();
         let events: Vec<&str> = text.lines().map(str::trim).collect();

@@ -80,7 +80,7 @@ pub struct UnknownSection {
 }
 
 impl Monitor {
-    /// All sections, for a report of elements.
+    /// All sections, for an XML report.
     #[must_use]
     pub fn whole() -> Self {
         let mut whole = Self { whole: true, ..Self::default() };

@@ -15,7 +15,7 @@ pub struct Summary {
     pub stack: bool,
     /// The designated coordinator.
     pub dc: bool,
-    /// The present time, and the last change of the configuration.
+    /// The current time, and the last change of the configuration.
     pub times: bool,
     /// Numbers of nodes and resources.
     pub counts: bool,
@@ -128,7 +128,7 @@ fn has_mixed_versions(m: &Model) -> bool {
     sets.windows(2).any(|pair| pair[0] != pair[1])
 }
 
-/// There are two blanks after the colon, as in all released programs.
+/// There are two blanks after the colon, as in all Pacemaker releases.
 fn last_change(cib: &Document, report: &mut Report) {
     let get = |name: &str| cib.attr(cib.root(), name).filter(|value| !value.is_empty());
     let time = get("cib-last-written").unwrap_or_default();
