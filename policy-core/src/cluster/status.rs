@@ -87,7 +87,7 @@ impl Status<'_> {
         let copies = self.copies.get(name).cloned().or_else(|| Some(vec![m.resource(name)?]));
         let mut all: Vec<_> =
             copies.ok_or_else(|| self.names.no_resource(name))?.iter().flat_map(|&r| m.leaves(r)).collect();
-        all.sort_by_cached_key(|&r| (!m[r].active.contains(&node), !m[r].active.is_empty()));
+        all.sort_by_key(|&r| (!m[r].active.contains(&node), !m[r].active.is_empty()));
         let mut seen = FxHashSet::default();
         all.retain(|&r| seen.insert(m[r].xml_id));
         all.iter().for_each(|&r| m[r].active.push(node));

@@ -131,7 +131,6 @@ impl Controller {
 
     /// Aborts the transition and schedules again, because an input outside the CIB has changed. Has no effect unless
     /// this node is the coordinator.
-    #[doc(hidden)]
     pub fn plan_again(&mut self, now: Duration, reason: &str) {
         if self.is_dc {
             self.abort(now, Abort::restart(reason));

@@ -1,6 +1,8 @@
 //! A transition graph as a picture.
 
-use crate::scheduler::graph::{ElementKind, Graph, escape};
+use crate::scheduler::graph::{ElementKind, Graph};
+use cib_core::xml::escape_attribute;
+use petgraph::visit::{Topo, Walker};
 use rustc_hash::FxHashMap;
 use std::fmt::Write;
 
@@ -65,7 +67,7 @@ pub fn svg(graph: &Graph) -> String {
             p.width,
             p.x + p.width / 2,
             p.y + 17,
-            escape(&labels[at])
+            escape_attribute(&labels[at])
         );
     }
     out.push_str("</svg>\n");
@@ -85,39 +87,19 @@ fn by_action(graph: &Graph) -> FxHashMap<u32, usize> {
 
 /// The layer of each synapse: one below the lowest of its inputs. Synapses in or after a cycle go to the end.
 fn layers(graph: &Graph) -> Vec<usize> {
-    let index = by_action(graph);
-    let n = graph.synapses.len();
-    let mut waiting = vec![0usize; n];
-    let mut followers = vec![Vec::new(); n];
-    for (at, synapse) in graph.synapses.iter().enumerate() {
-        for input in &synapse.inputs {
-            if let Some(&from) = index.get(&input.id) {
-                waiting[at] += 1;
-                followers[from].push(at);
-            }
+    let steps = graph.to_petgraph();
+    let mut depths = vec![0; steps.node_count()];
+    let mut layers = vec![None; steps.node_count()];
+    // `Topo` visits no node in or after a cycle.
+    for step in Topo::new(&steps).iter(&steps) {
+        let depth = depths[step.index()];
+        layers[step.index()] = Some(depth);
+        for next in steps.neighbors(step) {
+            depths[next.index()] = depths[next.index()].max(depth + 1);
         }
     }
-    let mut layer = vec![0usize; n];
-    let mut ready: Vec<usize> = (0..n).filter(|&at| waiting[at] == 0).collect();
-    let mut next = 0;
-    while next < ready.len() {
-        let at = ready[next];
-        next += 1;
-        for &follower in &followers[at] {
-            layer[follower] = layer[follower].max(layer[at] + 1);
-            waiting[follower] -= 1;
-            if waiting[follower] == 0 {
-                ready.push(follower);
-            }
-        }
-    }
-    let last = layer.iter().copied().max().unwrap_or(0) + 1;
-    for at in 0..n {
-        if waiting[at] > 0 {
-            layer[at] = last;
-        }
-    }
-    layer
+    let last = depths.into_iter().max().unwrap_or(0) + 1;
+    layers.into_iter().map(|layer| layer.unwrap_or(last)).collect()
 }
 
 fn place(layers: &[usize], labels: &[String]) -> Vec<Placed> {

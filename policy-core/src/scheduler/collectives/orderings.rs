@@ -4,7 +4,6 @@ use crate::scheduler::actions::implicit_of;
 use crate::scheduler::model::{Colocation, Kind, Kinds, Model, Replica, ResourceFlags, ResourceIx, Score, Task, sym};
 use crate::scheduler::ordering::order;
 use crate::scheduler::placement::colocations;
-use crate::scheduler::placement::hashing::merge_sort;
 use crate::scheduler::placement::look::instance_number;
 
 const NONE: Kinds = Kinds::NONE;
@@ -48,7 +47,7 @@ fn colocate(m: &mut Model, id: &str, dependent: ResourceIx, primary: ResourceIx,
 pub(super) fn sort_by_number(m: &mut Model, clone: ResourceIx) {
     let mut keyed: Vec<(i64, ResourceIx)> =
         m[clone].children.iter().map(|&instance| (instance_number(m.id(instance)), instance)).collect();
-    merge_sort(&mut keyed, &mut |a, b| a.0.cmp(&b.0));
+    keyed.sort_by_key(|&(number, _)| number);
     m[clone].children = keyed.into_iter().map(|(_, instance)| instance).collect();
 }
 

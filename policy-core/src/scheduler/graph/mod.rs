@@ -13,7 +13,6 @@ mod element;
 pub(crate) mod keep;
 mod plan;
 pub(crate) mod sequence;
-#[cfg(feature = "petgraph")]
 mod steps;
 mod xml;
 

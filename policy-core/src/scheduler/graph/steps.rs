@@ -2,7 +2,7 @@
 
 use super::{Graph, Synapse};
 use petgraph::graph::DiGraph;
-use std::collections::BTreeMap;
+use rustc_hash::FxHashMap;
 
 impl Graph {
     /// A node for each step, and an edge from each to those that wait for it.
@@ -29,14 +29,17 @@ impl Graph {
     /// // What must be complete before the address starts?
     /// let start = steps.node_indices().find(|&n| key(steps[n]) == "ip_start_0").expect("it is to start");
     /// let mut walk = Dfs::new(Reversed(&steps), start);
-    /// let before: Vec<String> = std::iter::from_fn(|| walk.next(Reversed(&steps))).skip(1).map(|n| key(steps[n])).collect();
+    /// let before: Vec<String> =
+    ///     std::iter::from_fn(|| walk.next(Reversed(&steps))).skip(1).map(|n| key(steps[n])).collect();
     /// assert!(before.contains(&"disk_start_0".to_owned()) && !before.contains(&"ip_monitor_10000".to_owned()));
     ///
     /// // The critical path: the chain of steps that may take longest.
-    /// let timeout = |step: &Synapse| step.action.attribute("CRM_meta_timeout").and_then(|ms| ms.parse().ok()).unwrap_or(0u64);
+    /// let timeout =
+    ///     |step: &Synapse| step.action.attribute("CRM_meta_timeout").and_then(|ms| ms.parse().ok()).unwrap_or(0u64);
     /// let mut longest = vec![(0, None); steps.node_count()];
     /// for n in toposort(&steps, None).expect("no step waits for itself") {
-    ///     let earlier = steps.edges_directed(n, petgraph::Incoming).map(|e| (longest[e.source().index()].0, Some(e.source())));
+    ///     let inputs = steps.edges_directed(n, petgraph::Incoming);
+    ///     let earlier = inputs.map(|e| (longest[e.source().index()].0, Some(e.source())));
     ///     let (until, after) = earlier.max_by_key(|(until, _)| *until).unwrap_or_default();
     ///     longest[n.index()] = (until + timeout(steps[n]), after);
     /// }
@@ -48,7 +51,7 @@ impl Graph {
     #[must_use]
     pub fn to_petgraph(&self) -> DiGraph<&Synapse, ()> {
         let mut steps = DiGraph::with_capacity(self.synapses.len(), self.synapses.len());
-        let places: BTreeMap<u32, _> =
+        let places: FxHashMap<u32, _> =
             self.synapses.iter().map(|synapse| (synapse.action.element.id, steps.add_node(synapse))).collect();
         for synapse in &self.synapses {
             let then = places[&synapse.action.element.id];

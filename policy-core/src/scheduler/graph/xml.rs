@@ -4,29 +4,12 @@ use core::fmt::Write as _;
 use std::borrow::Cow;
 
 use super::{Action, CompactGraph, Element, Graph, Header, Primitive};
+use cib_core::xml::escape_attribute;
 use rustc_hash::FxHashMap;
 
-/// Escapes an attribute value as the scheduler's texts and digests do: `<`, `>`, `&`, `"` by name, ASCII control
-/// characters as `&#xHH;` with two upper-case digits, all else unchanged `[OR-10.1]`.
+/// Escapes an attribute value `[OR-10.1]`. The same as [`escape_attribute`].
 pub fn escape(value: &str) -> Cow<'_, str> {
-    let special = |b: u8| matches!(b, b'<' | b'>' | b'&' | b'"' | 0x7f) || b < 0x20;
-    if !value.bytes().any(special) {
-        return Cow::Borrowed(value);
-    }
-    let mut out = String::with_capacity(value.len() + 16);
-    for c in value.chars() {
-        match c {
-            '<' => out.push_str("&lt;"),
-            '>' => out.push_str("&gt;"),
-            '&' => out.push_str("&amp;"),
-            '"' => out.push_str("&quot;"),
-            c if c.is_ascii_control() => {
-                let _ = write!(out, "&#x{:02X};", c as u32);
-            }
-            c => out.push(c),
-        }
-    }
-    Cow::Owned(out)
+    escape_attribute(value)
 }
 
 /// Text under construction: elements on lines of their own, two blanks per level.
@@ -47,7 +30,7 @@ impl Writer {
         self.out.push(' ');
         self.out.push_str(name);
         self.out.push_str("=\"");
-        self.out.push_str(&escape(value));
+        self.out.push_str(&escape_attribute(value));
         self.out.push('"');
     }
 

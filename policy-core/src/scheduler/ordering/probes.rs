@@ -1,5 +1,7 @@
 //! Orderings of probes that follow from those of the probed resources `[AC-9.6]` `[OR-6.5]`.
 
+use petgraph::graph::{DiGraph, NodeIndex};
+use petgraph::visit::{Dfs, Visitable, Walker};
 use smallvec::SmallVec;
 
 use super::apply::named;
@@ -31,34 +33,29 @@ fn probes_of(m: &Model, r: ResourceIx) -> SmallVec<[ActionIx; 4]> {
 /// The actions that a walk needs to visit: those from which it can reach a start or promotion of a resource with a real
 /// stop or demote. Without this, every probe would walk to the end of every chain of orderings.
 fn leading_down(m: &Model) -> Vec<bool> {
-    let mut leads = vec![false; m.actions.len()];
-    let mut waiting: Vec<ActionIx> = Vec::new();
-    for (at, leads) in leads.iter_mut().enumerate() {
-        let a = ActionIx::new(at);
-        let Some(r) = m[a].resource.filter(|&r| m[r].is_primitive()) else { continue };
-        if down_actions(m, r, m[a].task).next().is_some() {
-            *leads = true;
-            waiting.push(a);
-        }
-    }
-    if waiting.is_empty() {
+    let count = m.actions.len();
+    let mut leads = vec![false; count];
+    let is_restart = |&at: &usize| {
+        let action = &m.actions[at];
+        action.resource.is_some_and(|r| m[r].is_primitive() && down_actions(m, r, action.task).next().is_some())
+    };
+    let restarts: Vec<NodeIndex> = (0..count).filter(is_restart).map(NodeIndex::new).collect();
+    if restarts.is_empty() {
         return leads;
     }
-    let mut sources: Vec<SmallVec<[ActionIx; 2]>> = vec![SmallVec::new(); m.actions.len()];
-    for at in 0..m.actions.len() {
-        let a = ActionIx::new(at);
-        for relation in &m[a].after {
-            if relation.kinds.has(Kinds::FIRST_IMPLIES_THEN) || may_follow_into(m, a, relation.then) {
-                sources[relation.then.index()].push(a);
+    let mut reversed = DiGraph::with_capacity(count, count);
+    for _ in 0..count {
+        reversed.add_node(());
+    }
+    for (at, action) in m.actions.iter().enumerate() {
+        for relation in &action.after {
+            if relation.kinds.has(Kinds::FIRST_IMPLIES_THEN) || may_follow_into(m, ActionIx::new(at), relation.then) {
+                reversed.add_edge(NodeIndex::new(relation.then.index()), NodeIndex::new(at), ());
             }
         }
     }
-    while let Some(a) = waiting.pop() {
-        for &source in &sources[a.index()] {
-            if !core::mem::replace(&mut leads[source.index()], true) {
-                waiting.push(source);
-            }
-        }
+    for action in Dfs::from_parts(restarts, reversed.visit_map()).iter(&reversed) {
+        leads[action.index()] = true;
     }
     leads
 }

@@ -1,6 +1,7 @@
 //! The order of history entries [ST-9].
 
 use crate::scheduler::model::{Entry, EntryIx, HistoryIx, Model, Task};
+use crate::scheduler::placement::hashing::merge_sort;
 use std::cmp::Ordering;
 
 /// Which of two entries is older, as far as known [ST-9.1]. Not transitive in corner cases.
@@ -79,31 +80,8 @@ fn by_coordinator(a: &Entry, b: &Entry) -> Option<Ordering> {
 /// The entries of a history, oldest first [ST-9.2]: equal ones in reverse document order.
 #[must_use]
 pub fn sorted(m: &Model, history: HistoryIx) -> Vec<EntryIx> {
-    let entries: Vec<EntryIx> = m[history].entries().rev().collect();
-    merge_sort(entries, &|&a, &b| compare(m, &m[a], &m[b]))
-}
-
-/// A stable merge sort that splits after the first half, rounded down. Its steps matter if the comparison is not
-/// transitive.
-fn merge_sort<T: Copy>(items: Vec<T>, compare: &impl Fn(&T, &T) -> Ordering) -> Vec<T> {
-    if items.len() < 2 {
-        return items;
-    }
-    let right = items[items.len() / 2..].to_vec();
-    let left = items[..items.len() / 2].to_vec();
-    let (left, right) = (merge_sort(left, compare), merge_sort(right, compare));
-    let mut merged = Vec::with_capacity(items.len());
-    let (mut i, mut j) = (0, 0);
-    while i < left.len() && j < right.len() {
-        if compare(&left[i], &right[j]) == Ordering::Greater {
-            merged.push(right[j]);
-            j += 1;
-        } else {
-            merged.push(left[i]);
-            i += 1;
-        }
-    }
-    merged.extend_from_slice(&left[i..]);
-    merged.extend_from_slice(&right[j..]);
-    merged
+    let mut entries: Vec<EntryIx> = m[history].entries().rev().collect();
+    // The comparison is not transitive: the standard sort could panic, or give another order than Pacemaker.
+    merge_sort(&mut entries, &mut |a, b| compare(m, &m[a], &m[b]));
+    entries
 }
