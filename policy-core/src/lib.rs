@@ -27,7 +27,7 @@
 //! converted for `petgraph`. [`coordinator`] carries out such graphs in a running cluster, and [`display`] prints what
 //! `crm_mon` and `crm_simulate` do.
 //!
-//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/libraries.md` of
+//! Tags in brackets cite the rules in [`behaviour`]. What differs from Pacemaker is listed in `docs/differences.md` of
 //! the repository.
 
 #![forbid(unsafe_code)]
@@ -50,11 +50,11 @@ pub use scheduler::{Error, Options, PrepareError, Schedule, prepare, prepare_for
 
 /// Keeps the module names of the first release.
 macro_rules! moved {
-    ($($note:literal $wing:ident { $($old:ident),* $(,)? })*) => {$($(
+    ($($note:literal $parent:ident { $($old:ident),* $(,)? })*) => {$($(
         #[doc(hidden)]
         #[deprecated(since = "0.2.0", note = $note)]
         pub mod $old {
-            pub use crate::$wing::$old::*;
+            pub use crate::$parent::$old::*;
         }
     )*)*};
 }

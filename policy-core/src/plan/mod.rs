@@ -68,11 +68,12 @@ impl Plan {
         let graph = model.decide_compact();
         let sequence = Sequence::of(&graph);
         let stages = step::stages(&graph, &sequence);
-        let (never, circles) = step::never(&graph, &sequence);
+        let (never, cycles) = step::never(&graph, &sequence);
 
-        let circles = if circles.is_empty() { problem::circles_of_orders(&cib) } else { circles };
-        let mut problems: Vec<Problem> = circles.into_iter().map(Problem::Circle).collect();
-        problems.extend(problem::unknown_nodes(&cib, &model).into_iter().chain(problem::complaints(&model)));
+        let cycles = if cycles.is_empty() { problem::ordering_cycles(&cib) } else { cycles };
+        let mut problems: Vec<Problem> = cycles.into_iter().map(Problem::Circle).collect();
+        problems
+            .extend(problem::unknown_nodes(&cib, &model).into_iter().chain(problem::configuration_problems(&model)));
         problems.extend(problem::blocked_services(&model));
         let mut changes = Vec::new();
         for row in planned::changes(&mut model) {

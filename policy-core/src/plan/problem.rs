@@ -14,6 +14,7 @@ use std::sync::Arc;
 #[non_exhaustive]
 pub enum Problem {
     /// An ordering cycle: none of its steps can be the first.
+    #[doc(alias = "Cycle")]
     Circle(Circle),
     /// A constraint from a text or a CIB names a node that the cluster does not have, and has no effect.
     UnknownNode {
@@ -35,12 +36,13 @@ pub enum Problem {
 
 /// An ordering cycle: steps that wait for each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "Cycle")]
 pub struct Circle(Arc<[String]>);
 
 impl Circle {
     /// `None` without steps.
     pub(super) fn of(steps: impl Iterator<Item = String>) -> Option<Circle> {
-        Some(Circle(steps.collect())).filter(|circle| !circle.0.is_empty())
+        Some(Circle(steps.collect())).filter(|cycle| !cycle.0.is_empty())
     }
 
     /// The steps in words. Each waits for the next, and the last for the first.
@@ -61,7 +63,7 @@ pub(super) fn unknown_nodes(cib: &Document, m: &Model) -> Vec<Problem> {
     unknown.map(|(id, node)| Problem::UnknownNode { constraint: id.into(), node: node.into() }).collect()
 }
 
-pub(super) fn complaints(m: &Model) -> impl Iterator<Item = Problem> {
+pub(super) fn configuration_problems(m: &Model) -> impl Iterator<Item = Problem> {
     let messages =
         m.messages.iter().filter(|message| matches!(message.level, Level::ConfigError | Level::ConfigWarning));
     messages.map(|message| Problem::Configuration(message.text.clone()))
@@ -79,7 +81,7 @@ pub(super) fn blocked_services(m: &Model) -> impl Iterator<Item = Problem> {
 
 /// Cycles among order constraints between two resources. They block nothing while their services run, but will at the
 /// next start.
-pub(super) fn circles_of_orders(cib: &Document) -> Vec<Circle> {
+pub(super) fn ordering_cycles(cib: &Document) -> Vec<Circle> {
     let mut waits: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for order in constraints(cib, "rsc_order").filter(|&n| cib.attr(n, "kind") != Some("Serialize")) {
         let Some((first, then)) = cib.attr(order, "first").zip(cib.attr(order, "then")) else { continue };
@@ -91,19 +93,19 @@ pub(super) fn circles_of_orders(cib: &Document) -> Vec<Circle> {
     let inputs =
         waits.values().map(|firsts| firsts.iter().filter_map(|first| steps.binary_search(&first).ok()).collect());
     let deadlocks = Sequence::new(inputs.collect()).deadlocks;
-    deadlocks.iter().filter_map(|deadlock| Circle::of(deadlock.circle.iter().map(|&at| steps[at].clone()))).collect()
+    deadlocks.iter().filter_map(|deadlock| Circle::of(deadlock.cycle.iter().map(|&at| steps[at].clone()))).collect()
 }
 
 impl fmt::Display for Circle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "orders go round in a circle: {} after {}", self.0.join(" after "), self.0[0])
+        write!(f, "ordering cycle: {} after {}", self.0.join(" after "), self.0[0])
     }
 }
 
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Problem::Circle(circle) => circle.fmt(f),
+            Problem::Circle(cycle) => cycle.fmt(f),
             Problem::UnknownNode { constraint, node } => {
                 write!(f, "constraint '{constraint}' has no effect: there is no node '{node}'")
             }

@@ -74,6 +74,7 @@ pub enum Step {
         /// The step.
         step: Box<Step>,
         /// The cycle that it is in or waits for, or `None` if it waits for an action that is impossible.
+        #[doc(alias = "cycle")]
         circle: Option<Circle>,
     },
 }
@@ -122,15 +123,15 @@ pub(super) fn stages(graph: &CompactGraph, sequence: &Sequence) -> Vec<Vec<Step>
 /// The steps that cannot run, and the cycles that block them.
 pub(super) fn never(graph: &CompactGraph, sequence: &Sequence) -> (Vec<Step>, Vec<Circle>) {
     let steps = |all: &[usize]| all.iter().filter_map(|&at| Step::of(&graph.steps[at].action)).collect::<Vec<_>>();
-    let (mut stuck, mut circles) = (Vec::new(), Vec::new());
+    let (mut stuck, mut cycles) = (Vec::new(), Vec::new());
     for deadlock in &sequence.deadlocks {
-        let keys = deadlock.circle.iter().map(|&at| graph.steps[at].action.element.key.clone());
-        let circle = Circle::of(steps(&deadlock.circle).iter().map(Step::to_string)).or_else(|| Circle::of(keys));
-        let never = |step| Step::Never { step: Box::new(step), circle: circle.clone() };
+        let keys = deadlock.cycle.iter().map(|&at| graph.steps[at].action.element.key.clone());
+        let cycle = Circle::of(steps(&deadlock.cycle).iter().map(Step::to_string)).or_else(|| Circle::of(keys));
+        let never = |step| Step::Never { step: Box::new(step), circle: cycle.clone() };
         stuck.extend(steps(&deadlock.stuck).into_iter().map(never));
-        circles.extend(circle);
+        cycles.extend(cycle);
     }
-    (stuck, circles)
+    (stuck, cycles)
 }
 
 impl fmt::Display for Step {
@@ -145,7 +146,7 @@ impl fmt::Display for Step {
             Step::Fence { node } => write!(f, "fence {node}"),
             Step::Other { action, service: Some(service), on } => write!(f, "{action} {service} on {on}"),
             Step::Other { action, service: None, on } => write!(f, "{action} {on}"),
-            Step::Never { step, circle: Some(circle) } => write!(f, "can never {step}: {circle}"),
+            Step::Never { step, circle: Some(cycle) } => write!(f, "can never {step}: {cycle}"),
             Step::Never { step, circle: None } => write!(f, "can never {step}: it waits for something impossible"),
         }
     }

@@ -105,8 +105,10 @@ mod tests {
 
     fn found(node: &str, resources: &str, constraints: &str) -> Vec<(String, String, String)> {
         let cib = format!(
-            r#"<cib have-quorum="1" validate-with="pacemaker-3.9"><configuration><crm_config/><nodes><node id="1" uname="n1"/>
-               <node id="2" uname="n2"/></nodes><resources>{resources}</resources><constraints>{constraints}</constraints></configuration><status/></cib>"#
+            r#"<cib have-quorum="1" validate-with="pacemaker-3.9"><configuration><crm_config/><nodes>
+              <node id="1" uname="n1"/>
+               <node id="2" uname="n2"/></nodes><resources>{resources}</resources>
+                 <constraints>{constraints}</constraints></configuration><status/></cib>"#
         );
         let devices = devices(&Document::parse(&cib).unwrap(), node, &Options::at(0)).unwrap();
         let plain = |d: Device| {
@@ -123,9 +125,11 @@ mod tests {
     #[test]
     fn a_template_gives_agent_parameters_and_meta_attributes() {
         let resources = r#"<template id="switches" class="stonith" type="fence_x">
-            <instance_attributes id="t"><nvpair id="t1" name="ip" value="a"/><nvpair id="t2" name="user" value="u"/></instance_attributes>
+            <instance_attributes id="t"><nvpair id="t1" name="ip" value="a"/><nvpair id="t2" name="user" value="u"/>
+              </instance_attributes>
             <meta_attributes id="m"><nvpair id="m1" name="provides" value="unfencing"/></meta_attributes></template>
-            <primitive id="power" template="switches"><instance_attributes id="p"><nvpair id="p1" name="ip" value="b"/></instance_attributes></primitive>"#;
+            <primitive id="power" template="switches"><instance_attributes id="p"><nvpair id="p1" name="ip" value="b"/>
+              </instance_attributes></primitive>"#;
         assert_eq!(found("n1", resources, ""), [one("power", "fence_x", "ip=b provides=unfencing user=u")]);
     }
 
@@ -133,7 +137,8 @@ mod tests {
     fn a_ban_keeps_a_device_from_a_node_however_it_is_written() {
         let resources = r#"<primitive id="power" class="stonith" type="fence_x"/>"#;
         let ban = r#"<rsc_location id="l" rsc="power" node="n1" score="-INFINITY"/>"#;
-        let rule = r##"<rsc_location id="l" rsc="power"><rule id="r" score="-1"><expression id="e" attribute="#uname" operation="ne" value="n2"/></rule></rsc_location>"##;
+        let rule = r##"<rsc_location id="l" rsc="power"><rule id="r" score="-1">
+          <expression id="e" attribute="#uname" operation="ne" value="n2"/></rule></rsc_location>"##;
         let pattern = r#"<rsc_location id="l" rsc-pattern="^pow" node="n1" score="-5"/>"#;
         for constraint in [ban, rule, pattern] {
             assert_eq!(found("n1", resources, constraint), [], "{constraint}");
@@ -147,7 +152,8 @@ mod tests {
     fn each_node_has_the_parameters_whose_rule_holds_there() {
         let resources = r##"<primitive id="power" class="stonith" type="fence_x">
             <instance_attributes id="r" score="5"><nvpair id="r1" name="ip" value="right"/></instance_attributes>
-            <instance_attributes id="l" score="10"><rule id="lr" score="0"><expression id="le" attribute="#uname" operation="eq" value="n1"/></rule>
+            <instance_attributes id="l" score="10"><rule id="lr" score="0">
+              <expression id="le" attribute="#uname" operation="eq" value="n1"/></rule>
             <nvpair id="l1" name="ip" value="left"/></instance_attributes></primitive>"##;
         assert_eq!(found("n1", resources, ""), [one("power", "fence_x", "ip=left")]);
         assert_eq!(found("n2", resources, ""), [one("power", "fence_x", "ip=right")]);

@@ -30,11 +30,14 @@ pub enum PrepareError {
 ///
 /// let stored = Document::parse(
 ///     r#"<cib have-quorum="1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
-///          <crm_config><cluster_property_set id="o"><nvpair id="f" name="fencing-enabled" value="false"/></cluster_property_set></crm_config>
+///          <crm_config><cluster_property_set id="o"><nvpair id="f" name="fencing-enabled" value="false"/>
+///            </cluster_property_set></crm_config>
 ///          <nodes><node id="1" uname="n1"/></nodes>
-///          <resources><master id="ms"><primitive id="db" class="ocf" provider="pacemaker" type="Stateful"/></master></resources>
+///          <resources><master id="ms"><primitive id="db" class="ocf" provider="pacemaker" type="Stateful"/></master>
+///            </resources>
 ///          <constraints/></configuration>
-///        <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"/></status></cib>"#,
+///        <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"/></status>
+///          </cib>"#,
 /// )?;
 /// let starts = |cib: &Document| schedule(cib, &Options::at(1_700_000_000)).unwrap().graph.synapses.len();
 /// assert_eq!(starts(&stored), 0, "a scheduler does not know the element <master>");

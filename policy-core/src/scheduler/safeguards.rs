@@ -95,6 +95,7 @@ impl Safeguards {
             return;
         }
         let mut removed: BTreeSet<u32> = self.blocked.keys().copied().collect();
+        // In topological order, one pass also finds the steps that wait for a blocked one indirectly.
         for step in Sequence::of(&*graph).order.into_iter().map(|at| &graph.steps[at]) {
             if step.inputs.iter().any(|input| removed.contains(input)) {
                 removed.insert(step.action.element.id);

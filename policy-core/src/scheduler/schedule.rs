@@ -56,10 +56,9 @@ pub fn schedule(cib: &Document, options: &Options) -> Result<Schedule, Error> {
     let mut model = Model::read(cib, options)?;
     let graph = model.decide();
     for deadlock in Sequence::of(&graph).deadlocks {
-        let keys: Vec<&str> =
-            deadlock.circle.iter().map(|&at| graph.synapses[at].action.element.key.as_str()).collect();
+        let keys: Vec<&str> = deadlock.cycle.iter().map(|&at| graph.synapses[at].action.element.key.as_str()).collect();
         if let Some(first) = keys.first() {
-            model.tell(Level::Info, format!("Orders go round in a circle: {} after {first}", keys.join(" after ")));
+            model.tell(Level::Info, format!("Ordering cycle: {} after {first}", keys.join(" after ")));
         }
     }
     Ok(Schedule { model, graph })
@@ -104,6 +103,7 @@ impl Model {
         actions::removed_failcounts(self);
         actions::resources(self);
         actions::remote_orderings(self);
+        // This orders existing starts and stops after the fencing, so it must follow the passes that create them.
         actions::fencing_and_shutdown(self);
         super::strict::spare_dependents(self);
         ordering::apply(self);

@@ -99,8 +99,8 @@ impl Model {
         if (0..graph.steps.len()).all(|at| migrated(at).is_none()) {
             return Vec::new();
         }
-        let has_migration = |circle: &[usize]| circle.iter().any(|&at| migrated(at).is_some());
-        let deadlocks = Sequence::of(graph).deadlocks.into_iter().filter(|deadlock| has_migration(&deadlock.circle));
+        let has_migration = |cycle: &[usize]| cycle.iter().any(|&at| migrated(at).is_some());
+        let deadlocks = Sequence::of(graph).deadlocks.into_iter().filter(|deadlock| has_migration(&deadlock.cycle));
         deadlocks.flat_map(|deadlock| deadlock.stuck).filter_map(migrated).map(|r| self.id(r)).collect()
     }
 

@@ -96,8 +96,8 @@ fn changes_of_the_configuration_reach_what_runs() {
 
 #[test]
 fn capacity_and_colocation_decide_who_runs() {
-    let room = with(&["a", "b", "c"]).capacity("m1", "cpu", 4).capacity("m2", "cpu", 2);
-    let full = room.needs("a", "cpu", 3).needs("b", "cpu", 2).needs("c", "cpu", 4).priority("c", 1);
+    let sized = with(&["a", "b", "c"]).capacity("m1", "cpu", 4).capacity("m2", "cpu", 2);
+    let full = sized.needs("a", "cpu", 3).needs("b", "cpu", 2).needs("c", "cpu", 4).priority("c", 1);
     assert_eq!(plans(full, "start c on m1; start b on m2").unplaced(), ["a"]);
     plans(with(&["a", "b"]).colocate("a", "b").ban("b", "m1"), "start a on m2; start b on m2");
     plans(with(&["a", "b"]).apart("a", "b").offline("m1"), "start b on m2");
@@ -134,17 +134,17 @@ fn clones_have_their_number_of_copies() {
 }
 
 #[test]
-fn a_circle_is_named_and_the_rest_goes_on() {
+fn a_cycle_is_reported_and_other_steps_run() {
     let cluster = with(&["a", "b", "c", "d"]).offline("m2").order("a", "b").order("b", "a").order("b", "c");
     let plan = cluster.plan(NOW).unwrap();
-    let circle = "orders go round in a circle: start a on m1 after start b on m1 after start a on m1";
-    assert_eq!(plan.problems()[0].to_string(), circle);
-    assert_eq!(plan.steps().last().unwrap().to_string(), format!("can never start c on m1: {circle}"));
+    let cycle = "ordering cycle: start a on m1 after start b on m1 after start a on m1";
+    assert_eq!(plan.problems()[0].to_string(), cycle);
+    assert_eq!(plan.steps().last().unwrap().to_string(), format!("can never start c on m1: {cycle}"));
     assert_eq!((plan.unplaced(), plan.changes().len()), (vec!["a", "b", "c"], 1));
     let messages = schedule(&cluster.to_cib().unwrap(), &Options::at(NOW)).unwrap().model.messages;
     assert!(messages.iter().any(|message| message.text.ends_with("a_start_0 after b_start_0 after a_start_0")));
     let hidden = cluster.running("a", "m1").running("b", "m1").plan(NOW).unwrap();
-    assert_eq!(hidden.problems()[0].to_string(), circle.replace(" on m1", ""));
+    assert_eq!(hidden.problems()[0].to_string(), cycle.replace(" on m1", ""));
 }
 
 #[test]

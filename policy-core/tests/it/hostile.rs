@@ -46,7 +46,8 @@ const SAMPLE: &str = r##"<cib validate-with="pacemaker-4.0" have-quorum="1" dc-u
       <group id="g"><primitive id="g1" template="t"/><primitive id="g2" class="ocf" provider="pacemaker" type="Dummy">
         <operations><op id="g2-m" name="monitor" interval="10s" on-fail="block"/></operations></primitive></group>
       <clone id="ms"><meta_attributes id="ms-m"><nvpair id="ms-p" name="promotable" value="true"/>
-        <nvpair id="ms-n" name="notify" value="true"/><nvpair id="ms-i" name="interleave" value="true"/></meta_attributes>
+        <nvpair id="ms-n" name="notify" value="true"/><nvpair id="ms-i" name="interleave" value="true"/>
+          </meta_attributes>
         <primitive id="s" class="ocf" provider="pacemaker" type="Stateful"/></clone>
       <bundle id="bun"><podman image="x" replicas="2" promoted-max="1"/><network ip-range-start="10.0.0.1"/>
         <primitive id="in" class="ocf" provider="pacemaker" type="Stateful"/></bundle>
@@ -58,7 +59,8 @@ const SAMPLE: &str = r##"<cib validate-with="pacemaker-4.0" have-quorum="1" dc-u
       <rsc_colocation id="c1" rsc="g" with-rsc="ms" with-rsc-role="Promoted" score="INFINITY"/>
       <rsc_colocation id="c2" rsc="vm" with-rsc="bun" score="-INFINITY"/>
       <rsc_order id="o1" first="ms" then="g" first-action="promote" then-action="start"/>
-      <rsc_order id="o2"><resource_set id="s1" require-all="false" sequential="false"><resource_ref id="vm"/><resource_ref id="g"/>
+      <rsc_order id="o2"><resource_set id="s1" require-all="false" sequential="false"><resource_ref id="vm"/>
+        <resource_ref id="g"/>
         </resource_set><resource_set id="s2"><resource_ref id="bun"/></resource_set></rsc_order>
       <rsc_ticket id="t1" rsc="ms" ticket="T" loss-policy="fence"/>
     </constraints>
@@ -68,12 +70,14 @@ const SAMPLE: &str = r##"<cib validate-with="pacemaker-4.0" have-quorum="1" dc-u
     <node_state id="1" uname="a" in_ccm="true" crmd="online" join="member" expected="member">
       <lrm id="1"><lrm_resources>
         <lrm_resource id="vm" class="ocf" provider="heartbeat" type="VirtualDomain">
-          <lrm_rsc_op id="vm_last_0" operation="migrate_to" operation_key="vm_migrate_to_0" migrate_source="a" migrate_target="b"
+          <lrm_rsc_op id="vm_last_0" operation="migrate_to" operation_key="vm_migrate_to_0" migrate_source="a"
+            migrate_target="b"
             transition-key="1:1:0:x" transition-magic="0:0;1:1:0:x" call-id="7" rc-code="0" op-status="0" interval="0"/>
         </lrm_resource>
         <lrm_resource id="s" class="ocf" provider="pacemaker" type="Stateful">
           <lrm_rsc_op id="s_last_failure_0" operation="monitor" operation_key="s_monitor_10000" transition-key="2:1:8:x"
-            transition-magic="0:9;2:1:8:x" call-id="9" rc-code="9" op-status="0" interval="10000" last-rc-change="1699999000"/>
+            transition-magic="0:9;2:1:8:x"
+            call-id="9" rc-code="9" op-status="0" interval="10000" last-rc-change="1699999000"/>
         </lrm_resource>
         <lrm_resource id="gone" class="ocf" provider="pacemaker" type="remote" container="vm">
           <lrm_rsc_op id="gone_last_0" operation="start" operation_key="gone_start_0" transition-key="3:1:0:x"
@@ -172,7 +176,7 @@ fn mutate(doc: &mut Document, numbers: &mut Numbers) {
     }
 }
 
-fn shake(text: &str, seed: u64, rounds: usize) {
+fn fuzz(text: &str, seed: u64, rounds: usize) {
     let mut numbers = Numbers(seed | 1);
     for _ in 0..rounds {
         let Ok(mut doc) = Document::parse(text) else { return };
@@ -196,13 +200,15 @@ fn the_sample_is_scheduled() {
 
 #[test]
 fn mutated_samples_do_not_panic() {
-    shake(SAMPLE, 0x5eed, 400);
+    fuzz(SAMPLE, 0x5eed, 400);
 }
 
 #[test]
 fn absurd_numbers_of_instances_are_refused() {
-    let text = r#"<cib><configuration><nodes><node id="1" uname="a"/></nodes><resources><clone id="c"><meta_attributes id="m">
-        <nvpair id="n" name="clone-max" value="2147483647"/></meta_attributes><primitive id="p" class="ocf" provider="x" type="y"/>
+    let text = r#"<cib><configuration><nodes><node id="1" uname="a"/></nodes><resources><clone id="c">
+      <meta_attributes id="m">
+        <nvpair id="n" name="clone-max" value="2147483647"/></meta_attributes>
+          <primitive id="p" class="ocf" provider="x" type="y"/>
         </clone></resources></configuration><status/></cib>"#;
     let cib = Document::parse(text).unwrap();
     let model = Model::read(&cib, &Options::at(0)).unwrap();
@@ -224,7 +230,7 @@ fn mutated_corpus_does_not_panic() {
     files.sort();
     for (at, file) in files.iter().enumerate() {
         if let Ok(text) = std::fs::read_to_string(file) {
-            shake(&text, at as u64 * 7919 + 1, rounds);
+            fuzz(&text, at as u64 * 7919 + 1, rounds);
         }
     }
 }

@@ -3,10 +3,10 @@
 mod brief;
 mod cluster_options;
 mod controller;
-mod decided;
 mod described;
 mod hostile;
 mod orderings;
+mod pacemaker_differences;
 mod placement;
-mod stories;
+mod schedules;
 mod why;

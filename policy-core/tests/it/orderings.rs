@@ -49,8 +49,10 @@ impl Cluster {
                 let (task, rc, expected) = if *running && node == "n1" { ("start", 0, 0) } else { ("monitor", 7, 7) };
                 let key = format!("1:1:{expected}:aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa");
                 histories += &format!(
-                    r#"<lrm_resource id="{id}" class="ocf" provider="pacemaker" type="Dummy"><lrm_rsc_op id="{id}_last_0"
-                       operation_key="{id}_{task}_0" operation="{task}" transition-key="{key}" transition-magic="0:{rc};{key}"
+                    r#"<lrm_resource id="{id}" class="ocf" provider="pacemaker" type="Dummy">
+                      <lrm_rsc_op id="{id}_last_0"
+                       operation_key="{id}_{task}_0" operation="{task}" transition-key="{key}"
+                       transition-magic="0:{rc};{key}"
                        call-id="2" rc-code="{rc}" op-status="0" interval="0" op-digest="{digest}"/></lrm_resource>"#
                 );
             }
@@ -65,11 +67,13 @@ impl Cluster {
             r#"<nvpair id="o1" name="fencing-enabled" value="false"/>"#.to_owned()
         };
         format!(
-            r#"<cib validate-with="pacemaker-4.0" crm_feature_set="3.20.0" have-quorum="1" dc-uuid="n1"><configuration><crm_config>
+            r#"<cib validate-with="pacemaker-4.0" crm_feature_set="3.20.0" have-quorum="1" dc-uuid="n1"><configuration>
+              <crm_config>
                <cluster_property_set id="o">{fencing}{}</cluster_property_set></crm_config>
                <nodes><node id="n1" uname="n1"/><node id="n2" uname="n2"/></nodes>
                <resources>{}</resources><constraints>{}</constraints><rsc_defaults><meta_attributes id="d">
-               <nvpair id="d1" name="resource-stickiness" value="1"/></meta_attributes></rsc_defaults></configuration><status>{}{states}</status></cib>"#,
+               <nvpair id="d1" name="resource-stickiness" value="1"/></meta_attributes></rsc_defaults></configuration>
+                 <status>{}{states}</status></cib>"#,
             self.options, self.resources, self.constraints, self.tickets
         )
     }
@@ -138,7 +142,8 @@ fn one_of_a_set_is_enough() {
         .dummy("C", "", false)
         .constraint(
             r#"<rsc_order id="o"><resource_set id="s1" require-all="false" sequential="false"><resource_ref id="A"/>
-               <resource_ref id="B"/></resource_set><resource_set id="s2"><resource_ref id="C"/></resource_set></rsc_order>"#,
+               <resource_ref id="B"/></resource_set><resource_set id="s2"><resource_ref id="C"/></resource_set>
+                 </rsc_order>"#,
         );
     let dot = cluster.dot();
     assert!(edge(&dot, "one-or-more:s1", "C_start_0 n2"), "{dot}");

@@ -67,7 +67,8 @@ fn document(case: &Case<'_>) -> String {
         }
         let _ = write!(
             nodes,
-            r#"<node id="{id}" uname="{name}"{score}><instance_attributes id="n{id}">{attributes}</instance_attributes></node>"#
+            r#"<node id="{id}" uname="{name}"{score}><instance_attributes id="n{id}">{attributes}</instance_attributes>
+              </node>"#
         );
         let (crmd, join) = if online { ("online", "member") } else { ("offline", "down") };
         let mut history = String::new();
@@ -80,7 +81,10 @@ fn document(case: &Case<'_>) -> String {
             };
             let _ = write!(
                 history,
-                r#"<lrm_resource id="{resource}" class="ocf" {kind}><lrm_rsc_op id="{resource}_last_0" operation_key="{resource}_{operation}_0" operation="{operation}" crm_feature_set="3.20.5" transition-key="1:0:0:u" transition-magic="0:{rc};1:0:0:u" call-id="{call}" rc-code="{rc}" op-status="0" interval="0"/></lrm_resource>"#
+                r#"<lrm_resource id="{resource}" class="ocf" {kind}>
+                  <lrm_rsc_op id="{resource}_last_0" operation_key="{resource}_{operation}_0" operation="{operation}"
+                  crm_feature_set="3.20.5" transition-key="1:0:0:u" transition-magic="0:{rc};1:0:0:u" call-id="{call}"
+                  rc-code="{rc}" op-status="0" interval="0"/></lrm_resource>"#
             );
         }
         let mut counts = String::new();
@@ -90,12 +94,18 @@ fn document(case: &Case<'_>) -> String {
         }
         let _ = write!(
             status,
-            r#"<node_state id="{id}" uname="{name}" in_ccm="{online}" crmd="{crmd}" join="{join}" expected="{join}"><transient_attributes id="{id}"><instance_attributes id="s{id}">{counts}</instance_attributes></transient_attributes><lrm id="{id}"><lrm_resources>{history}</lrm_resources></lrm></node_state>"#
+            r#"<node_state id="{id}" uname="{name}" in_ccm="{online}" crmd="{crmd}" join="{join}" expected="{join}">
+              <transient_attributes id="{id}"><instance_attributes id="s{id}">{counts}</instance_attributes>
+              </transient_attributes><lrm id="{id}"><lrm_resources>{history}</lrm_resources></lrm></node_state>"#
         );
     }
     let Case { options, resources, constraints, .. } = case;
     format!(
-        r#"<cib crm_feature_set="3.20.5" validate-with="pacemaker-4.0" epoch="1" num_updates="0" admin_epoch="0" have-quorum="1" dc-uuid="1"><configuration><crm_config><cluster_property_set id="o"><nvpair id="o-f" name="fencing-enabled" value="false"/>{options}</cluster_property_set></crm_config><nodes>{nodes}</nodes><resources>{resources}</resources><constraints>{constraints}</constraints></configuration><status>{status}</status></cib>"#
+        r#"<cib crm_feature_set="3.20.5" validate-with="pacemaker-4.0" epoch="1" num_updates="0" admin_epoch="0"
+          have-quorum="1" dc-uuid="1"><configuration><crm_config><cluster_property_set id="o">
+          <nvpair id="o-f" name="fencing-enabled" value="false"/>{options}</cluster_property_set></crm_config>
+          <nodes>{nodes}</nodes><resources>{resources}</resources><constraints>{constraints}</constraints>
+          </configuration><status>{status}</status></cib>"#
     )
 }
 
@@ -191,7 +201,7 @@ fn golden_cases() {
 
 /// Colocations among more resources than any stack could follow: a chain either way, a lattice, a long group.
 #[test]
-fn colocations_without_end_are_no_danger() {
+fn deep_colocations_do_not_overflow_the_stack() {
     let primitive = |name: &str| format!(r#"<primitive id="{name}" class="ocf" provider="heartbeat" type="Dummy"/>"#);
     let with = |a: &str, b: &str| format!(r#"<rsc_colocation id="c-{a}-{b}" rsc="{a}" with-rsc="{b}" score="100"/>"#);
     let names: Vec<String> = (0..3_000).map(|at| format!("r{at}")).collect();
@@ -239,7 +249,9 @@ fn summed_chains_are_like_merged_ones() {
             let stickiness = [0, 0, 50, 300][any(4) as usize];
             let _ = write!(
                 resources,
-                r#"<primitive id="r{r}" class="ocf" provider="heartbeat" type="Dummy"><meta_attributes id="m{r}"><nvpair id="m{r}-s" name="resource-stickiness" value="{stickiness}"/><nvpair id="m{r}-c" name="critical" value="{}"/></meta_attributes></primitive>"#,
+                r#"<primitive id="r{r}" class="ocf" provider="heartbeat" type="Dummy"><meta_attributes id="m{r}">
+                  <nvpair id="m{r}-s" name="resource-stickiness" value="{stickiness}"/>
+                  <nvpair id="m{r}-c" name="critical" value="{}"/></meta_attributes></primitive>"#,
                 any(8) > 0
             );
             for node in 1..=4 {

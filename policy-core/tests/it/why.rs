@@ -5,8 +5,10 @@ use cib_core::xml::Document;
 use policy_core::scheduler::model::Wants;
 use policy_core::{Options, schedule};
 
-const NODES: &str = r#"<cib have-quorum="1" dc-uuid="1" validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/>
-  <nodes><node id="1" uname="n1"/><node id="2" uname="n2"/><node id="3" uname="n3"/><node id="4" uname="n4"/></nodes><resources/><constraints/></configuration><status>
+const NODES: &str = r#"<cib have-quorum="1" dc-uuid="1" validate-with="pacemaker-4.0" admin_epoch="0" epoch="1"
+  num_updates="0"><configuration><crm_config/>
+  <nodes><node id="1" uname="n1"/><node id="2" uname="n2"/><node id="3" uname="n3"/><node id="4" uname="n4"/></nodes>
+    <resources/><constraints/></configuration><status>
   STATES</status></cib>"#;
 
 /// Four nodes, of which the last is offline; the histories say what runs and what has failed.
@@ -14,7 +16,8 @@ fn cluster(text: &str, histories: [&str; 3]) -> Document {
     let state = |(id, history): (usize, &&str)| {
         let id = id + 1;
         format!(
-            r#"<node_state id="{id}" uname="n{id}" in_ccm="1" crmd="1" join="member" expected="member"><lrm id="{id}"><lrm_resources>{history}</lrm_resources></lrm></node_state>"#
+            r#"<node_state id="{id}" uname="n{id}" in_ccm="1" crmd="1" join="member" expected="member"><lrm id="{id}">
+              <lrm_resources>{history}</lrm_resources></lrm></node_state>"#
         )
     };
     let states: String = histories.iter().enumerate().map(state).collect();
@@ -25,8 +28,11 @@ fn cluster(text: &str, histories: [&str; 3]) -> Document {
 
 fn ran(resource: &str, operation: &str, code: u8, call: u8) -> String {
     format!(
-        r#"<lrm_resource id="{resource}" class="ocf" provider="pacemaker" type="Dummy"><lrm_rsc_op id="{resource}_last_0" operation_key="{resource}_{operation}_0" operation="{operation}"
-          transition-key="1:1:0:00000000-0000-4000-8000-000000000000" transition-magic="0:{code};1:1:0:00000000-0000-4000-8000-000000000000" call-id="{call}" rc-code="{code}" op-status="0" interval="0"/></lrm_resource>"#
+        r#"<lrm_resource id="{resource}" class="ocf" provider="pacemaker" type="Dummy">
+          <lrm_rsc_op id="{resource}_last_0" operation_key="{resource}_{operation}_0" operation="{operation}"
+          transition-key="1:1:0:00000000-0000-4000-8000-000000000000"
+            transition-magic="0:{code};1:1:0:00000000-0000-4000-8000-000000000000" call-id="{call}" rc-code="{code}"
+            op-status="0" interval="0"/></lrm_resource>"#
     )
 }
 
@@ -55,7 +61,7 @@ fn every_node_gets_its_reason() {
 }
 
 #[test]
-fn what_is_stopped_says_who_wants_that() {
+fn a_stopped_resource_names_the_setting() {
     let told = |text: &str| why(&cluster(text, [""; 3]), "a", None);
     assert_eq!(
         told("primitive a ocf:pacemaker:Dummy meta target-role=Stopped\n"),
@@ -66,7 +72,7 @@ fn what_is_stopped_says_who_wants_that() {
 }
 
 #[test]
-fn what_waits_says_for_what() {
+fn a_blocked_resource_names_its_dependency() {
     let text = "primitive a ocf:pacemaker:Dummy\n\
         primitive b ocf:pacemaker:Dummy meta target-role=Stopped\n\
         order first Mandatory: b a\n";
@@ -76,7 +82,7 @@ fn what_waits_says_for_what() {
 }
 
 #[test]
-fn company_is_named() {
+fn colocations_are_named() {
     let text = "primitive db ocf:pacemaker:Dummy\n\
         primitive web ocf:pacemaker:Dummy\n\
         primitive one ocf:pacemaker:Dummy\n\
@@ -93,7 +99,9 @@ fn company_is_named() {
 fn a_failure_is_named_and_a_threshold_only_if_it_counted() {
     let told = |meta: &str, history: &str, count: &str| {
         let count = format!(
-            r#"<transient_attributes id="1"><instance_attributes id="s"><nvpair id="f" name="fail-count-a#start_0" value="{count}"/></instance_attributes></transient_attributes><lrm id="1">"#
+            r#"<transient_attributes id="1"><instance_attributes id="s">
+              <nvpair id="f" name="fail-count-a#start_0" value="{count}"/></instance_attributes></transient_attributes>
+              <lrm id="1">"#
         );
         let cib = cluster(&format!("primitive a ocf:pacemaker:Dummy {meta}"), [history, "", ""]).write();
         let cib = Document::parse(&cib.replace(r#"<lrm id="1">"#, &count)).unwrap();

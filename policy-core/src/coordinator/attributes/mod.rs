@@ -269,11 +269,13 @@ impl Attributes {
             active: self.nodes.get(&self.me).is_some_and(|n| n.active),
         };
         let candidate = crate::coordinator::controller::Candidate { id: from, name: &peer.name, active: peer.active };
-        let (before, stood) = (self.elector.state(), self.elector.is_candidate());
+        let (before, was_candidate) = (self.elector.state(), self.elector.is_candidate());
         let known = self.nodes.len();
         let may_win = !self.shutting_down;
         let (state, answer) = self.elector.count(now, me, &self.feature_set, may_win, candidate, ballot, known);
-        if let Some(ballot) = answer.and_then(|it| self.answers.admit(now, (candidate, ballot), it, stood, known)) {
+        if let Some(ballot) =
+            answer.and_then(|it| self.answers.admit(now, (candidate, ballot), it, was_candidate, known))
+        {
             self.outputs.push_back(Output::Broadcast(Message::Vote { to: Some(from), ballot }));
         }
         match state {

@@ -268,7 +268,7 @@ fn values_of_remote_nodes_are_written_under_their_names() {
 }
 
 #[test]
-fn the_joiner_knows_itself_best_and_the_cluster_everybody_else() {
+fn a_joining_node_keeps_its_own_values_and_adopts_the_others() {
     let mut net = Net::new(2);
     net.ask(0, Request::update("A", Some("cluster"), "n1"));
     net.ask(0, Request::update("A", Some("cluster"), "n3"));
@@ -347,7 +347,7 @@ fn a_forced_write_does_not_wait_for_quiet() {
 
 /// [CT-8.3]: every node knows the protocol of all others, even if it joins later; the CIB does not have it.
 #[test]
-fn managers_tell_their_protocol() {
+fn managers_announce_their_protocol() {
     let mut net = Net::new(2);
     net.managers.push(Attributes::new(3, "n3", Duration::from_secs(1), net.now));
     let all: Vec<_> = (1..=3).map(|id| (id, format!("n{id}"))).collect();
@@ -379,7 +379,7 @@ fn unset_removes_one_pair() {
 
 /// If messages take long, and ages went on growing, every node would find itself older than the ballots that it reads.
 #[test]
-fn late_ballots_make_no_storm() {
+fn late_ballots_cause_no_election_storm() {
     let ms = Duration::from_millis;
     let nodes: Vec<_> = (1..=5).map(|id| (id, format!("n{id}"))).collect();
     let age = |id: NodeId| ms(60_000 + u64::from(id) * 10);
@@ -389,11 +389,11 @@ fn late_ballots_make_no_storm() {
     }
     // A token goes round a lossy ring: the node that has it sends its messages, and gets those sent since it last held
     // the token.
-    let (mut ballots, mut order, mut heard) = (0, Vec::new(), [0; 5]);
-    for turn in 0..200 {
-        let (now, node) = (ms(1000 + turn * 400), turn as usize % 5);
+    let (mut ballots, mut order, mut delivered) = (0, Vec::new(), [0; 5]);
+    for hop in 0..200 {
+        let (now, node) = (ms(1000 + hop * 400), hop as usize % 5);
         let manager = &mut managers[node];
-        for (from, message) in order.iter().skip(std::mem::replace(&mut heard[node], order.len())) {
+        for (from, message) in order.iter().skip(std::mem::replace(&mut delivered[node], order.len())) {
             manager.handle_message(now, *from, Message::clone(message));
         }
         while let Some(output) = manager.poll_output() {
@@ -429,7 +429,7 @@ fn a_machine_that_takes_over_a_name_is_written_under_its_own_id() {
 }
 
 #[test]
-fn an_erasure_that_lands_after_its_node_is_back_is_made_good() {
+fn a_late_erasure_of_a_rejoined_node_is_repaired() {
     let mut net = Net::new(2);
     net.ask(1, Request::update("score", Some("10"), "n2"));
     // The writer is cut off, and its write waits until it is back.

@@ -161,7 +161,7 @@ impl Attributes {
                 }
             }
             Message::Vote { to, ballot } => {
-                self.answers.overhear(from);
+                self.answers.cancel_for(from);
                 if to.is_none_or(|to| to == self.me) {
                     self.count(now, from, &ballot);
                 }

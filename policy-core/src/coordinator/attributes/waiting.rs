@@ -7,7 +7,7 @@ use std::time::Duration;
 use std::collections::BTreeSet;
 
 /// The timeout of a waiting client.
-const PATIENCE: Duration = Duration::from_secs(15);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// One client.
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ impl Attributes {
             SyncPoint::Local => BTreeSet::new(),
             SyncPoint::Cluster => self.nodes.iter().filter(|(_, n)| n.active).map(|(id, _)| *id).collect(),
         };
-        self.waiting.insert(ticket, Waiting { until: now + PATIENCE, missing });
+        self.waiting.insert(ticket, Waiting { until: now + WAIT_TIMEOUT, missing });
     }
 
     pub(super) fn answer(&mut self, ticket: u64, in_time: bool) {

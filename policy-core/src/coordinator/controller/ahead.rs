@@ -14,14 +14,14 @@ use crate::scheduler::graph::Action;
 use std::time::Duration;
 
 /// How long a probe may stay queued.
-pub(super) const TURN: Duration = Duration::from_secs(1);
+pub(super) const QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The attribute of an action that says how many probes may run at once. Agents do not get it.
 const AT_ONCE: &str = "CRM_meta_probes_at_once";
 
 /// The exit reason of a rejected probe. Coordinators match on this text, so it is part of the wire format. The status
 /// is that of any refused operation, so the reply cannot be mistaken for a result.
-const GIVEN_BACK: &str = "The probe did not get its turn";
+const REJECTED: &str = "The probe did not get its turn";
 
 /// A probe that is queued on its node.
 #[derive(Debug)]
@@ -35,8 +35,8 @@ pub(super) struct Waiting {
 }
 
 /// Whether a reply rejects a queued probe.
-pub(super) fn gives_back(report: &Report) -> bool {
-    report.op_status == op_status::INVALID && report.exit_reason == GIVEN_BACK
+pub(super) fn is_probe_rejection(report: &Report) -> bool {
+    report.op_status == op_status::INVALID && report.exit_reason == REJECTED
 }
 
 impl Controller {
@@ -47,7 +47,7 @@ impl Controller {
     }
 
     /// An action as it is sent to its node.
-    pub(super) fn order_of(&self, action: &Action) -> Box<Action> {
+    pub(super) fn request_for(&self, action: &Action) -> Box<Action> {
         let mut order = Box::new(action.clone());
         let at_once = self.transition.probes_at_once(action.element.id);
         order.attributes.extend(at_once.map(|number| (AT_ONCE.to_owned(), number.to_string())));
@@ -55,28 +55,28 @@ impl Controller {
     }
 
     /// Handles an action from the coordinator. It is executed at once, unless it is a pipelined probe.
-    pub(super) fn take_order(&mut self, now: Duration, mut action: Box<Action>, key: String, feature_set: String) {
+    pub(super) fn handle_invoke(&mut self, now: Duration, mut action: Box<Action>, key: String, feature_set: String) {
         let is_probe = action.is_probe();
         match action.attributes.pop_if(|(name, _)| is_probe && name == AT_ONCE) {
             None => self.invoke(now, &action, &key, feature_set),
             Some((_, number)) => {
                 let at_once = number.parse().unwrap_or(1).max(1);
-                self.ahead.push_back(Waiting { action, key, feature_set, at_once, until: now + TURN });
+                self.ahead.push_back(Waiting { action, key, feature_set, at_once, until: now + QUEUE_TIMEOUT });
             }
         }
     }
 
     /// Starts queued probes up to the job limit, and rejects those that have timed out.
-    pub(super) fn take_turns(&mut self, now: Duration) {
+    pub(super) fn start_queued_probes(&mut self, now: Duration) {
         while let Some(first) = self.ahead.front() {
             let is_over = first.until <= now || self.refusal_to_run("monitor").is_some();
             if !is_over && self.running_probes() >= first.at_once {
-                return self.timers.insert(Timer::ProbeTurn, first.until);
+                return self.timers.insert(Timer::ProbeQueue, first.until);
             }
             let Some(Waiting { action, key, feature_set, .. }) = self.ahead.pop_front() else { return };
-            self.timers.remove(&Timer::ProbeTurn);
+            self.timers.remove(&Timer::ProbeQueue);
             if is_over {
-                self.give_back(*action, key);
+                self.reject_probe(*action, key);
             } else {
                 self.invoke(now, &action, &key, feature_set);
             }
@@ -87,19 +87,19 @@ impl Controller {
         self.own.operations.values().filter(|record| record.operation.is_probe()).count()
     }
 
-    fn give_back(&mut self, action: Action, key: String) {
+    fn reject_probe(&mut self, action: Action, key: String) {
         let report =
-            Report { rc: 1, op_status: op_status::INVALID, exit_reason: GIVEN_BACK.to_owned(), ..Report::default() };
+            Report { rc: 1, op_status: op_status::INVALID, exit_reason: REJECTED.to_owned(), ..Report::default() };
         let (resource, operation_key) = (action.primitive.unwrap_or_default().id, action.element.key);
         self.send(Receiver::Dc, Message::Result { place: self.place_of(None), resource, key, operation_key, report });
     }
 
     /// Requeues the rejected probe with this transition key, unless it belongs to another transition.
-    pub(super) fn take_back(&mut self, key: &str) {
+    pub(super) fn requeue_probe(&mut self, key: &str) {
         let number = self.transition.number();
         let is_own = |key: &TransitionKey| key.transition == number && key.uuid == self.me.uuid.trim_end();
         let Some(id) = key.parse().ok().filter(is_own).and_then(|key| u32::try_from(key.action).ok()) else { return };
-        if self.transition.take_back(id) {
+        if self.transition.requeue_probe(id) {
             self.timers.remove(&Timer::Action(id));
             // The rejection ends this request. The probe is sent again in a new one.
             self.log(Event::ActionEnded { number, action: id, end: ActionEnd::Confirmed });

@@ -151,12 +151,16 @@ mod tests {
     #[test]
     fn the_last_recipient_is_called_first_and_overrides_its_alert() {
         let agents = read(
-            r#"<alert id="a" path="/a"><meta_attributes id="am"><nvpair id="a1" name="timeout" value="5s"/></meta_attributes>
-               <instance_attributes id="ai"><nvpair id="a2" name="X" value="1"/><nvpair id="a3" name="Y" value="1"/></instance_attributes>
+            r#"<alert id="a" path="/a"><meta_attributes id="am"><nvpair id="a1" name="timeout" value="5s"/>
+              </meta_attributes>
+               <instance_attributes id="ai"><nvpair id="a2" name="X" value="1"/><nvpair id="a3" name="Y" value="1"/>
+                 </instance_attributes>
                <recipient id="r1" value="one"/>
-               <recipient id="r2" value="two"><meta_attributes id="rm"><nvpair id="r3" name="timeout" value="nonsense"/></meta_attributes>
+               <recipient id="r2" value="two"><meta_attributes id="rm"><nvpair id="r3" name="timeout" value="nonsense"/>
+                 </meta_attributes>
                <instance_attributes id="ri"><nvpair id="r4" name="Y" value="2"/></instance_attributes></recipient>
-               <recipient id="r5" value="off"><meta_attributes id="rn"><nvpair id="r6" name="enabled" value="false"/></meta_attributes></recipient></alert>
+               <recipient id="r5" value="off"><meta_attributes id="rn"><nvpair id="r6" name="enabled" value="false"/>
+                 </meta_attributes></recipient></alert>
                <alert id="b" path="/b"/><alert id="c"/>"#,
         );
         let alert = node_alert();
@@ -170,8 +174,10 @@ mod tests {
     #[test]
     fn attributes_are_told_only_where_selected_and_by_name() {
         let agents = read(
-            r#"<alert id="a" path="/a"><select><select_attributes><attribute id="x" name="p"/></select_attributes></select>
-               <recipient id="r" value="r"><select><select_nodes/></select></recipient><recipient id="s" value="s"/></alert>
+            r#"<alert id="a" path="/a"><select><select_attributes><attribute id="x" name="p"/></select_attributes>
+              </select>
+               <recipient id="r" value="r"><select><select_nodes/></select></recipient><recipient id="s" value="s"/>
+                 </alert>
                <alert id="b" path="/b"/><alert id="d" path="/d"><select><select_attributes/></select></alert>"#,
         );
         let ids = |alert: &Alert| agents.wanting(alert).map(|a| a.id.clone()).collect::<Vec<_>>();

@@ -15,20 +15,20 @@ use std::collections::BTreeMap;
 const WAIT: Duration = Duration::from_secs(1);
 
 /// What candidates are compared by; the lowest wins.
-type Standing = (FeatureSet, Reverse<Option<Duration>>, String);
+type Rank = (FeatureSet, Reverse<Option<Duration>>, String);
 
 /// The answers that one elector has not sent yet.
 #[derive(Debug, Default)]
 pub(crate) struct Answers {
     /// The best candidate that was answered lately, and until when it counts.
-    favourite: Option<(Standing, Duration)>,
+    best: Option<(Rank, Duration)>,
     waiting: BTreeMap<NodeId, Ballot>,
     due: Option<Duration>,
 }
 
 impl Answers {
     /// A node has voted again, or has answered anybody: its earlier vote needs no answer.
-    pub(crate) fn overhear(&mut self, from: NodeId) {
+    pub(crate) fn cancel_for(&mut self, from: NodeId) {
         self.waiting.remove(&from);
         self.due = self.due.filter(|_| !self.waiting.is_empty());
     }
@@ -40,22 +40,22 @@ impl Answers {
         now: Duration,
         (peer, vote): (Candidate<'_>, &Ballot),
         answer: Ballot,
-        gives_up: bool,
+        concedes: bool,
         known: usize,
     ) -> Option<Ballot> {
         if known <= FEW_MEMBERS || vote.age.is_none() {
             return Some(answer);
         }
-        let standing = (vote.feature_set.clone(), Reverse(vote.age), peer.name.to_lowercase());
-        match &self.favourite {
-            Some((better, until)) if now < *until && *better < standing && !gives_up => {
+        let rank = (vote.feature_set.clone(), Reverse(vote.age), peer.name.to_lowercase());
+        match &self.best {
+            Some((better, until)) if now < *until && *better < rank && !concedes => {
                 self.waiting.insert(peer.id, answer);
                 self.due.get_or_insert(now + WAIT);
                 None
             }
-            Some((better, until)) if now < *until && *better < standing => Some(answer),
+            Some((better, until)) if now < *until && *better < rank => Some(answer),
             _ => {
-                self.favourite = Some((standing, now + WAIT));
+                self.best = Some((rank, now + WAIT));
                 Some(answer)
             }
         }
@@ -82,10 +82,10 @@ mod tests {
     use super::*;
 
     /// Whether the vote of a node, whose age is its id, is answered at once.
-    fn is_answered(answers: &mut Answers, now: Duration, id: NodeId, gives_up: bool, known: usize) -> bool {
+    fn is_answered(answers: &mut Answers, now: Duration, id: NodeId, concedes: bool, known: usize) -> bool {
         let ballot = |age| Ballot { owner: id, round: 1, age, feature_set: "3.20.5".parse().unwrap() };
         let (peer, vote) = (Candidate { id, name: "n", active: true }, ballot(Some(Duration::from_secs(id.into()))));
-        answers.admit(now, (peer, &vote), ballot(None), gives_up, known).is_some()
+        answers.admit(now, (peer, &vote), ballot(None), concedes, known).is_some()
     }
 
     #[test]
@@ -93,7 +93,7 @@ mod tests {
         let (mut answers, now) = (Answers::default(), Duration::ZERO);
         let answered = [5, 3, 4, 7, 7, 6].map(|id| is_answered(&mut answers, now, id, false, 9));
         assert_eq!(answered, [true, false, false, true, true, false]);
-        answers.overhear(3);
+        answers.cancel_for(3);
         assert!(answers.take_due(now).is_empty());
         assert_eq!(answers.due(), Some(WAIT));
         assert_eq!(Vec::from_iter(answers.take_due(WAIT).into_keys()), [4, 6]);

@@ -8,11 +8,11 @@ use std::time::Duration;
 use std::collections::BTreeMap;
 
 /// The time limit of one attempt to connect.
-const TRY: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause between attempts.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// No further attempt is made if less than this is left of the timeout.
-const TOO_LATE: Duration = Duration::from_secs(3);
+const MIN_RETRY_TIME: Duration = Duration::from_secs(3);
 /// The port on which remote executors listen.
 const PORT: u16 = 3121;
 
@@ -81,7 +81,7 @@ pub(super) struct Monitor {
 
 /// A running operation: start, migrate_from, stop, or a probe.
 #[derive(Clone, Debug)]
-struct Going {
+struct InFlight {
     call: u32,
     task: String,
     until: Duration,
@@ -94,7 +94,7 @@ pub(super) struct Connection {
     address: String,
     port: u16,
     pub(super) up: bool,
-    going: Option<Going>,
+    in_flight: Option<InFlight>,
     /// When to give up the current attempt; or, after it, when to make the next one.
     attempt: Option<Duration>,
     trying: bool,
@@ -108,9 +108,9 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) fn wakes_at(&self) -> Option<Duration> {
-        let going = self.going.as_ref().map(|g| g.until);
+        let in_flight = self.in_flight.as_ref().map(|g| g.until);
         let monitors = self.monitors.values().map(|m| m.at);
-        going.into_iter().chain(self.attempt).chain(monitors).min()
+        in_flight.into_iter().chain(self.attempt).chain(monitors).min()
     }
 }
 
@@ -136,13 +136,13 @@ impl Controller {
         let call = operation.call;
         let connection = self.connections.get_or_new(&name);
         let timeout = Duration::from_millis(operation.timeout_ms);
-        let going = |until| Going { call, task: operation.task.clone(), until, began: now };
+        let in_flight = |until| InFlight { call, task: operation.task.clone(), until, began: now };
         match operation.task.as_str() {
             "start" | "migrate_from" => {
                 connection.address = operation.parameter(&["server", "addr"]).unwrap_or(&name).to_owned();
                 connection.port = operation.parameter(&["port"]).and_then(|p| p.parse().ok()).unwrap_or(PORT);
                 (connection.expected, connection.taken) = (false, false);
-                connection.going = Some(going(now + timeout));
+                connection.in_flight = Some(in_flight(now + timeout));
                 self.try_connection(now, &name);
             }
             "monitor" if !connection.up => self.end_connection(now, &name, call, 7, op_status::DONE, ""),
@@ -153,7 +153,7 @@ impl Controller {
                 self.command(&name, RemoteCommand::Ping);
             }
             "stop" if connection.up && connection.expected && !connection.taken => {
-                connection.going = Some(going(now + timeout / 2));
+                connection.in_flight = Some(in_flight(now + timeout / 2));
             }
             "stop" => self.stop_connection(now, &name, call),
             "migrate_to" if connection.up => {
@@ -168,28 +168,28 @@ impl Controller {
 
     fn try_connection(&mut self, now: Duration, name: &str) {
         let Some(connection) = self.connections.get_mut(name) else { return };
-        connection.attempt = Some(now + TRY);
+        connection.attempt = Some(now + CONNECT_TIMEOUT);
         connection.trying = true;
         let (address, port) = (connection.address.clone(), connection.port);
-        let take_over = connection.going.as_ref().is_some_and(|g| g.task == "migrate_from");
+        let take_over = connection.in_flight.as_ref().is_some_and(|g| g.task == "migrate_from");
         self.command(name, RemoteCommand::Connect { address, port, take_over });
     }
 
     /// An attempt has failed; another one follows if there is time.
     fn attempt_failed(&mut self, now: Duration, name: &str) {
         let Some(connection) = self.connections.get_mut(name) else { return };
-        let Some(going) = connection.going.clone() else { return };
-        if going.until > now + TOO_LATE {
-            connection.attempt = Some(now + PAUSE);
+        let Some(in_flight) = connection.in_flight.clone() else { return };
+        if in_flight.until > now + MIN_RETRY_TIME {
+            connection.attempt = Some(now + RETRY_DELAY);
             connection.trying = false;
             return;
         }
-        self.give_up(now, name, going.call, 1, op_status::TIMEOUT, "Remote executor did not respond");
+        self.give_up(now, name, in_flight.call, 1, op_status::TIMEOUT, "Remote executor did not respond");
     }
 
     fn give_up(&mut self, now: Duration, name: &str, call: u32, rc: i32, status: i32, reason: &str) {
         if let Some(connection) = self.connections.get_mut(name) {
-            (connection.going, connection.attempt, connection.trying) = (None, None, false);
+            (connection.in_flight, connection.attempt, connection.trying) = (None, None, false);
         }
         self.command(name, RemoteCommand::Disconnect);
         self.end_connection(now, name, call, rc, status, reason);
@@ -198,8 +198,8 @@ impl Controller {
     /// The end of an operation on a connection, recorded like any other.
     fn end_connection(&mut self, now: Duration, name: &str, call: u32, rc: i32, op_status: i32, reason: &str) {
         let began = self.connections.get_mut(name).and_then(|c| {
-            let mine = c.going.as_ref().is_some_and(|g| g.call == call);
-            mine.then(|| c.going.take()).flatten().map(|g| g.began)
+            let mine = c.in_flight.as_ref().is_some_and(|g| g.call == call);
+            mine.then(|| c.in_flight.take()).flatten().map(|g| g.began)
         });
         let began = began.unwrap_or(now);
         let report = Report {
@@ -223,7 +223,7 @@ impl Controller {
             self.command(name, RemoteCommand::Disconnect);
             self.remote_down(name, false);
         }
-        self.connections.get_or_new(name).going = connection.going;
+        self.connections.get_or_new(name).in_flight = connection.in_flight;
         self.end_connection(now, name, call, 0, op_status::DONE, "");
         self.connections.remove(name);
     }
@@ -235,7 +235,7 @@ impl Controller {
                 self.connected(now, remote, uptime, next_call, standby);
             }
             RemoteInput::Refused { bad_key: true } => {
-                let call = self.connections.get(remote).and_then(|c| c.going.as_ref()).map(|g| g.call);
+                let call = self.connections.get(remote).and_then(|c| c.in_flight.as_ref()).map(|g| g.call);
                 if let Some(call) = call {
                     self.give_up(now, remote, call, 2, op_status::ERROR, "Authentication with remote executor failed");
                 }
@@ -253,22 +253,22 @@ impl Controller {
         let started = self.epoch_seconds(now).saturating_sub(uptime.as_secs());
         let has_restarted = next_call <= 1 && self.remotes.get(name).is_some_and(|r| r.member && r.since + 1 < started);
         let Some(connection) = self.connections.get_mut(name) else { return };
-        let Some(going) = connection.going.clone() else { return };
+        let Some(in_flight) = connection.in_flight.clone() else { return };
         // The node that hands the connection over has not noticed yet that it is broken, and that the history is
         // invalid.
-        if has_restarted && going.task == "migrate_from" {
-            return self.give_up(now, name, going.call, 1, op_status::ERROR, "Remote executor has restarted");
+        if has_restarted && in_flight.task == "migrate_from" {
+            return self.give_up(now, name, in_flight.call, 1, op_status::ERROR, "Remote executor has restarted");
         }
         (connection.attempt, connection.trying, connection.up) = (None, false, true);
         let mut lrm = super::lrm::Lrm::new(name, name);
         lrm.next_call = next_call.max(1);
         self.remote_lrms.insert(name.to_owned(), lrm);
-        let fresh = going.task == "start";
+        let fresh = in_flight.task == "start";
         self.remote_up(now, name, uptime, fresh);
         if let Some(standby) = standby.filter(|_| fresh) {
             self.write(vec![status::standby_write(name, name, true, standby)], WriteEnd::Nothing);
         }
-        self.end_connection(now, name, going.call, 0, op_status::DONE, "");
+        self.end_connection(now, name, in_flight.call, 0, op_status::DONE, "");
     }
 
     fn pong(&mut self, now: Duration, name: &str) {
@@ -297,7 +297,7 @@ impl Controller {
         }
         connection.up = false;
         connection.monitors.clear();
-        let stopping = connection.going.as_ref().filter(|g| g.task == "stop").map(|g| g.call);
+        let stopping = connection.in_flight.as_ref().filter(|g| g.task == "stop").map(|g| g.call);
         self.release_remote(now, name);
         if let Some(call) = stopping {
             self.stop_connection(now, name, call);
@@ -313,7 +313,7 @@ impl Controller {
         }
         let monitors: Vec<u32> = std::mem::take(&mut connection.monitors).into_keys().collect();
         let in_maintenance = connection.in_maintenance;
-        let stopping = connection.going.as_ref().filter(|g| g.task == "stop").map(|g| g.call);
+        let stopping = connection.in_flight.as_ref().filter(|g| g.task == "stop").map(|g| g.call);
         self.fail_remote_operations(now, name, |_| true);
         if let Some(call) = stopping {
             return self.stop_connection(now, name, call);
@@ -341,10 +341,10 @@ impl Controller {
 
     fn connection_due(&mut self, now: Duration, name: &str) {
         let Some(connection) = self.connections.get_mut(name) else { return };
-        if let Some(going) = connection.going.clone().filter(|g| g.until <= now) {
-            return match going.task.as_str() {
-                "stop" => self.stop_connection(now, name, going.call),
-                _ => self.give_up(now, name, going.call, 1, op_status::TIMEOUT, "Remote executor did not respond"),
+        if let Some(in_flight) = connection.in_flight.clone().filter(|g| g.until <= now) {
+            return match in_flight.task.as_str() {
+                "stop" => self.stop_connection(now, name, in_flight.call),
+                _ => self.give_up(now, name, in_flight.call, 1, op_status::TIMEOUT, "Remote executor did not respond"),
             };
         }
         if connection.attempt.is_some_and(|at| at <= now) {

@@ -1,17 +1,17 @@
 //! The coordinator's loop: schedule, execute, abort, complete ([CT-5]).
 
-use super::ahead::TURN;
+use super::ahead::QUEUE_TIMEOUT;
 use super::fsa::{Act, Input};
 use super::{
     ActionEnd, CallId, Clearing, Controller, Deletion, Event, Message, Output, Receiver, State, Timer, WriteEnd,
 };
-use crate::coordinator::transition::{Completion, INFINITY, Progress, Spared, Transition, TransitionKey};
+use crate::coordinator::transition::{Completion, Exempt, INFINITY, Progress, Transition, TransitionKey};
 use crate::scheduler::ScheduleRequest;
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind, Graph};
 use std::time::Duration;
 
 /// If the scheduler takes longer than this, the node leaves the cluster ([CT-5.1]).
-const SCHEDULER_PATIENCE: Duration = Duration::from_secs(120);
+const SCHEDULER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Why and how a transition is aborted ([CT-5.10]).
 #[derive(Clone, Debug)]
@@ -19,12 +19,12 @@ pub(super) struct Abort {
     priority: i32,
     completion: Completion,
     reason: String,
-    spared: Spared,
+    exempt: Exempt,
 }
 
 impl Abort {
     pub(super) fn new(priority: i32, completion: Completion, reason: &str) -> Self {
-        Abort { priority, completion, reason: reason.to_owned(), spared: Spared::Nothing }
+        Abort { priority, completion, reason: reason.to_owned(), exempt: Exempt::Nothing }
     }
 
     /// Highest priority, schedule again.
@@ -34,12 +34,12 @@ impl Abort {
 
     /// An abort because a remote node has joined. Other connections still start.
     pub(super) fn for_remote(reason: &str) -> Self {
-        Abort { spared: Spared::Connections, ..Abort::restart(reason) }
+        Abort { exempt: Exempt::Connections, ..Abort::restart(reason) }
     }
 
     /// The same abort, except that probes still start.
-    pub(super) fn but_probe(self) -> Self {
-        Abort { spared: Spared::ConnectionsAndProbes, ..self }
+    pub(super) fn except_probes(self) -> Self {
+        Abort { exempt: Exempt::ConnectionsAndProbes, ..self }
     }
 }
 
@@ -73,6 +73,7 @@ impl Controller {
         if !self.is_dc || self.state != State::PolicyEngine {
             return;
         }
+        // Until the join has distributed the newest CIB, this copy may not show all running resources.
         if !self.cib_consistent() {
             self.prepend(Input::Election);
             return;
@@ -85,7 +86,7 @@ impl Controller {
             return;
         }
         self.timers.remove(&Timer::SchedulerReply);
-        self.start_timer(Timer::SchedulerReply, now, SCHEDULER_PATIENCE);
+        self.start_timer(Timer::SchedulerReply, now, SCHEDULER_TIMEOUT);
         self.schedule.last += 1;
         self.schedule.expected = Some(self.schedule.last);
         self.outputs.push_back(Output::Schedule(self.schedule_request()));
@@ -113,6 +114,7 @@ impl Controller {
                 self.join_check();
             }
             (WriteEnd::JoinCommitted, false) => self.raise_error(Input::Error),
+            // Without this write every plan would fence the node again. Let another coordinator take over.
             (WriteEnd::Fenced, false) => {
                 self.abort(now, Abort::new(INFINITY, Completion::Shutdown, "CIB update failed"));
             }
@@ -156,10 +158,12 @@ impl Controller {
     /// Starts to execute the graph ([CT-5.2]).
     pub(super) fn run_graph(&mut self, now: Duration) {
         let Some((reference, graph, source)) = self.schedule.graph.take() else { return };
+        // Only one graph runs at a time: the new one does not know the results of the actions in flight.
         if !self.transition.is_complete() {
             self.abort(now, Abort::restart("Transition active"));
             return;
         }
+        // Checked again, because an abort may have come while the graph was queued.
         if self.schedule.expected != Some(reference) {
             self.abort(now, Abort::restart("Transition redundant"));
             return;
@@ -174,6 +178,7 @@ impl Controller {
         }
         self.last_quorum.counts |= self.quorate;
         self.schedule.source = source;
+        // Timers are keyed by action id, which the new graph reuses.
         self.drop_action_timers();
         self.transition = Transition::of(graph);
         self.transition.add_orderings();
@@ -269,7 +274,11 @@ impl Controller {
             (ElementKind::Cluster | ElementKind::Resource, _) => {
                 let key = self.key_of(&action).to_string();
                 let feature_set = self.me.feature_set.to_string();
-                self.start_remote(now, &action, Message::Invoke { action: self.order_of(&action), key, feature_set });
+                self.start_remote(
+                    now,
+                    &action,
+                    Message::Invoke { action: self.request_for(&action), key, feature_set },
+                );
             }
         }
     }
@@ -279,27 +288,28 @@ impl Controller {
         let Some(to) = self.receiver_of(action).map(|p| p.id) else { return self.end_undeliverable(now, action) };
         self.send(Receiver::Node(to), message);
         if action.no_wait() {
-            self.tell_initiating(action, false, None);
+            self.log_initiating(action, false, None);
             self.transition.confirm(action.element.id, false);
         } else {
-            let patience = self.patience_for(action);
-            self.tell_initiating(action, true, Some(patience));
-            self.start_timer(Timer::Action(action.element.id), now, patience);
+            let timeout = self.timeout_for(action);
+            self.log_initiating(action, true, Some(timeout));
+            self.start_timer(Timer::Action(action.element.id), now, timeout);
         }
     }
 
     /// How long to wait for the end of an action ([CT-5.8]).
-    fn patience_for(&self, action: &Action) -> Duration {
+    fn timeout_for(&self, action: &Action) -> Duration {
         let network = self.transition.network_delay_ms();
         let own = match action.timeout_ms() {
             0 => network,
             timeout => timeout,
         };
-        let turn = self.transition.probes_at_once(action.element.id).map_or(Duration::ZERO, |_| TURN);
-        Duration::from_millis(own.saturating_add(network)) + turn
+        let queued = self.transition.probes_at_once(action.element.id).map_or(Duration::ZERO, |_| QUEUE_TIMEOUT);
+        // Longer than the executor's own timeout, so that a node that is alive reports the real result first.
+        Duration::from_millis(own.saturating_add(network)) + queued
     }
 
-    pub(super) fn tell_initiating(&mut self, action: &Action, awaited: bool, within: Option<Duration>) {
+    pub(super) fn log_initiating(&mut self, action: &Action, awaited: bool, within: Option<Duration>) {
         let element = &action.element;
         self.log(Event::Initiating {
             number: self.transition.number(),
@@ -391,9 +401,10 @@ impl Controller {
         }
         self.timers.remove(&Timer::DelayedAbort);
         self.schedule.delayed = None;
+        // A graph that is still being computed predates the cause of this abort, and must not run.
         self.schedule.forget();
         self.log(Event::Aborted { number: self.transition.number(), reason: abort.reason.clone() });
-        if self.transition.abort_but(abort.spared, abort.priority, abort.completion, &abort.reason) {
+        if self.transition.abort_except(abort.exempt, abort.priority, abort.completion, &abort.reason) {
             self.pass_wanted = true;
         } else {
             self.schedule_later(now);
@@ -430,6 +441,8 @@ impl Controller {
         if !self.is_dc || self.transition.is_complete() {
             return;
         }
+        // Fencing is exempt: the loss of its target is expected, and only the fencer can tell whether the node is off
+        // or merely unreachable.
         let lost: Vec<u32> = self
             .transition
             .unconfirmed()

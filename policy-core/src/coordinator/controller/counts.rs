@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The longest wait. An attribute that keeps its value is never written.
-const PATIENCE: Duration = Duration::from_millis(500);
+const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The attributes that count the latest failures, as far as they are not in the CIB yet.
 #[derive(Debug, Default)]
@@ -31,7 +31,7 @@ impl Controller {
     pub(super) fn await_counts(&mut self, now: Duration, resource: &str, names: impl Iterator<Item = String>) {
         self.counts.awaited.extend(names);
         self.counts.hold_plans |= self.remotes.contains_key(resource);
-        self.start_timer(Timer::Counts, now, PATIENCE);
+        self.start_timer(Timer::Counts, now, WAIT_TIMEOUT);
     }
 
     /// The CIB has changed.

@@ -45,7 +45,7 @@ impl Controller {
             Some(name) => self.remote_lrms.get(name),
         };
         let meant = |o: &Operation| deletion.resource.as_ref().is_none_or(|r| o.resource == *r);
-        let runs = |lrm: &Lrm| lrm.operations.values().any(|r| r.owes_result() && meant(&r.operation));
+        let runs = |lrm: &Lrm| lrm.operations.values().any(|r| r.awaits_result() && meant(&r.operation));
         !deletion.cib_only && lrm.is_some_and(runs)
     }
 

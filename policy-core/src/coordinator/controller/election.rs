@@ -64,7 +64,7 @@ pub struct Elector {
     round: u32,
     votes: BTreeSet<NodeId>,
     /// Its latest vote has not come back, so nobody has received it yet.
-    on_its_way: bool,
+    vote_in_flight: bool,
     deadline: Option<Duration>,
     /// How long to wait for answers.
     pub timeout: Duration,
@@ -85,7 +85,7 @@ impl Elector {
             state: ElectionState::Start,
             round: 0,
             votes: BTreeSet::new(),
-            on_its_way: false,
+            vote_in_flight: false,
             deadline: None,
             timeout,
             lost_at: None,
@@ -151,13 +151,15 @@ impl Elector {
         self.votes.clear();
         self.state = ElectionState::InProgress;
         self.round += 1;
-        self.on_its_way = true;
+        self.vote_in_flight = true;
         self.deadline = Some(now + self.timeout);
         Ballot { owner: me, round: self.round, age: Some(self.age), feature_set }
     }
 
     /// Whether all active nodes have answered; if so the election is won ([CT-3.4]).
     pub fn check(&mut self, active_nodes: usize) -> bool {
+        // Every active node must concede, not just a majority: a partition without quorum needs a coordinator too, and
+        // any node that has not answered may be the better candidate.
         let won = self.state == ElectionState::InProgress && self.votes.len() >= active_nodes;
         if won {
             self.win();
@@ -187,15 +189,17 @@ impl Elector {
     ) -> (ElectionState, Option<Ballot>) {
         // A candidate that does not know the confirmed message format must not win, even if this node cannot coordinate
         // itself.
-        let unfit = ballot.age.is_some() && ballot.feature_set.rank() < my_features.rank();
+        let too_old = ballot.age.is_some() && ballot.feature_set.rank() < my_features.rank();
         if !may_win || !me.active {
-            return if unfit { (self.state, None) } else { self.lose(now, ballot, my_features) };
+            return if too_old { (self.state, None) } else { self.lose(now, ballot, my_features) };
         }
+        // An answer to an earlier round does not count, because its sender may have voted again since. Neither does
+        // that of an inactive node, which `check` would count in place of an active one.
         if (ballot.owner == me.id && ballot.round != self.round) || !peer.active {
             return (self.state, None);
         }
         if peer.id == me.id {
-            self.on_its_way = false;
+            self.vote_in_flight = false;
         }
         let Some(age) = ballot.age.filter(|_| peer.id != me.id) else {
             if ballot.owner == me.id && self.state == ElectionState::InProgress {
@@ -203,14 +207,18 @@ impl Elector {
             }
             return (self.state, None);
         };
+        // Both nodes compare the same two tuples, and names are unique, so they agree on the winner. The lowest feature
+        // set comes first because newer nodes can follow an older coordinator, but not the reverse.
         let mine = (my_features, std::cmp::Reverse(self.age), me.name.to_lowercase());
         let theirs = (&ballot.feature_set, std::cmp::Reverse(age), peer.name.to_lowercase());
         let won = mine <= theirs;
-        self.guard(now, won, known);
+        self.detect_storm(now, won, known);
+        // After a recent loss a better candidate exists, which beats this peer too. Voting again would only restart the
+        // election.
         if !won || self.lost_at.is_some_and(|at| now <= at + WINDOW) {
-            return if unfit { (self.state, None) } else { self.lose(now, ballot, my_features) };
+            return if too_old { (self.state, None) } else { self.lose(now, ballot, my_features) };
         }
-        if self.on_its_way && self.state == ElectionState::InProgress {
+        if self.vote_in_flight && self.state == ElectionState::InProgress {
             return (self.state, None);
         }
         self.lost_at = None;
@@ -228,7 +236,7 @@ impl Elector {
         (ElectionState::Lost, Some(answer))
     }
 
-    fn guard(&mut self, now: Duration, won: bool, known: usize) {
+    fn detect_storm(&mut self, now: Duration, won: bool, known: usize) {
         if now >= self.window_end {
             self.wins = 0;
             self.window_end = now + WINDOW;
@@ -306,7 +314,7 @@ mod tests {
 
     /// All nodes of a group start together: each of them must answer each vote only a few times.
     #[test]
-    fn many_that_vote_at_once_are_no_storm() {
+    fn simultaneous_votes_cause_no_election_storm() {
         let nodes = 32;
         let ages: Vec<u64> = (0..nodes as u64).map(|i| 1000 + i * 7 % 32).collect();
         let oldest = ages.iter().enumerate().max_by_key(|(_, age)| **age).unwrap().0;
@@ -345,7 +353,7 @@ mod tests {
     /// The ballots of the first release lose in a confirmed cluster. Nobody agrees to them, not even nodes that have
     /// just lost.
     #[test]
-    fn who_does_not_know_the_confirmed_format_never_wins() {
+    fn a_node_without_the_confirmed_format_never_wins() {
         let old: FeatureSet = "3.1.0".parse().unwrap();
         let new = "3.20.5".parse::<FeatureSet>().unwrap().ranked(2);
         let ballot = |features: &FeatureSet, age| Ballot {

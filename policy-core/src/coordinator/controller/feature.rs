@@ -6,7 +6,7 @@ use std::fmt;
 use std::str::FromStr;
 
 /// An upper bound on format numbers.
-const MOST_FORMATS: u32 = 64;
+const MAX_FORMATS: u32 = 64;
 
 /// A version such as `3.20.5`, compared number by number; missing numbers are 0.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
@@ -29,7 +29,7 @@ impl FeatureSet {
     }
 
     /// The same with the newest format of its node.
-    pub(super) fn speaking(&self, newest: u32) -> FeatureSet {
+    pub(super) fn with_format(&self, newest: u32) -> FeatureSet {
         if newest <= 1 {
             return self.clone();
         }
@@ -39,7 +39,7 @@ impl FeatureSet {
     /// The feature set for ballots in a cluster that was confirmed for this format. It is lower than all feature sets
     /// of other clusters.
     pub(crate) fn ranked(&self, confirmed: u32) -> FeatureSet {
-        let zeros = confirmed.clamp(1, MOST_FORMATS) - 1;
+        let zeros = confirmed.clamp(1, MAX_FORMATS) - 1;
         FeatureSet((0..zeros).map(|_| 0).chain(self.0.iter().copied()).collect())
     }
 
@@ -108,11 +108,11 @@ mod tests {
     }
 
     #[test]
-    fn formats_are_told_where_the_first_release_sees_nothing_unusual() {
-        let (old, new) = (f("3.20.5"), f("3.20.5").speaking(2));
+    fn format_announcements_are_compatible_with_the_first_release() {
+        let (old, new) = (f("3.20.5"), f("3.20.5").with_format(2));
         assert_eq!((new.to_string().as_str(), new.format(), old.format()), ("3.20.5.2", 2, 1));
         assert!(old.admits(&new) && new.admits(&old));
-        assert_eq!(old.speaking(1).to_string(), "3.20.5");
+        assert_eq!(old.with_format(1).to_string(), "3.20.5");
     }
 
     #[test]

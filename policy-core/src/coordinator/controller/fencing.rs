@@ -53,7 +53,7 @@ pub struct FencingOutcome {
 
 /// A controller's records about fencing.
 #[derive(Clone, Debug, Default)]
-pub(super) struct FencingBook {
+pub(super) struct FencingRecords {
     /// Failures by target.
     pub(super) failures: BTreeMap<String, u32>,
     /// Fenced coordinators, whose state the next coordinator has to write.
@@ -69,12 +69,13 @@ impl Controller {
         let delay = action.meta("priority_fencing_delay").and_then(|t| t.parse().ok()).unwrap_or(0);
         let timeout = Duration::from_millis(self.transition.fencing_timeout_ms());
         self.log(Event::FencingAsked { action: what.clone(), target: place.name.clone() });
-        self.tell_initiating(action, true, None);
+        self.log_initiating(action, true, None);
         self.outputs.push_back(Output::Fence(FencingRequest {
             target: place.name.clone(),
             action: what,
             timeout,
             delay: Duration::from_secs(delay),
+            // A node cannot confirm its own power-off, so any other member is preferred.
             allow_self: self.peers.in_phase(JoinPhase::Confirmed) == 1,
             token: self.key_of(action).to_string(),
         }));
@@ -87,7 +88,7 @@ impl Controller {
 
     /// A fencing operation has ended; every controller is notified.
     pub fn handle_fenced(&mut self, now: Duration, outcome: &FencingOutcome) {
-        self.tell_fenced(outcome);
+        self.report_fenced(outcome);
         if outcome.action != "on" {
             self.note_fenced(now, outcome);
         }
@@ -97,7 +98,7 @@ impl Controller {
     /// A fencing operation has ended, but its target has booted since the operation began, and is back. So the
     /// operation says nothing about its current state.
     pub fn handle_fenced_before(&mut self, now: Duration, outcome: &FencingOutcome) {
-        self.tell_fenced(outcome);
+        self.report_fenced(outcome);
         if outcome.action != "on" {
             if !self.is_dc {
                 self.count_fencing(&outcome.target, outcome.ok);
@@ -115,7 +116,7 @@ impl Controller {
         self.run(now);
     }
 
-    fn tell_fenced(&mut self, outcome: &FencingOutcome) {
+    fn report_fenced(&mut self, outcome: &FencingOutcome) {
         self.alert(&Alert::Fencing(outcome.clone()));
         self.log(Event::Fenced {
             action: outcome.action.clone(),
@@ -130,6 +131,8 @@ impl Controller {
     /// transition or a completed graph are ignored here; [`Controller::handle_fenced`] handles the outcome in any case.
     pub fn handle_fencing_answer(&mut self, now: Duration, token: &str, ok: bool, no_device: bool) {
         let Ok(key) = token.parse::<crate::coordinator::transition::TransitionKey>() else { return };
+        // Action ids are reused by every graph. Without these checks, a late answer could confirm the fencing of
+        // another node, and release the recovery of its resources.
         let mine = self.is_dc
             && key.uuid == self.me.uuid.trim_end()
             && key.transition == self.transition.number()
@@ -141,6 +144,7 @@ impl Controller {
     }
 
     fn note_fenced(&mut self, now: Duration, outcome: &FencingOutcome) {
+        // The others consider this node down and recover its resources, so it must not continue.
         if outcome.ok && outcome.target == self.me.name {
             match self.options.fencing_panics {
                 true => self.outputs.push_back(Output::Panic),
@@ -151,6 +155,7 @@ impl Controller {
         if !self.is_dc {
             self.count_fencing(&outcome.target, outcome.ok);
         }
+        // After a failure the target may still run resources. It must keep its history and stay unclean.
         if !outcome.ok {
             return;
         }
@@ -164,6 +169,8 @@ impl Controller {
                 self.abort(now, Abort::restart("External Fencing Operation"));
             }
         } else if self.dc.is_none_or(|dc| dc == target) {
+            // There is no coordinator to record the result. The node that fenced writes it now, and the next
+            // coordinator writes it again, because the join may choose a CIB that lacks it.
             if outcome.by == self.me.name {
                 self.mark_fenced(target, &outcome.target);
             }
@@ -215,6 +222,7 @@ impl Controller {
         let failures = self.fencing.failures.get(&target).copied().unwrap_or(0);
         let wait = no_device || failures >= self.options.fencing_max_attempts;
         let completion = if wait { Completion::Wait } else { Completion::Restart };
+        // The action fails even when no attempts are left: recovery must never go ahead without fencing.
         self.end_action(id, ActionEnd::Confirmed, true);
         self.abort(now, Abort::new(INFINITY, completion, "Stonith failed"));
     }
@@ -245,6 +253,8 @@ impl Controller {
         let fields = status::Fields { in_ccm: absent, ..status::Fields::FENCED };
         let state = self.node_state_write(&[target], fields, "send_stonith_update");
         let history = CibWrite::Delete { xpath: format!("//node_state[@id='{target}']/lrm") };
+        // Deleting the history tells the scheduler that nothing runs there, which is safe only after fencing. One
+        // transaction keeps it consistent with the node's state.
         self.write(vec![state, history], WriteEnd::Fenced);
         self.outputs
             .push_back(Output::Attribute(attributes::Request::PeerRemove { node: name.to_owned(), reap: false }));

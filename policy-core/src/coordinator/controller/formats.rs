@@ -4,10 +4,10 @@
 //! get one, because the first release must still understand it. So a node announces its newest format in its feature
 //! set, which every release reads, and in a way that the first release accepts.
 //!
-//! | where | feature set | effect |
-//! | --- | --- | --- |
-//! | offers, requests and verdicts of a join | `3.20.5.2`: the fourth number is the newest format of the sender | both sides see whether they are compatible; [CT-1.8] compares only two numbers |
-//! | ballots, once the cluster was confirmed for format 2 | `0.3.20.5`: a leading zero for each format after the first | the lowest wins ([CT-3.5]), so a node that does not know that format cannot win |
+//! - In the offers, requests and results of a join, the fourth number is the newest format of the sender: `3.20.5.2`.
+//!   Both sides see whether they are compatible; [CT-1.8] compares only two numbers.
+//! - Ballots have a leading zero for each confirmed format after the first: `0.3.20.5` for format 2. The lowest feature
+//!   set wins ([CT-3.5]), so a node that does not know that format cannot win.
 
 use super::{Controller, FeatureSet};
 use std::fmt;
@@ -44,6 +44,7 @@ impl Formats {
     }
 
     /// The version mismatch, if any, that keeps a node with this feature set from joining or coordinating.
+    #[doc(alias = "version_mismatch")]
     pub fn misfit(&self, other: &FeatureSet) -> Option<Misfit> {
         let theirs = other.format();
         if theirs < self.oldest {
@@ -59,6 +60,7 @@ impl Formats {
 /// A version mismatch: why two nodes cannot be members of one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(alias = "VersionMismatch")]
 pub enum Misfit {
     /// The other node does not support the confirmed format.
     TooOld {
@@ -101,7 +103,7 @@ impl Controller {
 
     /// The feature set that this node sends in a join.
     pub(super) fn features_to_join(&self) -> FeatureSet {
-        self.me.feature_set.speaking(self.formats.newest)
+        self.me.feature_set.with_format(self.formats.newest)
     }
 
     /// The feature set in this node's ballots.

@@ -82,9 +82,9 @@ macro_rules! actions {
 actions! {
     ExitError, StartUp, StartTransition, StartScheduler, DcTimerStop, IntegrationTimerStop, IntegrationTimerStart,
     FinalizationTimerStop, FinalizationTimerStart, Recover, TakeResult, Request, AskShutdown, Vote, Started, AskDc,
-    DcTimerStart, Takeover, ReleaseFirst, JoinDone, CheckElection, VoteLate, OfferAll, OfferOne, Judge, TakeConfirm,
-    Finalize, Announce, Halt, Cancel, Schedule, Run, ReleaseSecond, SchedulerStop, TransitionStop, Shutdown,
-    ExecutorDisconnect, GroupDisconnect, CibStop, Stop, Exit,
+    DcTimerStart, Takeover, ReleaseFirst, JoinDone, CheckElection, VoteLate, OfferAll, OfferOne, HandleJoinRequest,
+    TakeConfirm, Finalize, Announce, Halt, Cancel, Schedule, Run, ReleaseSecond, SchedulerStop, TransitionStop,
+    Shutdown, ExecutorDisconnect, GroupDisconnect, CibStop, Stop, Exit,
 }
 
 /// A set of pending actions.
@@ -267,7 +267,7 @@ pub(crate) fn step(state: State, input: Input) -> (State, Acts) {
             Integ | Final | Pe | Te | Idle => keep(&[Request]),
         },
         Input::JoinRequest => match state {
-            Integ => keep(&[Judge]),
+            Integ => keep(&[HandleJoinRequest]),
             Final | Pe | Te | Idle => go(Integ, &[OfferOne]),
             _ => stay,
         },

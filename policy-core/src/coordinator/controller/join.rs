@@ -40,6 +40,7 @@ impl Controller {
     // --- coordinator -------------------------------------------------------------------------------------------------
 
     pub(super) fn offer_all(&mut self) {
+        // The new round number invalidates the requests and confirmations that are still in flight.
         self.join.id += 1;
         self.join.best = None;
         self.join.consistent = false;
@@ -85,17 +86,19 @@ impl Controller {
             peer.set_phase(JoinPhase::None);
         }
         self.offer(from, false);
+        // The coordinator joins again, so that its current CIB version is compared with that of the new node.
         if from != self.me.id {
             if let Some(me) = self.peers.get_mut(self.me.id) {
                 me.set_phase(JoinPhase::None);
             }
             self.offer(self.me.id, false);
         }
+        // The graph was computed without the history of the new node, which may be running resources.
         self.abort(now, Abort::restart("Node join"));
     }
 
     /// Accepts or refuses a request ([CT-4.5]).
-    pub(super) fn judge(&mut self) {
+    pub(super) fn handle_join_request(&mut self) {
         let Some(message) = self.message.clone() else { return };
         let (from, Message::JoinRequest { join, feature_set, generation }) = &*message else { return };
         if *join != self.join.id {
@@ -105,6 +108,7 @@ impl Controller {
         let refusal = self.refusal(*from, feature_set, *generation);
         if refusal.is_none() {
             let generation = generation.expect("a request without one is refused");
+            // Only an accepted node may supply the CIB. On a tie the coordinator keeps its own copy.
             let better =
                 self.join.best.is_none_or(|(best, _)| best < generation || (best == generation && *from == self.me.id));
             if better {
@@ -133,7 +137,7 @@ impl Controller {
 
     fn refusal(&self, from: NodeId, features: &FeatureSet, generation: Option<Generation>) -> Option<String> {
         let why = if self.join.failed_sync.contains(&from) {
-            "its CIB could not be spread"
+            "its CIB could not be distributed"
         } else if !self.peers.get(from).is_some_and(super::Peer::is_active) {
             "it is not active"
         } else if generation.is_none() {
@@ -141,7 +145,7 @@ impl Controller {
         } else if !self.me.feature_set.admits(features) {
             "its feature set is incompatible"
         } else {
-            return self.formats.misfit(features).map(|misfit| misfit.to_string());
+            return self.formats.misfit(features).map(|mismatch| mismatch.to_string());
         };
         Some(why.to_owned())
     }
@@ -152,6 +156,7 @@ impl Controller {
         if !self.is_dc {
             return;
         }
+        // A node that has not answered its offer may have the newest CIB.
         if self.peers.in_phase(JoinPhase::Welcomed) > 0 {
             return;
         }
@@ -163,6 +168,7 @@ impl Controller {
         }
         let holder = self.join.best.map_or(self.me.id, |(_, holder)| holder);
         self.join.consistent = holder == self.me.id;
+        // Actions in flight report their results through the CIB. Replacing it now could discard them.
         if !self.transition.is_complete() {
             self.stall(Act::Finalize);
             return;
@@ -180,6 +186,7 @@ impl Controller {
         self.syncing = None;
         if !ok {
             if let Some((_, holder)) = self.join.best {
+                // The next round refuses this node. Otherwise it would choose the same copy, and fail again.
                 self.join.failed_sync.push(holder);
             }
             self.raise_error(Input::ElectionDc);
@@ -232,7 +239,7 @@ impl Controller {
     }
 
     /// Handles the confirmation of a node ([CT-4.7]).
-    pub(super) fn take_confirm(&mut self, _now: Duration) {
+    pub(super) fn handle_join_confirm(&mut self, _now: Duration) {
         let Some(message) = self.message.clone() else { return };
         let (from, Message::JoinConfirm { join, node_state }) = &*message else { return };
         let current = *join == self.join.id;
@@ -240,12 +247,14 @@ impl Controller {
         if peer.phase != JoinPhase::Finalized {
             return;
         }
+        // A history from another round may lack operations that have run since.
         if !current {
             peer.set_phase(JoinPhase::Nack);
             return;
         }
         peer.set_phase(JoinPhase::Confirmed);
         let name = peer.name.clone();
+        // The coordinator reads its own history again: operations may have ended since it sent the confirmation.
         let xml = if *from == self.me.id { self.my_node_state() } else { node_state.clone() };
         let state = format!("/cib/status/node_state[@uname='{name}']");
         let mut writes = if self.options.shutdown_lock {
@@ -257,11 +266,13 @@ impl Controller {
             vec![CibWrite::Delete { xpath: format!("{state}/lrm") }]
         };
         writes.push(CibWrite::Merge { xml: format!("<status>{xml}</status>") });
+        // One transaction, so that the scheduler never sees the node without its history.
         self.write(writes, WriteEnd::JoinCommitted);
     }
 
     /// Decides whether the join can go on ([CT-4.8]); `false`: nothing was decided.
     pub(super) fn join_check(&mut self) -> bool {
+        // The membership has changed since the last offer, so the counts below may miss a node.
         if self.join.offered_at != self.sequence {
             if self.sequence >= self.join.checked_at {
                 self.join.checked_at = self.sequence;
@@ -304,6 +315,7 @@ impl Controller {
 
     /// Accepts a node as coordinator, unless another one is known ([CT-2.6]).
     pub(super) fn set_dc(&mut self, from: NodeId) -> bool {
+        // A node follows one coordinator at a time. Two could each plan to start the same resource.
         let refused = (self.is_dc && from != self.me.id) || self.dc.is_some_and(|dc| dc != from);
         if refused {
             self.acts.insert(Act::AskDc);
@@ -345,7 +357,7 @@ impl Controller {
     }
 
     /// Handles the coordinator's join result ([CT-4.4]).
-    pub(super) fn take_result(&mut self, _now: Duration) {
+    pub(super) fn handle_join_result(&mut self, _now: Duration) {
         let Some(message) = self.message.clone() else { return };
         let (from, Message::JoinResult { join, accepted, dc_leaving, remotes, .. }) = &*message else { return };
         if !accepted {
@@ -367,6 +379,7 @@ impl Controller {
         let me = self.me.name.clone();
         let features = self.me.feature_set.to_string();
         self.outputs.push_back(Output::Attribute(attributes::Request::update("#feature-set", Some(&features), &me)));
+        // Flush buffered probe results first, so that they are ordered before the history that replaces them.
         self.write_results();
         let node_state = self.my_node_state();
         self.join.confirmed = self.join.asked;

@@ -1,6 +1,6 @@
 //! Membership, peers, quorum, messages and shutdown ([CT-1.5], [CT-1.6], [CT-7]).
 
-use super::ahead::gives_back;
+use super::ahead::is_probe_rejection;
 use super::coordinate::Abort;
 use super::fsa::{Act, Input};
 use super::record::is_notification;
@@ -18,7 +18,7 @@ const FENCING_HISTORY_AFTER: Duration = Duration::from_secs(5);
 
 /// If the group has had a node for this long, it counts as a member, even if the last view did not contain it
 /// ([CT-1.6]).
-const DOUBT: Duration = Duration::from_secs(60);
+const MEMBERSHIP_GRACE: Duration = Duration::from_secs(60);
 
 /// A membership view of the messaging layer, and whether it has quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,7 +113,7 @@ impl Controller {
 
     /// Controllers have joined the group or left it.
     pub fn handle_group(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
-        self.take_age(now);
+        self.update_age(now);
         let epoch = self.epoch_seconds(now);
         for (ids, online) in [(joined, true), (left, false)] {
             for &id in ids {
@@ -133,17 +133,18 @@ impl Controller {
                 self.peer_changed(now, id, if online { Change::Online } else { Change::Offline });
             }
         }
-        self.believe_group(now);
-        self.call_roll(now);
+        self.reconcile_membership(now);
+        self.check_discovery(now);
         self.run(now);
     }
 
     /// Views and group have disagreed about a node for too long, so it counts as a member ([CT-1.6]).
-    fn believe_group(&mut self, now: Duration) {
+    fn reconcile_membership(&mut self, now: Duration) {
         let epoch = self.epoch_seconds(now);
         let since = |p: &Peer| p.lost_at.max(p.when_online);
-        let doubted = |p: &&Peer| p.online && p.state == Some(Membership::Lost) && epoch > since(p) + DOUBT.as_secs();
-        let there: Vec<NodeId> = self.peers.iter().filter(doubted).map(|p| p.id).collect();
+        let disagrees =
+            |p: &&Peer| p.online && p.state == Some(Membership::Lost) && epoch > since(p) + MEMBERSHIP_GRACE.as_secs();
+        let there: Vec<NodeId> = self.peers.iter().filter(disagrees).map(|p| p.id).collect();
         for id in there {
             if let Some(peer) = self.peers.get_mut(id) {
                 peer.state = Some(Membership::Member);
@@ -159,20 +160,22 @@ impl Controller {
         let (active, node) = (peer.is_active(), peer.name.clone());
         self.repetitions.forget();
         // Every member processes a `Hello`, whatever its receiver. So one is enough for all nodes that join together.
-        let greets = |output: &Output| matches!(output, Output::Send { message: Message::Hello, .. });
-        if change == Change::Online && !self.is_dc && id != self.me.id && !self.outputs.iter().any(greets) {
+        let is_hello = |output: &Output| matches!(output, Output::Send { message: Message::Hello, .. });
+        if change == Change::Online && !self.is_dc && id != self.me.id && !self.outputs.iter().any(is_hello) {
             self.send(Receiver::Node(id), Message::Hello);
         }
         if change == Change::Online {
             self.note_arrival(id);
         }
         if change == Change::Member {
+            // The node is back. Recording its earlier fencing now would erase the history of a live node.
             self.fencing.cleanup.retain(|(target, _)| *target != id);
         }
         if matches!(change, Change::Lost | Change::Offline) {
             self.leaving.remove(&id);
             self.join.failed_sync.retain(|holder| *holder != id);
             self.join.led.remove(&id);
+            // Answers are compared by number with the active nodes, so that of a departed node must not count.
             self.elector.forget(id);
             if self.dc == Some(id) {
                 self.elector.forget_loss();
@@ -283,11 +286,13 @@ impl Controller {
             return;
         }
         if self.beside_pacemaker && self.quorate && self.cib_consistent() && self.state == State::PolicyEngine {
-            self.write_office();
+            self.write_dc_options();
         }
         let quorate = u8::from(self.quorate).to_string();
         let write = CibWrite::root(&[("have-quorum", quorate), ("dc-uuid", self.me.id.to_string())]);
         self.write(vec![write], WriteEnd::Nothing);
+        // More nodes usually follow the one that brings quorum, and planning at once would fence them. A loss cannot
+        // wait: another partition may have quorum and recover the resources.
         if self.quorate {
             self.delay_abort(now, Duration::from_secs(5), "Quorum gained");
         } else {
@@ -313,14 +318,14 @@ impl Controller {
             Receiver::Node(id) => id == self.me.id,
             Receiver::Dc => self.is_dc,
         };
-        self.note_part(from, &message);
+        self.note_sender_role(from, &message);
         if matches!(message, Message::Vote(_) | Message::NoVote(_)) {
-            self.answers.overhear(from);
+            self.answers.cancel_for(from);
         }
         if for_me && !matches!(self.state, State::Terminate) {
             self.dispatch(now, from, message);
         }
-        self.call_roll(now);
+        self.check_discovery(now);
         self.run(now);
     }
 
@@ -357,14 +362,14 @@ impl Controller {
             }
             Message::ShutdownRequest => self.shutdown_requested(now, from),
             Message::DoShutdown => self.do_shutdown(from),
-            Message::Invoke { action, key, feature_set } => self.take_order(now, action, key, feature_set),
+            Message::Invoke { action, key, feature_set } => self.handle_invoke(now, action, key, feature_set),
             // The answer to a deletion goes to the node that asked, which may have given up its transition since.
             Message::Result { .. } if !self.is_dc => {}
-            Message::Result { key, report, .. } if gives_back(&report) => self.take_back(&key),
+            Message::Result { key, report, .. } if is_probe_rejection(&report) => self.requeue_probe(&key),
             Message::Result { place, resource, key, operation_key, report } => {
                 // Nodes of the first release pass on what the agent has answered.
-                let heard = is_notification(&resource, &operation_key);
-                let report = if heard { Report::default() } else { report };
+                let is_notify = is_notification(&resource, &operation_key);
+                let report = if is_notify { Report::default() } else { report };
                 self.match_result(now, &place, &key, &operation_key, &report, true);
             }
             Message::ClearFailures(clearing) => self.clear_failures(from, &clearing),

@@ -2,7 +2,7 @@
 
 use super::agent::agent_of;
 use super::confirmed::entries_of;
-use super::record::{Record, Remembered, op_status};
+use super::record::{Record, ResourceHistory, op_status};
 use super::{Alert, CibWrite, Controller, Event, Message, NodeId, Operation, Output, Receiver, Report, State};
 use crate::coordinator::attributes;
 use crate::coordinator::transition::TransitionKey;
@@ -106,6 +106,8 @@ impl Controller {
         operation.call = lrm.next_call;
         lrm.next_call += 1;
         let remembered = lrm.resource(&operation.resource, &operation.agent);
+        // Stop with the parameters that the resource runs with. With changed ones, the agent could report success and
+        // leave the old instance running.
         if operation.task == "stop" && !remembered.stop_parameters.is_empty() {
             operation.parameters.retain(|(n, _)| n.starts_with("CRM_meta_"));
             operation.parameters.extend(remembered.stop_parameters.iter().cloned());
@@ -114,13 +116,14 @@ impl Controller {
         if operation.task == "stop" {
             self.end_pending_of(remote.as_deref(), &operation.resource);
         }
+        // Cancel monitors first, or they would report the intended change of state as a failure.
         if operation.interval_ms == 0 && !matches!(operation.task.as_str(), "monitor" | "notify") && !moves_connection {
             self.cancel_recurring_of(remote.as_deref(), &operation.resource);
         }
         if operation.interval_ms > 0 {
             self.cancel_same(&operation);
         }
-        if !self.puts_off_pending(now, &operation) {
+        if !self.defers_pending(now, &operation) {
             self.write_pending(now, &operation);
         }
         self.log(Event::Executing {
@@ -196,6 +199,8 @@ impl Controller {
             return Some("Not attempting start due to shutdown in progress");
         }
         let may = matches!(self.state, State::NotDc | State::PolicyEngine | State::TransitionEngine);
+        // During an election or join, the request may come from a former coordinator. A stop is still allowed, because
+        // it cannot make a resource run twice.
         (task != "stop" && !may).then_some("Controller cannot attempt actions at this time")
     }
 
@@ -279,7 +284,7 @@ impl Controller {
                 let operation = &record.operation;
                 let container = operation.meta("container");
                 let element =
-                    Remembered::write_resource(&operation.agent, &operation.resource, container, doc, resources);
+                    ResourceHistory::write_resource(&operation.agent, &operation.resource, container, doc, resources);
                 if let Some(lock) = operation.shutdown_lock {
                     let ok = record.report.op_status == op_status::DONE;
                     let locked = (operation.task == "stop" && ok && record.report.rc == 0)
@@ -353,7 +358,7 @@ impl Controller {
             }
         } else if !cancelled && Record::is_recordable(&operation.task) {
             let place = self.place_of(operation.remote.as_deref());
-            if !self.puts_off_result(record, &place) {
+            if !self.defers_result(record, &place) {
                 self.write_record(record, &place);
             }
         } else {

@@ -1,6 +1,6 @@
 //! A controller's data about one executor: its own, or that of a remote node that is connected here ([CT-6.1]).
 
-use super::record::{Record, Remembered};
+use super::record::{Record, ResourceHistory};
 use super::{Controller, Operation, Output, Report, op_status, operation_key};
 use crate::scheduler::graph::{Place, Primitive};
 use std::time::Duration;
@@ -15,7 +15,7 @@ pub(super) struct Lrm {
     /// Active operations by call.
     pub(super) operations: BTreeMap<u32, Record>,
     pub(super) next_call: u32,
-    pub(super) remembered: BTreeMap<String, Remembered>,
+    pub(super) remembered: BTreeMap<String, ResourceHistory>,
 }
 
 impl Lrm {
@@ -29,8 +29,8 @@ impl Lrm {
     }
 
     /// The history of a resource, which is created if it is new.
-    pub(super) fn resource(&mut self, name: &str, agent: &Primitive) -> &mut Remembered {
-        self.remembered.entry(name.to_owned()).or_insert_with(|| Remembered::new(agent.clone()))
+    pub(super) fn resource(&mut self, name: &str, agent: &Primitive) -> &mut ResourceHistory {
+        self.remembered.entry(name.to_owned()).or_insert_with(|| ResourceHistory::new(agent.clone()))
     }
 }
 

@@ -38,6 +38,7 @@ impl Controller {
         }
         let Some(place) = self.place_with_id(node_id) else { return };
         let operation_key = patch.attr(entry, "operation_key").unwrap_or("").to_owned();
+        // A join writes old results again. Counting them would raise the fail count with every join.
         let counted = patch.attr(entry, "crm-debug-origin") != Some(super::confirmed::REFRESH);
         self.match_result(now, &place, key, &operation_key, &report, counted);
     }
@@ -68,6 +69,8 @@ impl Controller {
         }
         let failed = rc != key.target_rc;
         let countable = counted && failed && report.op_status != op_status::INVALID;
+        // A result confirms an action only if both coordinator and transition match, because action ids are reused. Any
+        // other result is a change that the current graph did not plan for.
         let outside = if key.transition == -1 {
             if !self.handled_outside.insert(key.action) {
                 return;
@@ -129,8 +132,9 @@ impl Controller {
             self.count_failure(now, place, operation_key, false, ignored);
         }
         if failure {
+            // An abort holds back only lower priorities, so add one to include that of the failed action.
             let abort = Abort::new(priority.saturating_add(1), Completion::Restart, "Event failed");
-            self.abort(now, if is_probe { abort.but_probe() } else { abort });
+            self.abort(now, if is_probe { abort.except_probes() } else { abort });
         } else {
             self.pass_wanted = true;
         }
@@ -196,6 +200,8 @@ impl Controller {
         let key = self.key_of(&action).to_string();
         let mut operation = Operation::of_action(&action, primitive, key, self.me.feature_set.to_string());
         operation.remote = self.is_remote(&place.name).then(|| place.name.clone());
+        // The operation may have run. Recording a timeout makes the scheduler recover the resource, instead of assuming
+        // that its state is unchanged.
         let report = self.failed_now(now, 1, op_status::TIMEOUT, &reason);
         let record = Record { operation: Arc::new(operation), call_id: -1, report, agent: None };
         let place = place.clone();

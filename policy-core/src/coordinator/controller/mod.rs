@@ -25,7 +25,7 @@
 //! assert_eq!(controller.poll_timeout(), Some(Duration::from_secs(1)));
 //! ```
 //!
-//! What differs from Pacemaker's controller, and why, is listed in `docs/libraries.md` of the repository.
+//! What differs from Pacemaker's controller, and why, is listed in `docs/differences.md` of the repository.
 
 mod agent;
 mod ahead;
@@ -39,6 +39,8 @@ mod connections;
 mod coordinate;
 mod counts;
 mod deletion;
+mod discovery;
+mod disk_failure;
 mod election;
 mod event;
 mod feature;
@@ -65,12 +67,10 @@ mod rejoin;
 mod remote;
 mod remote_history;
 mod repetition;
-mod roll_call;
 mod routing;
 mod status;
 mod throttle;
 mod timers;
-mod unfit;
 
 pub use crate::scheduler::ScheduleRequest;
 pub use agent::{AgentKey, AgentMeta, AgentParameter, Reload};
@@ -120,7 +120,7 @@ enum Timer {
     FencingHistory,
     ProbeResults,
     LongProbes,
-    ProbeTurn,
+    ProbeQueue,
     PendingNode(NodeId),
     Action(u32),
 }
@@ -196,7 +196,7 @@ pub struct Controller {
     /// The load that this node announced last.
     load_mode: Option<crate::coordinator::transition::LoadMode>,
     handled_outside: BTreeSet<i64>,
-    fencing: fencing::FencingBook,
+    fencing: fencing::FencingRecords,
     /// This node's executor.
     own: lrm::Lrm,
     probes: probes::Probes,
@@ -215,11 +215,11 @@ pub struct Controller {
     waiting: BTreeMap<AgentKey, Vec<Operation>>,
     /// As coordinator: the nodes that want to leave, with the epoch second of their request.
     leaving: BTreeMap<NodeId, u64>,
-    roll_call: roll_call::RollCall,
+    discovery: discovery::Discovery,
     /// Deletions of histories that wait for an operation, with the node that requested them.
     deleting: Vec<(NodeId, Deletion)>,
     alerts: alert_targets::AlertTargets,
-    unfit: unfit::Unfit,
+    disk_failure: disk_failure::DiskFailure,
 }
 
 impl Controller {
@@ -278,7 +278,7 @@ impl Controller {
             throttle: BTreeMap::new(),
             load_mode: None,
             handled_outside: BTreeSet::new(),
-            fencing: fencing::FencingBook::default(),
+            fencing: fencing::FencingRecords::default(),
             own: lrm::Lrm::new(&me.name, &me.id.to_string()),
             probes: probes::Probes::default(),
             ahead: VecDeque::new(),
@@ -290,9 +290,9 @@ impl Controller {
             agents: BTreeMap::new(),
             waiting: BTreeMap::new(),
             leaving: BTreeMap::new(),
-            roll_call: roll_call::RollCall::default(),
+            discovery: discovery::Discovery::default(),
             deleting: Vec::new(),
-            unfit: unfit::Unfit::default(),
+            disk_failure: disk_failure::DiskFailure::default(),
             alerts: alert_targets::AlertTargets::default(),
             me,
         };
@@ -420,7 +420,7 @@ impl Controller {
             Timer::FencingHistory => self.outputs.push_back(Output::SyncFencing),
             Timer::ProbeResults => self.write_results(),
             Timer::LongProbes => self.record_long_probes(now),
-            Timer::ProbeTurn => self.take_turns(now),
+            Timer::ProbeQueue => self.start_queued_probes(now),
             Timer::PendingNode(_) => self.abort(now, coordinate::Abort::restart("Node pending timed out")),
             Timer::Action(id) => self.action_lost(now, id),
         }

@@ -32,7 +32,7 @@ impl Controller {
                 self.in_recovery = true;
                 self.append(Input::Terminate);
             }
-            Act::TakeResult => self.take_result(now),
+            Act::TakeResult => self.handle_join_result(now),
             Act::Request => self.request_join(),
             Act::AskShutdown => {
                 self.shutting_down = true;
@@ -66,8 +66,8 @@ impl Controller {
             }
             Act::OfferAll => self.offer_all(),
             Act::OfferOne => self.offer_one(now),
-            Act::Judge => self.judge(),
-            Act::TakeConfirm => self.take_confirm(now),
+            Act::HandleJoinRequest => self.handle_join_request(),
+            Act::TakeConfirm => self.handle_join_confirm(now),
             Act::Finalize => self.finalize(),
             Act::Halt => {
                 self.abort(now, Abort::new(crate::coordinator::transition::INFINITY, Completion::Wait, "Peer halt"))
@@ -99,7 +99,7 @@ impl Controller {
             self.append(Input::Election);
         }
         self.start_timer(Timer::Dc, now, self.options.dc_deadtime);
-        self.call_roll(now);
+        self.check_discovery(now);
     }
 
     fn vote(&mut self, now: Duration) {
@@ -121,9 +121,11 @@ impl Controller {
         let may_win = self.state != State::Starting;
         let known = self.peers.len();
         let features = self.features_to_vote();
-        let stood = self.elector.is_candidate();
+        let was_candidate = self.elector.is_candidate();
         let (state, answer) = self.elector.count(now, me, &features, may_win, candidate, ballot, known);
-        if let Some(answer) = answer.and_then(|it| self.answers.admit(now, (candidate, ballot), it, stood, known)) {
+        if let Some(answer) =
+            answer.and_then(|it| self.answers.admit(now, (candidate, ballot), it, was_candidate, known))
+        {
             self.send(Receiver::Node(from), Message::NoVote(answer));
         }
         match state {
@@ -152,14 +154,14 @@ impl Controller {
             self.mark_fenced(target, &name);
         }
         if !self.beside_pacemaker {
-            self.write_office();
+            self.write_dc_options();
         }
     }
 
     /// Writes which release coordinates. That raises the epoch if it was another one before. In a mixed cluster with
     /// Pacemaker it therefore waits for quorum and the end of the join: otherwise an outdated copy could become the
     /// newest one.
-    pub(super) fn write_office(&mut self) {
+    pub(super) fn write_dc_options(&mut self) {
         let mut writes = vec![CibWrite::root(&[("crm_feature_set", self.me.feature_set.to_string())])];
         let watchdog = self.me.watchdog.to_string();
         // In the order in which Pacemaker's coordinator writes them.

@@ -14,7 +14,7 @@ use std::time::Duration;
 use std::collections::BTreeMap;
 
 /// How many probes of a series are recorded individually, in a cluster of up to [`FEW_MEMBERS`].
-const SINGLY: usize = 8;
+const UNBATCHED: usize = 8;
 /// A probe that takes this long gets its pending entry, and a pause this long ends a series.
 const LONG: Duration = Duration::from_secs(1);
 /// How long a result waits for those of probes that still run.
@@ -43,14 +43,14 @@ pub(super) struct Probes {
 
 impl Controller {
     /// An operation begins. Returns whether it is a probe whose pending entry is deferred.
-    pub(super) fn puts_off_pending(&mut self, now: Duration, operation: &Operation) -> bool {
+    pub(super) fn defers_pending(&mut self, now: Duration, operation: &Operation) -> bool {
         if !operation.is_probe() {
             return false;
         }
         let probes = &mut self.probes;
         probes.count = if now < probes.last + LONG { probes.count + 1 } else { 1 };
         probes.last = now;
-        if probes.count <= SINGLY && self.peers.len() <= FEW_MEMBERS {
+        if probes.count <= UNBATCHED && self.peers.len() <= FEW_MEMBERS {
             return false;
         }
         probes.unrecorded.insert((operation.remote.clone(), operation.call), now);
@@ -75,7 +75,7 @@ impl Controller {
     }
 
     /// An operation has ended. Returns whether it is a probe whose result is left to a batch.
-    pub(super) fn puts_off_result(&mut self, record: &Record, place: &Place) -> bool {
+    pub(super) fn defers_result(&mut self, record: &Record, place: &Place) -> bool {
         let call = (record.operation.remote.clone(), record.operation.call);
         let waits = self.probes.unrecorded.remove(&call).is_some() && !record.is_failed();
         if waits {

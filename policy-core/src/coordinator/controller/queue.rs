@@ -61,7 +61,7 @@ impl Controller {
     /// change of the CIB is handled as a whole.
     pub(super) fn run(&mut self, now: Duration) {
         self.delete_waiting(now);
-        self.take_turns(now);
+        self.start_queued_probes(now);
         self.batch_results(now);
         self.connections.note_times();
         loop {

@@ -178,7 +178,7 @@ impl Record {
     }
 
     /// Whether it is active and has not reported a result yet.
-    pub(super) fn owes_result(&self) -> bool {
+    pub(super) fn awaits_result(&self) -> bool {
         self.operation.interval_ms == 0 || self.is_pending()
     }
 
@@ -324,7 +324,7 @@ fn digest_of(parameters: &BTreeMap<&str, &str>) -> String {
 
 /// The history of one resource on a node ([CT-6.6]).
 #[derive(Clone, Debug)]
-pub(crate) struct Remembered {
+pub(crate) struct ResourceHistory {
     pub(crate) agent: Primitive,
     /// The resource that contains it.
     pub(crate) container: Option<String>,
@@ -338,9 +338,9 @@ pub(crate) struct Remembered {
     pub(crate) stop_parameters: Vec<(String, String)>,
 }
 
-impl Remembered {
+impl ResourceHistory {
     pub(crate) fn new(agent: Primitive) -> Self {
-        Remembered {
+        ResourceHistory {
             agent,
             container: None,
             last: None,
@@ -441,7 +441,7 @@ mod tests {
 
     /// Otherwise a failed notification would make the transition fail, and then the next one, without end.
     #[test]
-    fn a_notification_that_fails_counts_as_heard() {
+    fn a_failed_notification_counts_as_successful() {
         let entry = |task: &str| {
             let operation = Operation {
                 call: 1,

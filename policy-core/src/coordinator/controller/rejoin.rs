@@ -7,7 +7,7 @@ use super::{Controller, Expected, NodeId};
 use std::time::Duration;
 
 /// Quorum that lasts this long is not just the wait for a power switch: the default of `stonith-timeout`.
-const LASTING: Duration = Duration::from_secs(60);
+const STABLE_QUORUM: Duration = Duration::from_secs(60);
 
 /// The current or last period with quorum.
 #[derive(Clone, Debug, Default)]
@@ -23,7 +23,7 @@ impl LastQuorum {
         if quorate {
             *self = LastQuorum { since: now, counts: false };
         } else {
-            self.counts |= now >= self.since + LASTING;
+            self.counts |= now >= self.since + STABLE_QUORUM;
         }
     }
 }

@@ -100,7 +100,7 @@ impl Controller {
 
     /// A connection was stopped or handed over. The results that a transition still waits for will not arrive here.
     pub(super) fn release_remote(&mut self, now: Duration, name: &str) {
-        self.fail_remote_operations(now, name, Record::owes_result);
+        self.fail_remote_operations(now, name, Record::awaits_result);
         self.remote_lrms.remove(name);
     }
 
@@ -126,7 +126,7 @@ impl Controller {
             self.write(writes, WriteEnd::Nothing);
         }
         let since = before.filter(|r| r.member && !fresh).map_or(epoch, |r| r.since);
-        self.tell_remote(RemoteNode { name: name.to_owned(), member: true, host: Some(self.me.id), since });
+        self.announce_remote(RemoteNode { name: name.to_owned(), member: true, host: Some(self.me.id), since });
     }
 
     /// Whether only the host of its connection was lost, and the remote node has been running since before that. Its
@@ -151,10 +151,10 @@ impl Controller {
         }
         self.write(writes, WriteEnd::Nothing);
         let host = self.remotes.get(name).and_then(|r| r.host);
-        self.tell_remote(RemoteNode { name: name.to_owned(), member: false, host, since: 0 });
+        self.announce_remote(RemoteNode { name: name.to_owned(), member: false, host, since: 0 });
     }
 
-    fn tell_remote(&mut self, node: RemoteNode) {
+    fn announce_remote(&mut self, node: RemoteNode) {
         self.send(Receiver::All, Message::RemoteState(node));
     }
 

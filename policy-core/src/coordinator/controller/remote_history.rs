@@ -5,13 +5,13 @@
 
 use super::confirmed::REFRESH;
 use super::lrm::Lrm;
-use super::record::Remembered;
+use super::record::ResourceHistory;
 use super::{CibWrite, Controller, WriteEnd};
 use cib_core::xml::{Document, XmlNode};
 use std::collections::BTreeMap;
 
 /// Whether a history in the CIB has the last result, or a later one.
-fn is_current(cib: &Document, history: XmlNode, remembered: &Remembered) -> bool {
+fn is_current(cib: &Document, history: XmlNode, remembered: &ResourceHistory) -> bool {
     let last = [&remembered.last, &remembered.last_failure].into_iter().flatten().map(|record| record.call_id).max();
     cib.children(history).filter_map(|entry| cib.attr(entry, "call-id")?.parse().ok()).max() >= last
 }
@@ -38,7 +38,7 @@ impl Controller {
     }
 
     /// A stop is not written again, but probed: the other partition may have taken the connection and undone it.
-    fn renewal(&self, lrm: &Lrm, resource: &str, remembered: &Remembered) -> CibWrite {
+    fn renewal(&self, lrm: &Lrm, resource: &str, remembered: &ResourceHistory) -> CibWrite {
         let last = remembered.last.as_ref().filter(|last| last.call_id == remembered.last_call);
         if last.is_some_and(|last| last.operation.task == "stop" || last.operation.is_probe()) {
             let xpath = format!("/cib/status/node_state[@id='{}']//lrm_resource[@id='{resource}']", lrm.place.uuid);

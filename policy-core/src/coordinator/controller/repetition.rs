@@ -13,18 +13,18 @@ use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 /// How many equal plans are executed without backoff: the default number of fencing attempts.
-const AT_ONCE: u32 = 10;
+const BACKOFF_AFTER: u32 = 10;
 /// The same if failures were counted. Each count brings a resource nearer to its `migration-threshold`, so these plans
 /// make progress.
-const COUNTED_AT_ONCE: u32 = 30;
+const COUNTED_BACKOFF_AFTER: u32 = 30;
 /// After this many equal plans, the next one is no longer interrupted by attributes that agents write.
-const INTERRUPTED: u32 = 5;
+const MAX_INTERRUPTIONS: u32 = 5;
 /// The longest pause; the first is a second, and each is twice as long as the one before.
-const LONGEST: Duration = Duration::from_secs(60);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
 /// After this long without a transition, a plan counts as new.
-const REST: Duration = Duration::from_secs(5);
+const RESET_AFTER: Duration = Duration::from_secs(5);
 /// How many different plans are tracked.
-const REMEMBERED: usize = 1024;
+const MAX_PLANS: usize = 1024;
 
 /// A plan that is made repeatedly.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +61,7 @@ pub(super) struct Repetitions {
     /// How often the current one was made.
     times: u32,
     /// The end of the last transition.
-    rests_since: Duration,
+    idle_since: Duration,
     /// The plan that waits, and until when.
     waiting: Option<(u64, Duration)>,
     /// The action that failed last in the current transition.
@@ -76,11 +76,11 @@ pub(super) struct Repetitions {
 impl Repetitions {
     /// Something has changed that may let any plan succeed.
     pub(super) fn forget(&mut self) {
-        *self = Repetitions { rests_since: self.rests_since, ..Repetitions::default() };
+        *self = Repetitions { idle_since: self.idle_since, ..Repetitions::default() };
     }
 
     pub(super) fn ended(&mut self, now: Duration) {
-        self.rests_since = now;
+        self.idle_since = now;
     }
 
     pub(super) fn note_failure(&mut self, action: String) {
@@ -89,7 +89,7 @@ impl Repetitions {
 
     /// Whether the current plan has been made before so often that something must interrupt it each time.
     pub(super) fn never_ends(&self) -> bool {
-        self.times > INTERRUPTED
+        self.times > MAX_INTERRUPTIONS
     }
 
     pub(super) fn note_count(&mut self) {
@@ -114,19 +114,19 @@ impl Repetitions {
                 self.waiting = Some((plan, until)).filter(|_| now < until);
                 return self.waiting.is_some();
             }
-            None if now > self.rests_since + REST => self.forget(),
+            None if now > self.idle_since + RESET_AFTER => self.forget(),
             _ => {}
         }
-        if self.plans.len() >= REMEMBERED {
+        if self.plans.len() >= MAX_PLANS {
             self.plans.clear();
         }
-        let at_once = if self.counted { COUNTED_AT_ONCE } else { AT_ONCE };
+        let at_once = if self.counted { COUNTED_BACKOFF_AFTER } else { BACKOFF_AFTER };
         let failed = self.failed.take();
         let times = self.plans.entry(plan).or_default();
         *times += 1;
         self.times = *times;
         let Some(pauses) = times.checked_sub(at_once + 1) else { return false };
-        let pause = Duration::from_secs(1 << pauses.min(6)).min(LONGEST);
+        let pause = Duration::from_secs(1 << pauses.min(6)).min(MAX_BACKOFF);
         self.waiting = Some((plan, now + pause));
         if !std::mem::replace(&mut self.wait_logged, true) {
             let fails = failed.is_some();
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn plans_whose_failures_are_counted_lead_somewhere() {
+    fn counted_failures_delay_the_backoff() {
         let mut repetitions = Repetitions::default();
         repetitions.note_count();
         let times = (1..).take_while(|_| tried(&mut repetitions, SECOND, "a_start_0")).count();
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_different_plan_and_one_after_a_change_or_a_rest_do_not_wait() {
+    fn no_backoff_for_another_plan_or_after_a_change_or_idle_time() {
         let mut repetitions = Repetitions::default();
         let exhaust = |r: &mut Repetitions, now| while tried(r, now, "a_start_0") {};
         exhaust(&mut repetitions, SECOND);

@@ -31,7 +31,7 @@ impl Controller {
     /// Ends an action that no member can carry out.
     pub(super) fn end_undeliverable(&mut self, now: Duration, action: &Action) {
         let element = &action.element;
-        self.tell_initiating(action, true, None);
+        self.log_initiating(action, true, None);
         match (element.kind, element.operation.as_str(), &element.node) {
             // A notification always counts as successful.
             (ElementKind::Resource, "notify", _) => self.confirm(element.id, false),

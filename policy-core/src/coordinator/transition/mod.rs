@@ -52,7 +52,7 @@ pub enum Completion {
 
 /// The actions that are exempt from an abort, so that one new plan covers all their results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Spared {
+pub(super) enum Exempt {
     Nothing,
     /// The actions that connect remote nodes, and all that only wait for a job slot: without limits they would have
     /// begun.
@@ -114,7 +114,7 @@ enum Stage {
 }
 
 #[derive(Clone, Debug)]
-struct Progressed {
+struct StepState {
     /// It was confirmed with the expected result, and no other has followed.
     succeeded: bool,
     stage: Stage,
@@ -123,7 +123,7 @@ struct Progressed {
     waiting: usize,
 }
 
-impl Progressed {
+impl StepState {
     fn has_ended(&self) -> bool {
         matches!(self.stage, Stage::Confirmed | Stage::Failed)
     }
@@ -143,7 +143,7 @@ pub struct Transition {
     number: i64,
     /// The actions and their priorities; `states` counts their inputs.
     synapses: Vec<Step>,
-    states: Vec<Progressed>,
+    states: Vec<StepState>,
     by_action: BTreeMap<u32, usize>,
     /// For each synapse those that wait for it.
     followers: Vec<Vec<u32>>,
@@ -185,7 +185,7 @@ impl Transition {
         let by_action: BTreeMap<u32, usize> = (0..graph.count()).map(|i| (graph.step(i).0.element.id, i)).collect();
         let mut followers = vec![Vec::new(); graph.count()];
         let mut states =
-            vec![Progressed { stage: Stage::Waiting, executed: false, succeeded: false, waiting: 0 }; graph.count()];
+            vec![StepState { stage: Stage::Waiting, executed: false, succeeded: false, waiting: 0 }; graph.count()];
         for (i, state) in states.iter_mut().enumerate() {
             state.waiting = graph.inputs(i).len();
             for input in graph.inputs(i) {
@@ -396,11 +396,11 @@ impl Transition {
     }
 
     /// A probe in flight has not begun, and is to be started again. Returns whether there is such a probe.
-    pub(super) fn take_back(&mut self, id: u32) -> bool {
+    pub(super) fn requeue_probe(&mut self, id: u32) -> bool {
         let is_probe = self.is_in_flight(id) && self.action(id).is_some_and(Action::is_probe);
         let Some(i) = is_probe.then(|| self.end(id, Stage::Waiting)).flatten() else { return false };
         self.states[i].executed = false;
-        self.queue.narrow(i);
+        self.queue.shrink_window(i);
         self.note_inputs(i);
         true
     }
@@ -483,7 +483,7 @@ impl Transition {
 
     /// Raises priority and completion action of a running graph; `true` if the graph runs ([CT-5.10]).
     pub fn abort(&mut self, priority: i32, completion: Completion, reason: &str) -> bool {
-        self.abort_but(Spared::Nothing, priority, completion, reason)
+        self.abort_except(Exempt::Nothing, priority, completion, reason)
     }
 
     /// Whether the connection to this remote node is being started.
@@ -492,26 +492,27 @@ impl Transition {
         self.in_flight().any(|action| action.element.operation == "start" && of_node(action) && action.connects())
     }
 
-    /// As [`abort`](Self::abort), but what is `spared` still starts, unless another abort holds it back.
-    pub(super) fn abort_but(&mut self, spared: Spared, priority: i32, completion: Completion, reason: &str) -> bool {
+    /// As [`abort`](Self::abort), but what is `exempt` still starts, unless another abort holds it back.
+    pub(super) fn abort_except(&mut self, exempt: Exempt, priority: i32, completion: Completion, reason: &str) -> bool {
         if self.complete {
             return false;
         }
         if priority > self.abort_priority {
             self.reason = Some(reason.to_owned());
         }
-        let (of_connections, of_probes) = match spared {
-            Spared::Nothing => (priority, priority),
-            Spared::Connections => (0, priority),
-            Spared::ConnectionsAndProbes => (0, 0),
+        let (of_connections, of_probes) = match exempt {
+            Exempt::Nothing => (priority, priority),
+            Exempt::Connections => (0, priority),
+            Exempt::ConnectionsAndProbes => (0, 0),
         };
         let rises = priority > self.abort_priority
             || of_connections > self.connection_priority
             || of_probes > self.probe_priority;
         self.probe_priority = self.probe_priority.max(of_probes);
+        // The priority only rises: a later, weaker abort must not release actions that an earlier one held back.
         self.abort_priority = self.abort_priority.max(priority);
         self.connection_priority = self.connection_priority.max(of_connections);
-        if rises && spared != Spared::Connections {
+        if rises && exempt != Exempt::Connections {
             let held_back: Vec<usize> = self.queue.iter().filter(|&i| self.is_held_back(i)).collect();
             for i in held_back {
                 self.queue.withdraw(i);

@@ -17,14 +17,14 @@ const WINDOW: usize = 64;
 enum Need {
     Nothing,
     /// A free job slot on its nodes. An action whose result is not awaited does not occupy the slot.
-    Room {
+    Slot {
         awaited: bool,
         migration: bool,
     },
     /// The end of all jobs on the node, which it takes down. Graphs order stops, but not probes, before the end of a
     /// node. If a probe finds a running resource there, as after the cleanup of a resource on a leaving node, that must
     /// be stopped first.
-    Rest,
+    Idle,
 }
 
 /// The nodes that a step uses.
@@ -50,12 +50,12 @@ struct Node {
     /// Those of its jobs that can be sent ahead.
     probes: usize,
     /// How many probes it has rejected.
-    given_back: usize,
+    rejected: usize,
     /// Jobs that run there or could start.
     open: usize,
     for_job: BTreeSet<usize>,
     for_migration: BTreeSet<usize>,
-    for_rest: BTreeSet<usize>,
+    for_idle: BTreeSet<usize>,
     /// Probes that wait while they may be sent ahead. Otherwise they wait for a job.
     for_probe: BTreeSet<usize>,
 }
@@ -65,7 +65,7 @@ impl Node {
     /// that wait must not be overtaken.
     fn takes_probe(&self) -> bool {
         let only_probes = self.jobs == self.probes && self.for_job.is_empty();
-        self.jobs < self.limit || only_probes && self.jobs + self.given_back < WINDOW
+        self.jobs < self.limit || only_probes && self.jobs + self.rejected < WINDOW
     }
 }
 
@@ -89,10 +89,10 @@ impl Queue {
     pub(super) fn new(steps: &[Step], migration_limit: usize) -> Self {
         // Connections to remote nodes run no agent and have their own job slots, so hundreds of them do not delay the
         // node's services.
-        let mut rooms = BTreeMap::new();
+        let mut pools = BTreeMap::new();
         let mut number = |name, for_connections: bool| {
-            let next = rooms.len();
-            *rooms.entry((name, for_connections)).or_insert(next)
+            let next = pools.len();
+            *pools.entry((name, for_connections)).or_insert(next)
         };
         let mut demands = Vec::with_capacity(steps.len());
         for Step { action, .. } in steps {
@@ -103,8 +103,8 @@ impl Queue {
                 is_own_probe: action.is_own_probe(),
             });
         }
-        let mut nodes = vec![Node::default(); rooms.len()];
-        for ((name, _), at) in rooms {
+        let mut nodes = vec![Node::default(); pools.len()];
+        for ((name, _), at) in pools {
             name.clone_into(&mut nodes[at].name);
         }
         Queue { demands, nodes, next: BTreeSet::new(), migration_limit, limits: None, ahead: false }
@@ -125,7 +125,7 @@ impl Queue {
             if !held {
                 self.count(step, true);
             }
-            self.call_others(step);
+            self.wake_waiters(step);
             if !held {
                 return Some(step);
             }
@@ -137,7 +137,7 @@ impl Queue {
     pub(super) fn end(&mut self, step: usize) {
         self.count(step, false);
         self.note_open(step, false);
-        self.call_others(step);
+        self.wake_waiters(step);
     }
 
     /// A step will not start any more.
@@ -145,18 +145,18 @@ impl Queue {
         self.next.remove(&step);
         let Demand { loads, receiver, .. } = &self.demands[step];
         for &node in loads.iter().chain([receiver]) {
-            let Node { for_job, for_migration, for_rest, for_probe, .. } = &mut self.nodes[node];
-            for waiting in [for_job, for_migration, for_rest, for_probe] {
+            let Node { for_job, for_migration, for_idle, for_probe, .. } = &mut self.nodes[node];
+            for waiting in [for_job, for_migration, for_idle, for_probe] {
                 waiting.remove(&step);
             }
         }
         self.note_open(step, false);
-        self.call_others(step);
+        self.wake_waiters(step);
     }
 
     /// All steps that have not started.
     pub(super) fn iter(&self) -> impl Iterator<Item = usize> + '_ {
-        let waiting = self.nodes.iter().flat_map(|n| [&n.for_job, &n.for_migration, &n.for_rest, &n.for_probe]);
+        let waiting = self.nodes.iter().flat_map(|n| [&n.for_job, &n.for_migration, &n.for_idle, &n.for_probe]);
         std::iter::once(&self.next).chain(waiting).flatten().copied()
     }
 
@@ -168,7 +168,7 @@ impl Queue {
         self.limits = Some((limits.nodes.clone(), limits.default_max));
         for node in 0..self.nodes.len() {
             self.nodes[node].limit = limits.jobs(&self.nodes[node].name);
-            self.call(node);
+            self.wake(node);
         }
     }
 
@@ -190,8 +190,8 @@ impl Queue {
     }
 
     /// Shrinks the probe window of a step's node, which has rejected the step.
-    pub(super) fn narrow(&mut self, step: usize) {
-        self.nodes[self.demands[step].receiver].given_back += 1;
+    pub(super) fn shrink_window(&mut self, step: usize) {
+        self.nodes[self.demands[step].receiver].rejected += 1;
     }
 
     /// Makes a step wait, if a node has no free slot for it.
@@ -202,8 +202,8 @@ impl Queue {
                 Some(&mut self.nodes[*receiver]).filter(|n| !n.takes_probe()).map(|n| &mut n.for_probe)
             }
             Need::Nothing => None,
-            Need::Rest => Some(&mut self.nodes[*receiver]).filter(|n| n.open > 0).map(|n| &mut n.for_rest),
-            Need::Room { migration, .. } => {
+            Need::Idle => Some(&mut self.nodes[*receiver]).filter(|n| n.open > 0).map(|n| &mut n.for_idle),
+            Need::Slot { migration, .. } => {
                 let full = |n: &Node| n.jobs >= n.limit || (*migration && n.migrations >= self.migration_limit);
                 let node = loads.iter().copied().find(|&node| full(&self.nodes[node]));
                 node.map(|node| &mut self.nodes[node]).map(|n| match n.jobs >= n.limit {
@@ -218,7 +218,7 @@ impl Queue {
     /// Counts a job that begins or ends.
     fn count(&mut self, step: usize, begins: bool) {
         let Demand { need, loads, is_own_probe, .. } = &self.demands[step];
-        let Need::Room { awaited: true, migration } = need else { return };
+        let Need::Slot { awaited: true, migration } = need else { return };
         for &node in loads {
             let node = &mut self.nodes[node];
             let step = |count: &mut usize| *count = if begins { *count + 1 } else { *count - 1 };
@@ -233,7 +233,7 @@ impl Queue {
     }
 
     fn note_open(&mut self, step: usize, open: bool) {
-        let Demand { need: Need::Room { .. }, receiver, .. } = self.demands[step] else { return };
+        let Demand { need: Need::Slot { .. }, receiver, .. } = self.demands[step] else { return };
         let node = &mut self.nodes[receiver];
         if open {
             node.open += 1;
@@ -241,20 +241,20 @@ impl Queue {
         }
         node.open -= 1;
         if node.open == 0 {
-            self.next.extend(std::mem::take(&mut node.for_rest));
+            self.next.extend(std::mem::take(&mut node.for_idle));
         }
     }
 
     /// Wakes the next steps that wait at the nodes of this step.
-    fn call_others(&mut self, step: usize) {
+    fn wake_waiters(&mut self, step: usize) {
         for at in 0..self.demands[step].loads.len() {
-            self.call(self.demands[step].loads[at]);
+            self.wake(self.demands[step].loads[at]);
         }
     }
 
     /// Wakes the first waiting step if the node has a free slot. That step wakes the next, so free slots are filled in
     /// graph order.
-    fn call(&mut self, node: usize) {
+    fn wake(&mut self, node: usize) {
         let node = &mut self.nodes[node];
         if node.jobs < node.limit {
             self.next.extend(node.for_job.pop_first());
@@ -271,8 +271,8 @@ impl Queue {
 impl Need {
     fn of(action: &Action) -> Self {
         match action.element.kind {
-            ElementKind::Resource => Need::Room { awaited: !action.no_wait(), migration: action.is_migration() },
-            ElementKind::Cluster if action.element.operation == "do_shutdown" => Need::Rest,
+            ElementKind::Resource => Need::Slot { awaited: !action.no_wait(), migration: action.is_migration() },
+            ElementKind::Cluster if action.element.operation == "do_shutdown" => Need::Idle,
             ElementKind::Cluster | ElementKind::Pseudo => Need::Nothing,
         }
     }
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_that_waits_for_room_is_not_overtaken_for_ever() {
+    fn a_start_that_waits_for_a_slot_is_not_starved() {
         let mut steps = [(0, false, None); 200];
         steps[1] = (0, true, Some(1));
         let mut transition = transition(&steps);
@@ -319,11 +319,18 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 48, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig {
+            cases: 48,
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
 
         #[test]
         fn only_probes_that_know_the_limit_exceed_it_and_all_end(
-            steps in prop::collection::vec((0..NODES.len(), prop::bool::weighted(0.05), prop::option::weighted(0.2, 1..9_usize)), 0..200),
+            steps in prop::collection::vec(
+                (0..NODES.len(), prop::bool::weighted(0.05), prop::option::weighted(0.2, 1..9_usize)),
+                0..200,
+            ),
             turns in prop::collection::vec((any::<prop::sample::Index>(), 0..20_u8), 200),
         ) {
             let (mut transition, limits, mut turns) = (transition(&steps), Limits::default(), turns.into_iter());
@@ -334,20 +341,22 @@ mod tests {
                 for id in pass.fired {
                     let node = transition.action(id).unwrap().receiver();
                     let there: Vec<&Action> = transition.in_flight().filter(|other| other.receiver() == node).collect();
-                    let may_exceed = transition.probes_at_once(id) == Some(limit) && there.iter().all(|job| job.is_probe());
+                    let may_exceed =
+                        transition.probes_at_once(id) == Some(limit) && there.iter().all(|job| job.is_probe());
                     let most = if may_exceed { WINDOW } else { limit };
                     prop_assert!(there.len() <= most);
                 }
-                let flying: Vec<u32> = transition.in_flight().map(|action| action.element.id).collect();
+                let in_flight: Vec<u32> = transition.in_flight().map(|action| action.element.id).collect();
                 match turns.next() {
-                    _ if flying.is_empty() => {
-                        prop_assert_eq!((pass.progress, transition.tally().completed), (Progress::Complete, steps.len()));
+                    _ if in_flight.is_empty() => {
+                        prop_assert_eq!(pass.progress, Progress::Complete);
+                        prop_assert_eq!(transition.tally().completed, steps.len());
                         break;
                     }
                     Some((_, 0)) => ahead = !ahead,
-                    Some((which, 1..6)) => _ = transition.take_back(*which.get(&flying)),
-                    Some((which, _)) => transition.confirm(*which.get(&flying), false),
-                    None => transition.confirm(flying[0], false),
+                    Some((which, 1..6)) => _ = transition.requeue_probe(*which.get(&in_flight)),
+                    Some((which, _)) => transition.confirm(*which.get(&in_flight), false),
+                    None => transition.confirm(in_flight[0], false),
                 }
             }
         }

@@ -36,13 +36,17 @@ mod tests {
     fn a_node_that_cannot_store_is_named_with_the_reason() {
         let state = |id: u8, attributes: &str| {
             format!(
-                r#"<node_state id="{id}" uname="n{id}" in_ccm="true" crmd="online" join="member" expected="member">{attributes}</node_state>"#
+                r#"<node_state id="{id}" uname="n{id}" in_ccm="true" crmd="online" join="member"
+                  expected="member">{attributes}</node_state>"#
             )
         };
-        let full = r#"<transient_attributes id="2"><instance_attributes id="s"><nvpair id="s-d" name="disk-failure" value="/state: full"/></instance_attributes></transient_attributes>"#;
+        let full = r#"<transient_attributes id="2"><instance_attributes id="s">
+          <nvpair id="s-d" name="disk-failure" value="/state: full"/></instance_attributes></transient_attributes>"#;
         let text = format!(
-            r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1"><configuration><crm_config/>
-<nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes><resources/><constraints/></configuration><status>{}{}</status></cib>"#,
+            r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1">
+              <configuration><crm_config/>
+<nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes><resources/><constraints/></configuration>
+  <status>{}{}</status></cib>"#,
             state(1, ""),
             state(2, full)
         );

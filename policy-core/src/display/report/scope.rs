@@ -207,18 +207,26 @@ mod tests {
         };
         let running = |id: &str| {
             format!(
-                r#"<lrm_resource id="{id}" class="ocf" provider="p" type="t"><lrm_rsc_op id="{id}_last_0" operation_key="{id}_start_0" operation="start" transition-key="1:1:0:{UUID}" transition-magic="0:0;1:1:0:{UUID}" call-id="1" rc-code="0" op-status="0" interval="0"/></lrm_resource>"#
+                r#"<lrm_resource id="{id}" class="ocf" provider="p" type="t">
+                  <lrm_rsc_op id="{id}_last_0" operation_key="{id}_start_0" operation="start"
+                  transition-key="1:1:0:{UUID}" transition-magic="0:0;1:1:0:{UUID}" call-id="1" rc-code="0"
+                  op-status="0" interval="0"/></lrm_resource>"#
             )
         };
         let state = |id: u8, resources: &str| {
             format!(
-                r#"<node_state id="{id}" uname="n{id}" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="{id}"><lrm_resources>{resources}</lrm_resources></lrm></node_state>"#
+                r#"<node_state id="{id}" uname="n{id}" in_ccm="true" crmd="online" join="member" expected="member">
+                  <lrm id="{id}"><lrm_resources>{resources}</lrm_resources></lrm></node_state>"#
             )
         };
         let text = format!(
-            r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1"><configuration><crm_config><cluster_property_set id="o"><nvpair id="f" name="fencing-enabled" value="false"/></cluster_property_set></crm_config>
-<nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes><resources><clone id="c">{}</clone><group id="g">{}{}</group></resources><constraints/>
-<tags><tag id="west"><obj_ref id="2"/></tag><tag id="web"><obj_ref id="b"/></tag></tags></configuration><status>{}{}</status></cib>"#,
+            r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1">
+              <configuration><crm_config><cluster_property_set id="o">
+              <nvpair id="f" name="fencing-enabled" value="false"/></cluster_property_set></crm_config>
+<nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes><resources><clone id="c">{}</clone>
+  <group id="g">{}{}</group></resources><constraints/>
+<tags><tag id="west"><obj_ref id="2"/></tag><tag id="web"><obj_ref id="b"/></tag></tags></configuration>
+  <status>{}{}</status></cib>"#,
             primitive("p"),
             primitive("a"),
             primitive("b"),

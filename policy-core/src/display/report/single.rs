@@ -52,12 +52,19 @@ mod tests {
     #[test]
     fn lines_name_nodes_only_where_one_resource_is_meant() {
         let cib = Document::parse(
-            r#"<cib have-quorum="1" validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration>
+            r#"<cib have-quorum="1" validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0">
+              <configuration>
                  <crm_config/><nodes><node id="1" uname="n1"/></nodes>
-                 <resources><group id="g"><primitive id="a" class="ocf" provider="pacemaker" type="Dummy"/><primitive id="b" class="ocf" provider="pacemaker" type="Dummy"/></group></resources>
+                 <resources><group id="g"><primitive id="a" class="ocf" provider="pacemaker" type="Dummy"/>
+                   <primitive id="b" class="ocf" provider="pacemaker" type="Dummy"/></group></resources>
                  <constraints/></configuration>
-               <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="1"><lrm_resources>
-                 <lrm_resource id="a" class="ocf" provider="pacemaker" type="Dummy"><lrm_rsc_op id="a_last_0" operation="start" operation_key="a_start_0" transition-key="1:1:0:00000000-0000-0000-0000-000000000000" transition-magic="0:0;1:1:0:00000000-0000-0000-0000-000000000000" call-id="1" rc-code="0" op-status="0" interval="0"/></lrm_resource>
+               <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member">
+                 <lrm id="1"><lrm_resources>
+                 <lrm_resource id="a" class="ocf" provider="pacemaker" type="Dummy">
+                   <lrm_rsc_op id="a_last_0" operation="start" operation_key="a_start_0"
+                   transition-key="1:1:0:00000000-0000-0000-0000-000000000000"
+                   transition-magic="0:0;1:1:0:00000000-0000-0000-0000-000000000000" call-id="1" rc-code="0"
+                   op-status="0" interval="0"/></lrm_resource>
                </lrm_resources></lrm></node_state></status></cib>"#,
         )
         .unwrap();

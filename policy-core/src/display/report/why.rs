@@ -14,7 +14,7 @@ pub fn why(m: &Model, resource: ResourceIx, node: Option<NodeIx>) -> String {
     let mut text = String::new();
     for leaf in m.leaves(resource) {
         headline(m, leaf, &mut text);
-        if m[leaf].is(ResourceFlags::MANAGED) && wishes(m, leaf).is_none() {
+        if m[leaf].is(ResourceFlags::MANAGED) && stop_reason(m, leaf).is_none() {
             places(m, leaf, node, &mut text);
         }
     }
@@ -43,7 +43,7 @@ fn headline(m: &Model, r: ResourceIx, text: &mut String) {
     let (id, here, there) = (m.id(r), m.current_node(r), m[r].assigned_node());
     let name = |node: NodeIx| m.node_name(node);
     let role = |role: Role| if role == Role::Promoted { " as promoted" } else { "" };
-    let (next, waits) = (m[r].next_role, held_up(m, r));
+    let (next, waits) = (m[r].next_role, blocked_reason(m, r));
     sentence(
         text,
         &match (here, there) {
@@ -77,8 +77,8 @@ fn headline(m: &Model, r: ResourceIx, text: &mut String) {
             (None, None) => format!("{id} is stopped."),
         },
     );
-    if let Some(wish) = wishes(m, r) {
-        sentence(text, &format!("  {wish}"));
+    if let Some(setting) = stop_reason(m, r) {
+        sentence(text, &format!("  {setting}"));
     }
 }
 
@@ -96,7 +96,7 @@ fn unmanaged(m: &Model, r: ResourceIx) -> &'static str {
 }
 
 /// The setting that stops it on all nodes, if there is one.
-fn wishes(m: &Model, r: ResourceIx) -> Option<String> {
+fn stop_reason(m: &Model, r: ResourceIx) -> Option<String> {
     if m.options.stop_all_resources {
         return Some("The cluster is to stop all resources (stop-all-resources).".to_owned());
     }
@@ -117,7 +117,7 @@ fn must_stop(m: &Model, r: ResourceIx) -> bool {
 }
 
 /// Why a planned start is not possible.
-fn held_up(m: &Model, r: ResourceIx) -> Option<String> {
+fn blocked_reason(m: &Model, r: ResourceIx) -> Option<String> {
     let starts = m[r].actions.iter().map(|&a| &m[a]).filter(|action| action.task == Task::Start);
     let start = starts.min_by_key(|action| action.optional())?;
     if start.flags.has(ActionFlags::RUNNABLE) {
@@ -143,9 +143,9 @@ fn places(m: &Model, r: ResourceIx, only: Option<NodeIx>, text: &mut String) {
         let name = m.node_name(node);
         let score = m[r].table.score(node);
         let said = if Some(node) == chosen {
-            let speaks = listed(m, r, node, |score| score > Score::ZERO);
+            let positive = listed(m, r, node, |score| score > Score::ZERO);
             let equal = tie(m, r);
-            match (speaks, equal) {
+            match (positive, equal) {
                 (Some(reasons), None) => format!("on {name}: {reasons}"),
                 (Some(reasons), Some(equal)) => format!("on {name}: {reasons}; {equal}"),
                 (None, Some(equal)) => format!("on {name}: {equal}"),
@@ -173,7 +173,7 @@ fn places(m: &Model, r: ResourceIx, only: Option<NodeIx>, text: &mut String) {
                 ),
             }
         } else {
-            format!("not on {name}: {}", held_up(m, r).unwrap_or_else(|| "it is not to run".to_owned()))
+            format!("not on {name}: {}", blocked_reason(m, r).unwrap_or_else(|| "it is not to run".to_owned()))
         };
         sentence(text, &format!("  {said}."));
     }

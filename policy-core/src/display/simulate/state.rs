@@ -261,7 +261,8 @@ mod tests {
     /// Observed with Pacemaker.
     #[test]
     fn changes_are_counted_as_in_a_cluster() {
-        let text = r#"<cib epoch="5" num_updates="3"><configuration><nodes><node id="1" uname="a"/></nodes></configuration>
+        let text = r#"<cib epoch="5" num_updates="3"><configuration><nodes><node id="1" uname="a"/></nodes>
+          </configuration>
 <status><node_state id="1" uname="a"><lrm id="1"/><transient_attributes id="1"/></node_state></status></cib>"#;
         let mut cib = Document::parse(text).unwrap();
         let version =

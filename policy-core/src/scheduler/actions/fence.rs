@@ -104,6 +104,7 @@ fn can_be_fenced_within(m: &Model, node: NodeIx, depth: usize) -> bool {
     if m.quorate || m.options.no_quorum_policy == QuorumPolicy::Ignore {
         return true;
     }
+    // Without quorum, fence only within this partition: a missing node may belong to the one with quorum.
     m[node].online() && (m.options.fence_remote_without_quorum || !may_be_active_elsewhere(m, node))
 }
 

@@ -13,7 +13,7 @@ pub(super) enum Connection {
     /// Up all the time.
     Alive,
     /// Temporarily down.
-    Resting,
+    Reconnecting,
     /// Stopped on purpose.
     Stopped,
     /// Lost.
@@ -42,9 +42,9 @@ pub(super) fn connection_state(m: &Model, connection: ResourceIx) -> Connection 
     }
     match current {
         None => Connection::Unknown,
-        Some(node) if m[node].unclean() || !m[node].online() => Connection::Resting,
+        Some(node) if m[node].unclean() || !m[node].online() => Connection::Reconnecting,
         Some(_) if c.active.len() > 1 && c.partial_source.is_some() && c.partial_target.is_some() => {
-            Connection::Resting
+            Connection::Reconnecting
         }
         Some(_) => Connection::Alive,
     }
@@ -115,7 +115,7 @@ fn order_on_remote(m: &mut Model, a: ActionIx, task: Task, node: NodeIx, connect
             _ => after_start(m, connection, a, Kinds::NONE),
         },
         Task::Demote => {
-            if matches!(state, Connection::Resting | Connection::Unknown) {
+            if matches!(state, Connection::Reconnecting | Connection::Unknown) {
                 after_start(m, connection, a, Kinds::NONE);
             }
         }

@@ -117,6 +117,7 @@ fn fence_guest(m: &mut Model, node: NodeIx) {
     let implied = Kinds::BLOCKS | Kinds::FIRST_IMPLIES_THEN;
     match stop {
         Some(stop) if m[stop].pseudo() => {
+            // The launcher's stop is only implied, so the guest is certainly down only once its host is fenced.
             if let Some(host) = m[stop].node {
                 let host = fence(m, host, Fencing { required: true, ..Fencing::default() });
                 m.relate(host, fencing, implied);
@@ -155,6 +156,7 @@ fn order_starts(m: &mut Model, r: ResourceIx, node: NodeIx, fencing: ActionIx) {
                 m.relate(fencing, a, Kinds::ORDERED);
             }
             Needs::Quorum => {
+                // The resource was never probed on the unclean node, so it may be running there.
                 if m[a].task == Task::Start && m[r].table.contains(node) && !is_known(m, r, node) {
                     m.relate(fencing, a, Kinds::ORDERED | Kinds::BLOCKS);
                 }
@@ -184,6 +186,8 @@ fn imply_stops(m: &mut Model, r: ResourceIx, node: NodeIx, fencing: ActionIx) {
     };
     for stop in find_loose(m, r, ActionKey::of(Task::Stop), Some(node)) {
         m[stop].flags.insert(implied);
+        // The pseudo-stop executes nothing. It must wait for the fencing, or the actions after it would run while the
+        // resource may still be active.
         if implicit {
             if !bundled {
                 m.relate(fencing, stop, Kinds::GUEST_OK);

@@ -82,7 +82,7 @@ fn transition(m: &mut Model, r: ResourceIx) {
 
 fn plan(m: &mut Model, r: ResourceIx) -> Plan {
     let (current, assigned) = (m.current_node(r), m[r].assigned_node());
-    let (all, happy) = m.count_active(r);
+    let (all, healthy) = m.count_active(r);
     for node in m[r].dangling.clone() {
         let stop = create_op(m, r, Task::Stop, Some(node), false);
         m[stop].flags.insert(ActionFlags::MIGRATION_ABORT);
@@ -106,7 +106,7 @@ fn plan(m: &mut Model, r: ResourceIx) -> Plan {
         m[r].partial_source = None;
         m[r].partial_target = None;
     } else {
-        multiple = if m[r].is(ResourceFlags::NEEDS_FENCING) { all > 1 } else { happy > 1 };
+        multiple = if m[r].is(ResourceFlags::NEEDS_FENCING) { all > 1 } else { healthy > 1 };
     }
     if multiple {
         plan.needs_stop |= stops_multiple(m, r, all);

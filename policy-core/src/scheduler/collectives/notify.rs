@@ -26,7 +26,7 @@ pub(super) struct Keys {
 
 /// All changes of a clone's primitives [CL-14.4].
 #[derive(Default)]
-struct Happenings {
+struct InstanceChanges {
     active: List,
     inactive: List,
     unpromoted: List,
@@ -34,9 +34,9 @@ struct Happenings {
     doing: [List; 4],
 }
 
-impl Happenings {
-    fn of(m: &mut Model, leaves: &[ResourceIx]) -> Happenings {
-        let mut found = Happenings::default();
+impl InstanceChanges {
+    fn of(m: &mut Model, leaves: &[ResourceIx]) -> InstanceChanges {
+        let mut found = InstanceChanges::default();
         for &p in leaves {
             let node = m[p].active.first().copied();
             match m[p].role {
@@ -82,7 +82,7 @@ impl Happenings {
 impl Keys {
     /// The keys of a clone in its current state [CL-14.5].
     pub(super) fn collect(m: &mut Model, c: ResourceIx, leaves: &[ResourceIx]) -> Keys {
-        let mut found = Happenings::of(m, leaves);
+        let mut found = InstanceChanges::of(m, leaves);
         let wanted = [0, 1, 2, 3].map(|at| !found.doing[at].is_empty());
         let mut keys = Keys { pairs: Vec::new(), wanted };
         for around in [Around::Stop, Around::Start, Around::Demote, Around::Promote] {

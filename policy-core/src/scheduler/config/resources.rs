@@ -191,7 +191,7 @@ fn operations(m: &mut Model, element: Element) -> std::ops::Range<u32> {
     };
     for op in elements {
         let new = operation(m, op);
-        complain(m, &new);
+        report_invalid_times(m, &new);
         m.ops.push(new);
     }
     let range = start..m.ops.len() as u32;
@@ -216,7 +216,7 @@ fn operation(m: &mut Model, element: Element) -> Op {
 }
 
 /// Reports invalid times, for which a default is used ([IN-3.5], [AC-3.2]).
-fn complain(m: &mut Model, op: &Op) {
+fn report_invalid_times(m: &mut Model, op: &Op) {
     let id = m.text(op.id).to_owned();
     if let Some(text) = m.config.attr(op.element, "interval").filter(|text| parse_interval(text).is_err()) {
         let text = format!("Operation {id} does not repeat because its interval '{text}' is not valid");

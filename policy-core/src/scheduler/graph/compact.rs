@@ -17,7 +17,8 @@ use std::collections::BTreeMap;
 /// use policy_core::scheduler::graph::Graph;
 /// use policy_core::scheduler::model::Model;
 ///
-/// let cib = Document::parse(r#"<cib have-quorum="1" validate-with="pacemaker-4.0"><configuration><crm_config/><nodes/><resources/>
+/// let cib = Document::parse(r#"<cib have-quorum="1" validate-with="pacemaker-4.0"><configuration><crm_config/><nodes/>
+///   <resources/>
 ///   <constraints/></configuration><status/></cib>"#)?;
 /// let graph = Model::read(&cib, &Options::at(1_700_000_000))?.decide_compact();
 /// assert_eq!(graph.write(), Graph::from(graph.clone()).write());

@@ -15,10 +15,13 @@ use std::collections::BTreeMap;
 /// use policy_core::scheduler::model::Wants;
 /// use policy_core::{Options, schedule};
 /// # let cib = Document::parse(r#"<cib have-quorum="1" validate-with="pacemaker-4.0"><configuration>
-/// #   <crm_config><cluster_property_set id="o"><nvpair id="f" name="fencing-enabled" value="false"/></cluster_property_set></crm_config>
-/// #   <nodes><node id="1" uname="n1"/></nodes><resources><primitive id="ip" class="ocf" provider="heartbeat" type="IPaddr2"/></resources>
+/// #   <crm_config><cluster_property_set id="o"><nvpair id="f" name="fencing-enabled" value="false"/>
+/// #     </cluster_property_set></crm_config>
+/// #   <nodes><node id="1" uname="n1"/></nodes><resources>
+/// #     <primitive id="ip" class="ocf" provider="heartbeat" type="IPaddr2"/></resources>
 /// #   <constraints/></configuration>
-/// #   <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"/></status></cib>"#)?;
+/// #   <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"/></status>
+/// #     </cib>"#)?;
 ///
 /// let options = Options { wants: Wants { scores: true, ..Wants::default() }, ..Options::at(1_700_000_000) };
 /// let plan = schedule(&cib, &options)?.into_plan();

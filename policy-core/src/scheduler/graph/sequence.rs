@@ -18,7 +18,7 @@ pub(crate) struct Sequence {
 /// Vertices that are blocked by the same cycle or missing input.
 pub(crate) struct Deadlock {
     /// Each waits for the next, and the last for the first. Empty if the reason is an input that does not exist.
-    pub(crate) circle: Vec<usize>,
+    pub(crate) cycle: Vec<usize>,
     /// The cycle, and all that waits for it.
     pub(crate) stuck: Vec<usize>,
 }
@@ -65,8 +65,8 @@ impl Sequence {
                 }
                 Some(&Mark::Stuck(known)) => known,
                 Some(Mark::OnPath) | None => {
-                    let circle = path.iter().map(|&(at, _)| at).skip_while(|&at| at != input).collect();
-                    self.deadlocks.push(Deadlock { circle, stuck: Vec::new() });
+                    let cycle = path.iter().map(|&(at, _)| at).skip_while(|&at| at != input).collect();
+                    self.deadlocks.push(Deadlock { cycle, stuck: Vec::new() });
                     self.deadlocks.len() - 1
                 }
             };

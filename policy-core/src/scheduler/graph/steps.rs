@@ -14,12 +14,15 @@ impl Graph {
     /// use policy_core::scheduler::graph::Synapse;
     /// use policy_core::{Options, schedule};
     /// # let cib = Document::parse(r#"<cib have-quorum="1" validate-with="pacemaker-4.0"><configuration>
-    /// #   <crm_config><cluster_property_set id="o"><nvpair id="f" name="fencing-enabled" value="false"/></cluster_property_set></crm_config>
+    /// #   <crm_config><cluster_property_set id="o"><nvpair id="f" name="fencing-enabled" value="false"/>
+    /// #     </cluster_property_set></crm_config>
     /// #   <nodes><node id="1" uname="n1"/></nodes><resources><group id="web">
-    /// #     <primitive id="disk" class="ocf" provider="heartbeat" type="Filesystem"><operations><op id="d" name="start" interval="0" timeout="60s"/></operations></primitive>
+    /// #     <primitive id="disk" class="ocf" provider="heartbeat" type="Filesystem"><operations>
+    /// #       <op id="d" name="start" interval="0" timeout="60s"/></operations></primitive>
     /// #     <primitive id="ip" class="ocf" provider="heartbeat" type="IPaddr2"/></group></resources>
     /// #   <constraints/></configuration>
-    /// #   <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"/></status></cib>"#)?;
+    /// #   <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"/></status>
+    /// #     </cib>"#)?;
     ///
     /// // A group: an address that starts after a file system.
     /// let schedule = schedule(&cib, &Options::at(1_700_000_000))?;

@@ -77,7 +77,8 @@ macro_rules! flag_set {
 
         impl std::fmt::Debug for $set {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.debug_set().entries(Self::NAMES.iter().filter(|(_, flag)| self.has(*flag)).map(|(name, _)| name)).finish()
+                let names = Self::NAMES.iter().filter(|(_, flag)| self.has(*flag)).map(|(name, _)| name);
+                f.debug_set().entries(names).finish()
             }
         }
     };

@@ -284,8 +284,8 @@ impl Model {
         if r.flags.has(ResourceFlags::NEEDS_FENCING) {
             return Some(first);
         }
-        let happy = active.iter().copied().find(|&n| self[n].online() && !self[n].unclean());
-        Some(happy.unwrap_or(first))
+        let healthy = active.iter().copied().find(|&n| self[n].online() && !self[n].unclean());
+        Some(healthy.unwrap_or(first))
     }
 
     fn current_node_of_bundle(&self, bundle: ResourceIx) -> Option<NodeIx> {
@@ -310,15 +310,15 @@ impl Model {
     #[must_use]
     pub fn count_active(&self, resource: ResourceIx) -> (usize, usize) {
         let active = &self[resource].active;
-        let happy = active.iter().filter(|&&n| self[n].online() && !self[n].unclean()).count();
-        (active.len(), happy)
+        let healthy = active.iter().filter(|&&n| self[n].online() && !self[n].unclean()).count();
+        (active.len(), healthy)
     }
 
     /// How often a resource counts as active [ST-13.3].
     #[must_use]
     pub fn active_count(&self, resource: ResourceIx) -> usize {
-        let (all, happy) = self.count_active(resource);
-        if self[resource].flags.has(ResourceFlags::NEEDS_FENCING) { all } else { happy }
+        let (all, healthy) = self.count_active(resource);
+        if self[resource].flags.has(ResourceFlags::NEEDS_FENCING) { all } else { healthy }
     }
 
     /// The union of the places of all primitives below a resource, in order, without repetition [ST-18.5].

@@ -11,7 +11,7 @@ use crate::scheduler::placement::compatible::Partners;
 
 /// Adds the orderings, part a for all resources, then part b for all constraints.
 pub(super) fn order_probes(m: &mut Model) {
-    let worthwhile = leading_down(m);
+    let worthwhile = reaching_restart(m);
     let mut notes = Notes::default();
     for at in 0..m.top.len() {
         for r in m.leaves(m.top[at]) {
@@ -32,7 +32,7 @@ fn probes_of(m: &Model, r: ResourceIx) -> SmallVec<[ActionIx; 4]> {
 
 /// The actions that a walk needs to visit: those from which it can reach a start or promotion of a resource with a real
 /// stop or demote. Without this, every probe would walk to the end of every chain of orderings.
-fn leading_down(m: &Model) -> Vec<bool> {
+fn reaching_restart(m: &Model) -> Vec<bool> {
     let count = m.actions.len();
     let mut leads = vec![false; count];
     let is_restart = |&at: &usize| {

@@ -101,19 +101,19 @@ impl Chain {
 /// Follows the chain from the source to its end.
 fn follow(m: &Model, source: ResourceIx, via: ColocationIx, seen: (Vec<bool>, usize)) -> Option<Chain> {
     let mut members: Vec<ResourceIx> = Vec::new();
-    let mut wishes: Vec<Vec<Option<i64>>> = Vec::new();
+    let mut preferences: Vec<Vec<Option<i64>>> = Vec::new();
     let mut known: FxHashMap<ResourceIx, ()> = FxHashMap::default();
     let mut next = Some((source, via));
     let mut rest = Vec::new();
     while let Some((member, c)) = next.take() {
-        let wish = wishes_of(m, member, c).filter(|_| !known.contains_key(&member));
-        let Some(wish) = wish else {
+        let preference = preferences_of(m, member, c).filter(|_| !known.contains_key(&member));
+        let Some(preference) = preference else {
             rest = vec![c];
             break;
         };
         known.insert(member, ());
         members.push(member);
-        wishes.push(wish);
+        preferences.push(preference);
         let list = relevant(m, member, Side::WithThis);
         match list[..] {
             [only] if m[m[only].dependent].is_primitive() && has_influence(m, only, m[only].primary) => {
@@ -126,13 +126,13 @@ fn follow(m: &Model, source: ResourceIx, via: ColocationIx, seen: (Vec<bool>, us
         return None;
     }
     let mut ends = vec![vec![(0, NEVER); m.nodes.len()]];
-    for (at, wish) in wishes.iter().enumerate().rev() {
+    for (at, preference) in preferences.iter().enumerate().rev() {
         let later = &ends[ends.len() - 1];
-        let with = |(wish, &(sum, ban)): (&Option<i64>, &(i64, usize))| match wish {
+        let with = |(preference, &(sum, ban)): (&Option<i64>, &(i64, usize))| match preference {
             Some(score) => (sum + score, ban),
             None => (sum, at),
         };
-        ends.push(wish.iter().zip(later).map(with).collect());
+        ends.push(preference.iter().zip(later).map(with).collect());
     }
     ends.reverse();
     let rest = rest.into_iter().map(|c| (c, m[m[c].dependent].priority)).collect();
@@ -140,11 +140,11 @@ fn follow(m: &Model, source: ResourceIx, via: ColocationIx, seen: (Vec<bool>, us
 }
 
 /// The score that a member adds to each node (`None` is a ban), if it has no other effect.
-fn wishes_of(m: &Model, r: ResourceIx, c: ColocationIx) -> Option<Vec<Option<i64>>> {
+fn preferences_of(m: &Model, r: ResourceIx, c: ColocationIx) -> Option<Vec<Option<i64>>> {
     if !is_plain(m, r, c) {
         return None;
     }
-    let wish = |at: usize| {
+    let preference = |at: usize| {
         let node = NodeIx::new(at);
         match m[r].table.score(node).filter(|_| m[node].available()) {
             Some(score) if !score.is_negative() => Some(Some(i64::from(score.value()))),
@@ -152,7 +152,7 @@ fn wishes_of(m: &Model, r: ResourceIx, c: ColocationIx) -> Option<Vec<Option<i64
             _ => Some(None),
         }
     };
-    (0..m.nodes.len()).map(wish).collect()
+    (0..m.nodes.len()).map(preference).collect()
 }
 
 /// Whether a colocation adds a member's own scores to those of nodes of the same name, once.

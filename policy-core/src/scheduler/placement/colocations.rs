@@ -106,7 +106,7 @@ fn collect(m: &Model, r: ResourceIx, o: ResourceIx, side: Side, list: &mut Vec<C
             }
         }
         Kind::Bundle => {
-            if speaks_for_bundle(m, r, o) {
+            if represents_bundle(m, r, o) {
                 extend(m, list, own(m, r, side), side);
             }
         }
@@ -145,7 +145,7 @@ fn collect_group(m: &Model, r: ResourceIx, o: ResourceIx, side: Side, list: &mut
 }
 
 /// Whether a bundle's own colocations matter for O, one of its parts [CL-5.1].
-fn speaks_for_bundle(m: &Model, bundle: ResourceIx, o: ResourceIx) -> bool {
+fn represents_bundle(m: &Model, bundle: ResourceIx, o: ResourceIx) -> bool {
     if o == bundle || m[o].is(ResourceFlags::REPLICA_CONTAINER) {
         return true;
     }

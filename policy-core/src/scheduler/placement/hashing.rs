@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn growth_keeps_the_order_of_the_reference() {
+    fn growth_keeps_the_order_of_pacemaker() {
         let keys: Vec<String> = (1..=12).map(|n| format!("n{n}")).collect();
         let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
         assert_eq!(names(&keys, 0), "n6 n5 n4 n3 n9 n2 n8 n1 n7 n12 n10 n11");

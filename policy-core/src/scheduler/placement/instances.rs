@@ -14,17 +14,17 @@ use super::primitive::unassign;
 use crate::scheduler::model::{Model, NodeEntry, NodeIx, NodeTable, ResourceFlags, ResourceIx, Score};
 
 /// Colocation scores of instances on their current nodes; nothing they depend on changes while instances are sorted.
-type HomeScores = HashMap<ResourceIx, Score, FxBuildHasher>;
+type CurrentNodeScores = HashMap<ResourceIx, Score, FxBuildHasher>;
 
 /// Sorts instances in the order in which they are assigned [CL-4.3].
 pub(super) fn sort_for_assignment(m: &mut Model, instances: &mut [ResourceIx]) {
-    let mut scores = HomeScores::default();
+    let mut scores = CurrentNodeScores::default();
     merge_sort(instances, &mut |a, b| compare_instances(m, a, b, &mut scores));
 }
 
 /// Sorts by promotion priority, then by current role, then as for assignment [CL-7.6].
 pub(super) fn sort_for_promotion(m: &mut Model, instances: &mut [ResourceIx]) {
-    let mut scores = HomeScores::default();
+    let mut scores = CurrentNodeScores::default();
     merge_sort(instances, &mut |a, b| {
         let by_priority = m[b].promotion_priority.cmp(&m[a].promotion_priority);
         match by_priority.then_with(|| m.role(b).cmp(&m.role(a))) {
@@ -35,7 +35,7 @@ pub(super) fn sort_for_promotion(m: &mut Model, instances: &mut [ResourceIx]) {
 }
 
 /// The comparator of [CL-4.3].
-fn compare_instances(m: &mut Model, a: ResourceIx, b: ResourceIx, scores: &mut HomeScores) -> Ordering {
+fn compare_instances(m: &mut Model, a: ResourceIx, b: ResourceIx, scores: &mut CurrentNodeScores) -> Ordering {
     let (homes, count) = ([m.current_node(a), m.current_node(b)], [m[a].active.len(), m[b].active.len()]);
     if homes[0].is_some() && homes[1].is_some() && count[0] != count[1] {
         return count[0].cmp(&count[1]); // 1
@@ -74,14 +74,14 @@ fn compare_instances(m: &mut Model, a: ResourceIx, b: ResourceIx, scores: &mut H
     if by_failed != Ordering::Equal {
         return by_failed; // 8
     }
-    let (score_a, score_b) = (home_score(m, a, scores), home_score(m, b, scores));
+    let (score_a, score_b) = (current_node_score(m, a, scores), current_node_score(m, b, scores));
     score_b
         .cmp(&score_a) // 9
         .then_with(|| instance_number(m.id(a)).cmp(&instance_number(m.id(b)))) // 10
 }
 
 /// The score of colocations for an instance on its current node [CL-4.3.1].
-fn home_score(m: &mut Model, r: ResourceIx, scores: &mut HomeScores) -> Score {
+fn current_node_score(m: &mut Model, r: ResourceIx, scores: &mut CurrentNodeScores) -> Score {
     if let Some(&score) = scores.get(&r) {
         return score;
     }

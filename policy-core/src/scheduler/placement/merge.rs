@@ -87,13 +87,13 @@ pub(super) fn merge(
 fn may_descend(m: &mut Model) -> bool {
     let within = m.effort.merging < Effort::MERGING && m.effort.merges < Effort::MERGES;
     if !within {
-        tell_exhausted(m);
+        report_exhausted(m);
     }
     within
 }
 
 /// Reports once that some colocations were not followed to their end.
-pub(super) fn tell_exhausted(m: &mut Model) {
+pub(super) fn report_exhausted(m: &mut Model) {
     if !core::mem::replace(&mut m.effort.exhausted, true) {
         m.config_warning("Ignoring remote colocations because too many depend on each other");
     }

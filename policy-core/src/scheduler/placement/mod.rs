@@ -66,7 +66,7 @@ pub fn assign(m: &mut Model) {
 fn assign_resource(m: &mut Model, r: ResourceIx, preferred: Option<NodeIx>, stop_if_fail: bool) -> Option<NodeIx> {
     if m.effort.assigning >= Effort::ASSIGNING {
         // As in a loop: the caller sees an unassigned resource, which is assigned later.
-        merge::tell_exhausted(m);
+        merge::report_exhausted(m);
         return None;
     }
     m.effort.assigning += 1;

@@ -145,7 +145,7 @@ fn choose(m: &mut Model, r: ResourceIx, mut preferred: Option<NodeIx>, stop_if_f
         m[r].table.score(node).is_some_and(|score| score >= best_score && available_with_score(m, node, score))
     });
     let chosen = wanted.unwrap_or_else(|| {
-        if prefers_home(m, r) && best_score > Score::ZERO && m[best].available() {
+        if prefers_current_node(m, r) && best_score > Score::ZERO && m[best].available() {
             let home = home.filter(|&node| available_with_score(m, node, m[node].base.score));
             let mut equal = nodes.iter().take_while(|&&(_, score)| score == best_score);
             if let Some(home) = home.filter(|&home| equal.any(|&(node, _)| node == home)) {
@@ -159,7 +159,7 @@ fn choose(m: &mut Model, r: ResourceIx, mut preferred: Option<NodeIx>, stop_if_f
 }
 
 /// Instances of a unique clone do not prefer their current node among equals [PL-16.1] step 5.
-fn prefers_home(m: &Model, r: ResourceIx) -> bool {
+fn prefers_current_node(m: &Model, r: ResourceIx) -> bool {
     m[r].parent.is_none_or(|parent| !(m[parent].kind() == Kind::Clone && m[parent].is(ResourceFlags::UNIQUE)))
 }
 

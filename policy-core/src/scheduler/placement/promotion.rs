@@ -15,16 +15,16 @@ use crate::scheduler::model::{
 };
 
 /// The nodes on which instances of an anonymous clone are active or known, by base name.
-struct Whereabouts {
+struct InstanceNodes {
     /// The first instance's primitive that is active there.
     active: HashMap<(Box<str>, NodeIx), ResourceIx, FxBuildHasher>,
     /// Some instance's primitive was probed there.
     known: HashSet<(Box<str>, NodeIx), FxBuildHasher>,
 }
 
-impl Whereabouts {
-    fn of(m: &Model, clone: ResourceIx) -> Whereabouts {
-        let mut found = Whereabouts { active: HashMap::default(), known: HashSet::default() };
+impl InstanceNodes {
+    fn of(m: &Model, clone: ResourceIx) -> InstanceNodes {
+        let mut found = InstanceNodes { active: HashMap::default(), known: HashSet::default() };
         for leaf in m.leaves(clone) {
             let base: Box<str> = base_name(m.id(leaf)).into();
             for &node in &m[leaf].active {
@@ -39,18 +39,18 @@ impl Whereabouts {
 }
 
 /// The promotion score of R on a node, and whether it is set at all [CL-7.2].
-fn promotion_score(m: &mut Model, r: ResourceIx, node: NodeIx, whereabouts: &Whereabouts) -> Option<i32> {
+fn promotion_score(m: &mut Model, r: ResourceIx, node: NodeIx, instance_nodes: &InstanceNodes) -> Option<i32> {
     if !m[r].is_primitive() {
         let mut sum: Option<i32> = None;
         for at in 0..m[r].children.len() {
             let member = m[r].children[at];
-            if let Some(score) = promotion_score(m, member, node, whereabouts) {
+            if let Some(score) = promotion_score(m, member, node, instance_nodes) {
                 sum = Some(sum.unwrap_or(0).saturating_add(score));
             }
         }
         return sum;
     }
-    if !counts_on(m, r, node, whereabouts) {
+    if !counts_on(m, r, node, instance_nodes) {
         return None;
     }
     let value = promotion_attribute(m, r, node)?.to_owned();
@@ -71,12 +71,13 @@ fn promotion_score(m: &mut Model, r: ResourceIx, node: NodeIx, whereabouts: &Whe
 }
 
 /// Whether a promotion score on this node is reliable [CL-7.2] step 1.
-fn counts_on(m: &Model, r: ResourceIx, node: NodeIx, whereabouts: &Whereabouts) -> bool {
+fn counts_on(m: &Model, r: ResourceIx, node: NodeIx, instance_nodes: &InstanceNodes) -> bool {
     let resource = &m[r];
     let anonymous = !resource.is(ResourceFlags::UNIQUE);
     let at = (base_name(m.id(r)).into(), node);
-    let active_here = whereabouts.active.get(&at);
-    let by_peers = anonymous && (active_here == Some(&r) || (active_here.is_none() && whereabouts.known.contains(&at)));
+    let active_here = instance_nodes.active.get(&at);
+    let by_peers =
+        anonymous && (active_here == Some(&r) || (active_here.is_none() && instance_nodes.known.contains(&at)));
     let starting_up = resource.active.is_empty() && resource.known.is_empty();
     (by_peers || starting_up || resource.known.contains(node) || resource.active.contains(&node))
         && resource.table.score(node).is_some_and(|score| !score.is_negative())
@@ -111,12 +112,12 @@ pub(super) fn add_promotion_scores(m: &mut Model, clone: ResourceIx) {
     if core::mem::replace(&mut state.promotion_scores_added, true) {
         return;
     }
-    let whereabouts = Whereabouts::of(m, clone);
+    let instance_nodes = InstanceNodes::of(m, clone);
     for instance in m[clone].children.clone() {
         let nodes: Vec<NodeIx> =
             m[instance].table.iter().map(|(node, _)| node).filter(|&node| m[node].available()).collect();
         for node in nodes {
-            let score = Score::clamped(promotion_score(m, instance, node, &whereabouts).unwrap_or(0).into());
+            let score = Score::clamped(promotion_score(m, instance, node, &instance_nodes).unwrap_or(0).into());
             if score > Score::ZERO {
                 m[instance].table.add(node, score);
             }
@@ -132,16 +133,16 @@ pub(super) fn choose_roles(m: &mut Model, clone: ResourceIx) {
     for (_, entry) in m[clone].table.iter_mut() {
         entry.count = 0;
     }
-    let whereabouts = Whereabouts::of(m, clone);
+    let instance_nodes = InstanceNodes::of(m, clone);
     for instance in m[clone].children.clone() {
-        set_instance_priority(m, clone, instance, &whereabouts);
+        set_instance_priority(m, clone, instance, &instance_nodes);
     }
     order_by_promotion(m, clone);
     promote(m, clone);
 }
 
 /// The priority of an instance on the node where it was placed [CL-7.4].
-fn set_instance_priority(m: &mut Model, clone: ResourceIx, instance: ResourceIx, whereabouts: &Whereabouts) {
+fn set_instance_priority(m: &mut Model, clone: ResourceIx, instance: ResourceIx, instance_nodes: &InstanceNodes) {
     if m.role(instance) == Role::Started {
         for r in m.family(instance) {
             if m[r].role == Role::Started {
@@ -158,7 +159,7 @@ fn set_instance_priority(m: &mut Model, clone: ResourceIx, instance: ResourceIx,
     };
     match m.next_role(instance) {
         Role::Unknown | Role::Started => {
-            let score = promotion_score(m, instance, node, whereabouts).unwrap_or(-1);
+            let score = promotion_score(m, instance, node, instance_nodes).unwrap_or(-1);
             m[instance].priority = score;
         }
         Role::Unpromoted | Role::Stopped => m[instance].priority = Score::NEG_INFINITY.value(),

@@ -22,14 +22,14 @@ pub(super) mod status {
 
 /// The accumulated result of a history's entries.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct SoFar {
+pub(super) struct Accumulated {
     /// The last failure that was recorded.
     pub(super) last_failure: Option<EntryIx>,
     /// The most severe response that was not cleared.
     pub(super) on_fail: OnFail,
 }
 
-impl SoFar {
+impl Accumulated {
     /// Nothing yet.
     pub(super) fn new() -> Self {
         Self { last_failure: None, on_fail: OnFail::Ignore }
@@ -57,21 +57,21 @@ impl Case {
 }
 
 /// Evaluates one entry [ST-10.1].
-pub(super) fn unpack(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx, so_far: &mut SoFar) {
+pub(super) fn unpack(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx, accumulated: &mut Accumulated) {
     let Some(mut case) = case(m, r, node, entry) else { return };
     case.expired = is_expired(m, &case);
     let old_rc = case.rc;
-    remap(m, &mut case, so_far);
+    remap(m, &mut case, accumulated);
     if case.expired && !still_counts(m, &case, old_rc) {
         return;
     }
     if case.masked {
-        return masked_probe(m, &case, so_far);
+        return masked_probe(m, &case, accumulated);
     }
     match case.status {
-        status::PENDING => pending(m, &case, so_far),
-        status::DONE => succeeded(m, &case, case.rc, so_far),
-        status::NOT_INSTALLED => not_installed(m, &case, so_far),
+        status::PENDING => pending(m, &case, accumulated),
+        status::DONE => succeeded(m, &case, case.rc, accumulated),
+        status::NOT_INSTALLED => not_installed(m, &case, accumulated),
         _ => {
             if case.status == status::NOT_CONNECTED
                 && m[node].is_remote_type()
@@ -79,7 +79,7 @@ pub(super) fn unpack(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx,
             {
                 m[c].flags.insert(ResourceFlags::FAILED | ResourceFlags::STOP_IF_FAILED);
             }
-            failed_otherwise(m, &case, so_far);
+            failed_otherwise(m, &case, accumulated);
         }
     }
 }
@@ -203,7 +203,7 @@ fn waits_for_fencing(m: &Model, case: &Case) -> bool {
 }
 
 /// Converts result and status into their meaning for this operation [ST-10.3].
-fn remap(m: &mut Model, case: &mut Case, so_far: &mut SoFar) {
+fn remap(m: &mut Model, case: &mut Case, accumulated: &mut Accumulated) {
     let degraded = match case.rc {
         190 => Some(0),
         191 => Some(8),
@@ -226,10 +226,10 @@ fn remap(m: &mut Model, case: &mut Case, so_far: &mut SoFar) {
         return;
     }
     case.status = if case.expected >= 0 && case.rc == case.expected { status::DONE } else { status::ERROR };
-    remap_rc(m, case, so_far);
+    remap_rc(m, case, accumulated);
 }
 
-fn remap_rc(m: &mut Model, case: &mut Case, so_far: &mut SoFar) {
+fn remap_rc(m: &mut Model, case: &mut Case, accumulated: &mut Accumulated) {
     let r = case.r;
     match case.rc {
         0 => {
@@ -241,7 +241,7 @@ fn remap_rc(m: &mut Model, case: &mut Case, so_far: &mut SoFar) {
             if case.is_probe() || case.expected == 7 || !m[r].is(ResourceFlags::MANAGED) {
                 case.status = status::DONE;
                 m[r].role = Role::Stopped;
-                so_far.on_fail = OnFail::Ignore;
+                accumulated.on_fail = OnFail::Ignore;
                 m[r].next_role = Role::Unknown;
             }
         }
@@ -298,7 +298,7 @@ fn active_role(m: &Model, r: ResourceIx) -> Role {
 }
 
 /// [ST-10.4]
-fn succeeded(m: &mut Model, case: &Case, rc: i32, so_far: &mut SoFar) {
+fn succeeded(m: &mut Model, case: &Case, rc: i32, accumulated: &mut Accumulated) {
     let r = case.r;
     let mut clear = false;
     if rc == 5 || case.masked {
@@ -308,7 +308,7 @@ fn succeeded(m: &mut Model, case: &Case, rc: i32, so_far: &mut SoFar) {
     } else {
         match case.task {
             Task::Monitor => {
-                clear = so_far.last_failure.is_some_and(|f| m[f].key == m[case.entry].key);
+                clear = accumulated.last_failure.is_some_and(|f| m[f].key == m[case.entry].key);
                 raise_to_active(m, r);
             }
             Task::Start | Task::MigrateFrom => {
@@ -325,14 +325,14 @@ fn succeeded(m: &mut Model, case: &Case, rc: i32, so_far: &mut SoFar) {
             }
             Task::Demote => {
                 m[r].role = Role::Unpromoted;
-                clear = so_far.on_fail == OnFail::Demote;
+                clear = accumulated.on_fail == OnFail::Demote;
             }
             Task::MigrateTo => migration::migrate_to_succeeded(m, case),
             _ => raise_to_active(m, r),
         }
     }
     if clear {
-        clear_past_failure(m, r, so_far);
+        clear_past_failure(m, r, accumulated);
     }
 }
 
@@ -342,13 +342,13 @@ fn raise_to_active(m: &mut Model, r: ResourceIx) {
     }
 }
 
-fn clear_past_failure(m: &mut Model, r: ResourceIx, so_far: &mut SoFar) {
-    match so_far.on_fail {
+fn clear_past_failure(m: &mut Model, r: ResourceIx, accumulated: &mut Accumulated) {
+    match accumulated.on_fail {
         OnFail::Stop | OnFail::Ban | OnFail::Standby | OnFail::Fence => return,
         OnFail::ResetRemote if m[r].reconnect_interval_ms > 0 => return,
         _ => {}
     }
-    so_far.on_fail = OnFail::Ignore;
+    accumulated.on_fail = OnFail::Ignore;
     m[r].next_role = Role::Unknown;
 }
 
@@ -358,29 +358,29 @@ fn banned_whole(m: &Model, r: ResourceIx) -> ResourceIx {
 }
 
 /// Status "not installed" [ST-10.5] variant A.
-fn not_installed(m: &mut Model, case: &Case, so_far: &mut SoFar) {
+fn not_installed(m: &mut Model, case: &Case, accumulated: &mut Accumulated) {
     let (response, role) = failure_response(m, case.r, case.task, case.interval_ms);
     if response == OnFail::Ignore {
-        so_far.on_fail = OnFail::Ban;
+        accumulated.on_fail = OnFail::Ban;
     }
     let whole = banned_whole(m, case.r);
     ban_for(m, whole, case);
-    failure(m, case, (response, role), so_far);
+    failure(m, case, (response, role), accumulated);
 }
 
 /// Any other failure [ST-10.5] variant B.
-fn failed_otherwise(m: &mut Model, case: &Case, so_far: &mut SoFar) {
+fn failed_otherwise(m: &mut Model, case: &Case, accumulated: &mut Accumulated) {
     let (response, role) = failure_response(m, case.r, case.task, case.interval_ms);
     if response == OnFail::Ignore || (response == OnFail::RestartLauncher && case.task == Task::Stop) {
-        succeeded(m, case, case.expected, so_far);
+        succeeded(m, case, case.expected, accumulated);
         m[case.r].flags.insert(ResourceFlags::IGNORE_FAILURE);
         record_failed(m, case);
-        if response == OnFail::RestartLauncher && so_far.on_fail <= OnFail::Restart {
-            so_far.on_fail = OnFail::RestartLauncher;
+        if response == OnFail::RestartLauncher && accumulated.on_fail <= OnFail::Restart {
+            accumulated.on_fail = OnFail::RestartLauncher;
         }
         return;
     }
-    failure(m, case, (response, role), so_far);
+    failure(m, case, (response, role), accumulated);
     let whole = banned_whole(m, case.r);
     match case.status {
         status::ERROR_HARD => ban_for(m, whole, case),
@@ -408,13 +408,13 @@ pub(super) fn ban(m: &mut Model, r: ResourceIx, node: Option<NodeIx>, why: &str)
 }
 
 /// The common part of a failure.
-fn failure(m: &mut Model, case: &Case, (response, role_after): (OnFail, Role), so_far: &mut SoFar) {
+fn failure(m: &mut Model, case: &Case, (response, role_after): (OnFail, Role), accumulated: &mut Accumulated) {
     let (r, node) = (case.r, case.node);
-    so_far.last_failure = Some(case.entry);
+    accumulated.last_failure = Some(case.entry);
     if m.options.symmetric_cluster || case.rc != 5 {
         record_failed(m, case);
     }
-    so_far.on_fail = so_far.on_fail.max(response);
+    accumulated.on_fail = accumulated.on_fail.max(response);
     match case.task {
         Task::Stop => ban_for(m, r, case),
         Task::MigrateTo => migration::migrate_to_failed(m, case),
@@ -457,9 +457,9 @@ fn failure(m: &mut Model, case: &Case, (response, role_after): (OnFail, Role), s
 }
 
 /// [ST-10.6]
-fn pending(m: &mut Model, case: &Case, so_far: &SoFar) {
+fn pending(m: &mut Model, case: &Case, accumulated: &Accumulated) {
     let (r, node) = (case.r, case.node);
-    let superseded = so_far.last_failure.is_some_and(|f| {
+    let superseded = accumulated.last_failure.is_some_and(|f| {
         let (f, e) = (&m[f], &m[case.entry]);
         f.task == e.task && f.interval_ms == e.interval_ms && f.last_change.unwrap_or(0) >= e.last_change.unwrap_or(0)
     });
@@ -486,8 +486,8 @@ fn pending(m: &mut Model, case: &Case, so_far: &SoFar) {
 }
 
 /// [ST-10.7]
-fn masked_probe(m: &mut Model, case: &Case, so_far: &mut SoFar) {
-    succeeded(m, case, case.expected, so_far);
+fn masked_probe(m: &mut Model, case: &Case, accumulated: &mut Accumulated) {
+    succeeded(m, case, case.expected, accumulated);
     record_failed(m, case);
     let whole = banned_whole(m, case.r);
     ban_for(m, whole, case);

@@ -24,12 +24,12 @@ pub(super) fn unpack(m: &mut Model, status: &mut Status<'_>, history: HistoryIx,
     }
     let saved = std::mem::replace(&mut m[r].role, Role::Unknown);
     let sorted = order::sorted(m, history);
-    let mut so_far = entry::SoFar::new();
+    let mut accumulated = entry::Accumulated::new();
     for &e in &sorted {
-        entry::unpack(m, r, node, e, &mut so_far);
+        entry::unpack(m, r, node, e, &mut accumulated);
     }
     recurring(m, r, node, &sorted);
-    settle(m, status, r, node, so_far.on_fail);
+    settle(m, status, r, node, accumulated.on_fail);
     apply_target_role(m, r);
     m[r].role = m[r].role.max(saved);
     Some(r)

@@ -80,7 +80,7 @@ fn feature_sets_decide_who_may_join() {
 /// A node of the first release must leave and can never coordinate, however old its process and however low its feature
 /// set.
 #[test]
-fn who_does_not_know_the_confirmed_format_neither_leads_nor_joins() {
+fn a_node_without_the_confirmed_format_neither_leads_nor_joins() {
     let newer = Formats::new(1, 2).confirmed(2);
     let mut cluster = Cluster::new("");
     cluster.start(1, 99, "3.20.1");
@@ -216,7 +216,7 @@ fn a_node_that_is_lost_with_its_coordinator_is_missed() {
 /// In a copy of the CIB, a node may be a member that no present node has ever seen. It is recorded as lost: at once by
 /// an active coordinator, or at the end of the join by a new one.
 #[test]
-fn a_member_that_nobody_has_met_is_missing() {
+fn a_member_that_was_never_seen_is_lost() {
     for nodes in [2, 0] {
         let mut cluster = Cluster::new(DUMMY).up(nodes);
         let state = r#"<node_state id="5" uname="n5" in_ccm="100" crmd="100" join="member" expected="member"/>"#;

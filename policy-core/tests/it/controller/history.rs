@@ -49,7 +49,9 @@ fn resource(id: &str, parameters: &[(&str, &str)], meta: &[(&str, &str)]) -> Str
         all.iter().map(|(n, v)| format!(r#"<nvpair id="{id}-{prefix}-{n}" name="{n}" value="{v}"/>"#)).collect()
     };
     format!(
-        r#"<primitive id="{id}" class="ocf" provider="pacemaker" type="Dummy"><instance_attributes id="{id}-i">{}</instance_attributes><meta_attributes id="{id}-m">{}</meta_attributes><operations><op id="{id}-o" name="monitor" interval="10s" timeout="20s"/></operations></primitive>"#,
+        r#"<primitive id="{id}" class="ocf" provider="pacemaker" type="Dummy">
+          <instance_attributes id="{id}-i">{}</instance_attributes><meta_attributes id="{id}-m">{}</meta_attributes>
+          <operations><op id="{id}-o" name="monitor" interval="10s" timeout="20s"/></operations></primitive>"#,
         pairs("i", parameters),
         pairs("m", meta)
     )
@@ -192,7 +194,8 @@ fn a_parameter_that_can_be_reloaded_changes_one_digest_and_not_the_other() {
     cluster.executed.clear();
     let pair = r#"<nvpair id="d1-i-fake" name="fake" value="x"/>"#;
     let xml = format!(
-        r#"<resources><primitive id="d1"><instance_attributes id="d1-i">{pair}</instance_attributes></primitive></resources>"#
+        r#"<resources><primitive id="d1"><instance_attributes id="d1-i">{pair}</instance_attributes></primitive>
+          </resources>"#
     );
     cluster.change(CibWrite::Merge { xml });
     cluster.pass(10);

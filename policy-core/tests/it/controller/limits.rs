@@ -6,7 +6,8 @@ use policy_core::scheduler::graph::{Action, ElementKind, Primitive};
 
 const NO_FENCING: (&str, &str) = ("fencing-enabled", "false");
 const DEVICE: &str = r#"<primitive id="f" class="stonith" type="fence_dummy"/>"#;
-const PROMOTABLE: &str = r#"<clone id="c"><meta_attributes id="c-m"><nvpair id="c-m-p" name="promotable" value="true"/></meta_attributes><primitive id="p" class="ocf" provider="pacemaker" type="Stateful"/></clone>"#;
+const PROMOTABLE: &str = r#"<clone id="c"><meta_attributes id="c-m"><nvpair id="c-m-p" name="promotable" value="true"/>
+  </meta_attributes><primitive id="p" class="ocf" provider="pacemaker" type="Stateful"/></clone>"#;
 
 /// Three nodes with resource `d`, under a policy for the loss of quorum.
 fn without_quorum(policy: &str, watchdog: bool, fencing: bool, resources: &str) -> Cluster {
@@ -136,7 +137,7 @@ fn a_pending_node_is_looked_at_again_in_time_only_if_so_configured() {
 
 /// [CT-7.2]: the request is repeated to a new coordinator, and a start is refused.
 #[test]
-fn a_wish_to_leave_survives_the_loss_of_the_coordinator() {
+fn a_shutdown_request_survives_the_loss_of_the_coordinator() {
     let mut cluster = Cluster::new(DUMMY).up(3);
     cluster.change(CibWrite::Merge {
         xml: r#"<constraints><rsc_location id="l" rsc="d" node="n3" score="100"/></constraints>"#.into(),
@@ -245,7 +246,9 @@ fn a_change_of_the_configuration_lets_only_what_is_in_flight_finish() {
         cluster.step();
     }
     cluster.change(CibWrite::Merge {
-        xml: r#"<resources><group id="grp"><meta_attributes id="grp-m"><nvpair id="grp-t" name="target-role" value="Stopped"/></meta_attributes></group></resources>"#.into(),
+        xml: r#"<resources><group id="grp"><meta_attributes id="grp-m">
+          <nvpair id="grp-t" name="target-role" value="Stopped"/></meta_attributes></group></resources>"#
+            .into(),
     });
     cluster.pass(30);
     assert_eq!(started(&cluster), 2);
@@ -350,7 +353,8 @@ fn a_node_in_standby_stays_a_member_and_runs_nothing() {
     let host = cluster.host_of("d");
     let standby = |value: &str| CibWrite::Merge {
         xml: format!(
-            r#"<nodes><node id="{host}" uname="n{host}"><instance_attributes id="nodes-{host}"><nvpair id="nodes-{host}-standby" name="standby" value="{value}"/></instance_attributes></node></nodes>"#
+            r#"<nodes><node id="{host}" uname="n{host}"><instance_attributes id="nodes-{host}">
+              <nvpair id="nodes-{host}-standby" name="standby" value="{value}"/></instance_attributes></node></nodes>"#
         ),
     };
     cluster.change(standby("on"));
@@ -366,7 +370,7 @@ fn a_node_in_standby_stays_a_member_and_runs_nothing() {
 
 /// [CT-3.1], [CT-4.7]
 #[test]
-fn what_a_foreign_hand_removed_is_written_again() {
+fn externally_deleted_node_entries_are_restored() {
     let mut cluster = Cluster::new(DUMMY).up(2);
     let host = cluster.host_of("d");
     cluster.executed.clear();
@@ -454,7 +458,7 @@ fn a_stop_right_behind_a_cancel() {
 /// [CT-12.1] I3: as soon as the coordinator learns that a node wants to leave, the scheduler knows it, too, even if the
 /// attribute is not in the CIB yet.
 #[test]
-fn who_wants_to_leave_is_known_before_the_attribute_is_written() {
+fn a_shutdown_request_counts_before_its_attribute_is_written() {
     let mut cluster = Cluster::configured(&[NO_FENCING], DUMMY, "").up(3);
     let dc = cluster.dc().unwrap();
     cluster.silent_schedulers.push(dc);

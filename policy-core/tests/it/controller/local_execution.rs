@@ -64,7 +64,7 @@ fn replies(cluster: &mut Cluster, id: NodeId) -> Vec<Report> {
 
 /// [CT-7.10]: coordinators below 3.2.0 do not know the operation statuses 8 and 9.
 #[test]
-fn older_coordinators_are_told_in_their_own_words() {
+fn older_coordinators_get_statuses_that_they_know() {
     for (features, not_connected, invalid) in
         [("3.1.9", ("4", "189"), (4, 99)), ("3.2.0", ("8", "1"), (op_status::INVALID, 1))]
     {

@@ -8,7 +8,11 @@ use policy_core::scheduler::graph::Place;
 
 fn clone(promotable: bool, on_fail: &str) -> String {
     format!(
-        r#"<clone id="dbs"><meta_attributes id="dbs-m"><nvpair id="dbs-n" name="notify" value="true"/><nvpair id="dbs-p" name="promotable" value="{promotable}"/></meta_attributes><primitive id="db" class="ocf" provider="pacemaker" type="Stateful"><operations><op id="db-n" name="notify" interval="0" timeout="20s" on-fail="{on_fail}"/></operations></primitive></clone>"#
+        r#"<clone id="dbs"><meta_attributes id="dbs-m"><nvpair id="dbs-n" name="notify" value="true"/>
+          <nvpair id="dbs-p" name="promotable" value="{promotable}"/></meta_attributes>
+          <primitive id="db" class="ocf" provider="pacemaker" type="Stateful"><operations>
+          <op id="db-n" name="notify" interval="0" timeout="20s" on-fail="{on_fail}"/></operations></primitive>
+          </clone>"#
     )
 }
 
@@ -57,7 +61,7 @@ fn a_notification_without_an_end_is_awaited_only_once() {
 
 /// Nodes of the first release tell the agent's answer as it is.
 #[test]
-fn an_answer_from_an_older_node_counts_as_little() {
+fn a_notify_failure_from_an_older_node_is_ignored() {
     let mut cluster = Cluster::new(&clone(false, "restart"));
     cluster.hanging.push(("db".into(), "notify".into()));
     for id in 1..=2 {

@@ -32,8 +32,8 @@ impl Walk {
     }
 
     fn in_flight(&self) -> Vec<usize> {
-        let flies = |s: &State| s.executed && !s.confirmed && !s.failed;
-        (0..self.states.len()).filter(|&i| flies(&self.states[i])).collect()
+        let is_in_flight = |s: &State| s.executed && !s.confirmed && !s.failed;
+        (0..self.states.len()).filter(|&i| is_in_flight(&self.states[i])).collect()
     }
 
     fn pass(&mut self, limits: &Limits) -> Vec<u32> {
@@ -160,7 +160,10 @@ fn limits() -> impl Strategy<Value = Limits> {
 proptest! {
     #[test]
     fn a_transition_starts_what_a_walk_over_its_graph_finds(
-        rows in prop::collection::vec((0..9u8, 0..4usize, 0..3usize, 0..5usize, prop::collection::vec(0..40usize, 0..4)), 1..40),
+        rows in prop::collection::vec(
+            (0..9u8, 0..4usize, 0..3usize, 0..5usize, prop::collection::vec(0..40usize, 0..4)),
+            1..40,
+        ),
         batch in prop::sample::select(vec![0, 0, 1, 3]),
         migrations in 0..3usize,
         events in prop::collection::vec((0..20u8, any::<prop::sample::Index>(), limits()), 1..80),
@@ -182,8 +185,8 @@ proptest! {
                     }
                 }
             }
-            let flying = walk.in_flight();
-            prop_assert_eq!(transition.in_flight().count(), flying.len());
+            let in_flight = walk.in_flight();
+            prop_assert_eq!(transition.in_flight().count(), in_flight.len());
             let any = which.index(rows.len());
             let (i, failed, lost) = match event {
                 0 => (any, false, false),
@@ -199,8 +202,8 @@ proptest! {
                     limits = others;
                     continue;
                 }
-                _ if flying.is_empty() => continue,
-                _ => (flying[which.index(flying.len())], event == 5, event == 6),
+                _ if in_flight.is_empty() => continue,
+                _ => (in_flight[which.index(in_flight.len())], event == 5, event == 6),
             };
             match lost {
                 true => transition.fail(i as u32),

@@ -3,9 +3,15 @@
 use super::fixture::{Cluster, Remote};
 use policy_core::coordinator::controller::{CibWrite, Deletion, Message, Receiver, RemoteInput};
 
-const CONNECTION: &str = r#"<primitive id="rem" class="ocf" provider="pacemaker" type="remote"><instance_attributes id="rem-i"><nvpair id="rem-i-s" name="server" value="10.0.0.9"/></instance_attributes><operations><op id="rem-s" name="start" interval="0" timeout="120s"/><op id="rem-m" name="monitor" interval="20s" timeout="45s"/></operations><meta_attributes id="rem-a"><nvpair id="rem-a-m" name="allow-migrate" value="true"/></meta_attributes></primitive>"#;
-const DUMMY: &str = r#"<primitive id="d" class="ocf" provider="pacemaker" type="Dummy"><operations><op id="d-m" name="monitor" interval="10s"/></operations></primitive>"#;
-const ON_REMOTE: &str = r#"<rsc_location id="l1" rsc="d" node="rem" score="INFINITY"/><rsc_location id="l2" rsc="rem" node="n1" score="100"/>"#;
+const CONNECTION: &str = r#"<primitive id="rem" class="ocf" provider="pacemaker" type="remote">
+  <instance_attributes id="rem-i"><nvpair id="rem-i-s" name="server" value="10.0.0.9"/></instance_attributes>
+  <operations><op id="rem-s" name="start" interval="0" timeout="120s"/>
+  <op id="rem-m" name="monitor" interval="20s" timeout="45s"/></operations><meta_attributes id="rem-a">
+  <nvpair id="rem-a-m" name="allow-migrate" value="true"/></meta_attributes></primitive>"#;
+const DUMMY: &str = r#"<primitive id="d" class="ocf" provider="pacemaker" type="Dummy"><operations>
+  <op id="d-m" name="monitor" interval="10s"/></operations></primitive>"#;
+const ON_REMOTE: &str = r#"<rsc_location id="l1" rsc="d" node="rem" score="INFINITY"/>
+  <rsc_location id="l2" rsc="rem" node="n1" score="100"/>"#;
 
 /// Three nodes, a remote host `rem` connected from n1, and a resource `d` on it.
 fn with_remote(options: &[(&str, &str)]) -> Cluster {
@@ -82,7 +88,9 @@ fn the_connection_moves_and_the_resources_behind_it_stay() {
 fn a_stopped_connection_takes_its_node_down_cleanly() {
     let mut cluster = with_remote(NO_FENCING);
     cluster.change(CibWrite::Merge {
-        xml: r#"<resources><primitive id="rem"><meta_attributes id="rem-a"><nvpair id="rem-a-t" name="target-role" value="Stopped"/></meta_attributes></primitive></resources>"#.into(),
+        xml: r#"<resources><primitive id="rem"><meta_attributes id="rem-a">
+          <nvpair id="rem-a-t" name="target-role" value="Stopped"/></meta_attributes></primitive></resources>"#
+            .into(),
     });
     cluster.pass(60);
     assert_eq!(cluster.remotes["rem"].serving, None);
@@ -131,7 +139,8 @@ fn maintenance_of_a_remote_node_is_recorded_by_its_host() {
     let mut cluster = with_remote(NO_FENCING);
     let set = |value: &str| CibWrite::Merge {
         xml: format!(
-            r#"<nodes><node id="rem" uname="rem" type="remote"><instance_attributes id="nodes-rem"><nvpair id="nodes-rem-m" name="maintenance" value="{value}"/></instance_attributes></node></nodes>"#
+            r#"<nodes><node id="rem" uname="rem" type="remote"><instance_attributes id="nodes-rem">
+              <nvpair id="nodes-rem-m" name="maintenance" value="{value}"/></instance_attributes></node></nodes>"#
         ),
     };
     cluster.change(set("true"));
@@ -167,7 +176,8 @@ fn a_remote_host_may_start_in_standby() {
     assert_eq!(standby(&cluster).as_deref(), Some("true"));
     assert_eq!(cluster.remotes["rem"].serving, Some(1));
     assert!(cluster.runs_on("d").iter().all(|node| *node != "rem"), "{:?}", cluster.runs_on("d"));
-    let online = r#"<nodes><node id="rem"><instance_attributes id="nodes-rem"><nvpair id="nodes-rem-standby" value="off"/></instance_attributes></node></nodes>"#;
+    let online = r#"<nodes><node id="rem"><instance_attributes id="nodes-rem">
+      <nvpair id="nodes-rem-standby" value="off"/></instance_attributes></node></nodes>"#;
     cluster.change(CibWrite::Merge { xml: online.into() });
     cluster.change(CibWrite::Merge {
         xml: r#"<constraints><rsc_location id="l3" rsc="rem" node="n2" score="INFINITY"/></constraints>"#.into(),
@@ -203,7 +213,8 @@ fn services_of_a_lost_node_do_not_wait_for_its_connections() {
     let services = all(&|n| format!(r#"<primitive id="s{n}" class="ocf" provider="pacemaker" type="Dummy"/>"#));
     let likes = |node, score| {
         format!(
-            r#"<rsc_location id="l-{node}" rsc-pattern="^[hs]" node="{node}" score="{score}" resource-discovery="exclusive"/>"#
+            r#"<rsc_location id="l-{node}" rsc-pattern="^[hs]" node="{node}" score="{score}"
+              resource-discovery="exclusive"/>"#
         )
     };
     let mut cluster = Cluster::configured(NO_FENCING, "", "").up(3);
@@ -222,7 +233,7 @@ fn services_of_a_lost_node_do_not_wait_for_its_connections() {
     cluster.kill(3);
     cluster.pass(120);
     let place = |part: &str| cluster.log.iter().position(|(_, line)| line.contains(part)).unwrap();
-    assert!(place("s0_start_0") < place("h4_start_0"), "each kind has its own room");
+    assert!(place("s0_start_0") < place("h4_start_0"), "each kind has its own job slots");
     let between = &cluster.log[place("s4_start_0")..place("s19_start_0")];
     assert!(between.iter().any(|(_, line)| line.contains("aborted")), "hosts come up meanwhile");
     assert!(!between.iter().any(|(_, line)| line.contains("S_POLICY_ENGINE")), "and no new plan comes between");

@@ -35,7 +35,7 @@ fn coordinators_do_not_listen_to_each_other() {
 /// [CT-1.6]: a node that views have as lost while it is in the group counts as there after a minute, when the group
 /// next changes.
 #[test]
-fn the_group_is_believed_in_the_end() {
+fn group_membership_eventually_overrides_the_view() {
     let mut cluster = Cluster::new(DUMMY).up(3);
     let others = vec![(1, "n1".to_owned()), (3, "n3".to_owned())];
     cluster.with(1, |c, now| c.handle_view(now, View { sequence: 1000, members: others, quorate: true }));
@@ -54,7 +54,7 @@ fn the_group_is_believed_in_the_end() {
 
 /// [CT-1.6]: a view without this node is an error.
 #[test]
-fn who_is_not_in_its_own_view_leaves() {
+fn a_node_missing_from_its_own_view_exits() {
     let mut cluster = Cluster::new(DUMMY).up(3);
     let others = vec![(1, "n1".to_owned()), (2, "n2".to_owned())];
     cluster.with(3, |c, now| c.handle_view(now, View { sequence: 1000, members: others, quorate: true }));

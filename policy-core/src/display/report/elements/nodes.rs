@@ -23,7 +23,7 @@ pub(in crate::display::report) fn nodes(m: &Model, nodes: &[NodeIx], view: View<
 
 fn node(m: &Model, n: NodeIx, tree: &mut Tree) {
     let node = &m[n];
-    let speaks = !node.is_remote_type() && node.online() && node.is(NodeFlags::EXPECTED_UP);
+    let has_feature_set = !node.is_remote_type() && node.online() && node.is(NodeFlags::EXPECTED_UP);
     let launcher = node.connection.filter(|_| node.is_guest()).and_then(|connection| m[connection].launcher);
     tree.open("node")
         .with("name", m.node_name(n))
@@ -35,7 +35,7 @@ fn node(m: &Model, n: NodeIx, tree: &mut Tree) {
         .with("pending", node.is(NodeFlags::PENDING))
         .with("unclean", node.unclean())
         .with("health", health(m, n).unwrap_or("GREEN").to_ascii_lowercase())
-        .maybe("feature_set", speaks.then(|| feature_set(m, n)))
+        .maybe("feature_set", has_feature_set.then(|| feature_set(m, n)))
         .with("shutdown", node.is(NodeFlags::SHUTDOWN))
         .with("expected_up", node.is(NodeFlags::EXPECTED_UP))
         .with("is_dc", m.dc == Some(n))

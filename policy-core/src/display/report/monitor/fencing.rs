@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn the_history_is_told_in_order() {
+    fn the_history_is_listed_in_order() {
         use FencingState::{Failed, Pending, Successful};
         let history = vec![
             fencing("reboot", Successful, 1000),

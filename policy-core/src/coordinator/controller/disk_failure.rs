@@ -8,12 +8,12 @@ use std::time::Duration;
 const ATTEMPTS: u8 = 3;
 /// The time between them. Nodes do not win within two seconds after they have lost an election ([CT-3.5]), and each one
 /// that they lose counts.
-const APART: Duration = Duration::from_secs(3);
+const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Whether this node's disk fails, and its attempts to step down.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Unfit {
-    now: bool,
+pub(super) struct DiskFailure {
+    failing: bool,
     attempts: u8,
     /// When it may call the next election.
     next: Duration,
@@ -24,27 +24,32 @@ impl Controller {
     /// zero, and so loses to all others in every release. A coordinator calls an election if `others` says that another
     /// member can still write.
     pub fn handle_disk(&mut self, now: Duration, fails: bool, others: bool) {
-        self.unfit.now = fails;
+        self.disk_failure.failing = fails;
         if !fails || !others {
             // The age of its votes stays until the next change of the group, as that of all nodes.
-            self.unfit.attempts = 0;
+            self.disk_failure.attempts = 0;
         }
         if !fails {
             return;
         }
-        self.take_age(now);
-        let office = matches!(self.state, State::Idle | State::PolicyEngine | State::TransitionEngine);
-        if self.is_dc && office && others && self.unfit.attempts < ATTEMPTS && self.unfit.next <= now {
-            self.unfit.attempts += 1;
-            self.unfit.next = now + APART;
+        self.update_age(now);
+        let is_established = matches!(self.state, State::Idle | State::PolicyEngine | State::TransitionEngine);
+        if self.is_dc
+            && is_established
+            && others
+            && self.disk_failure.attempts < ATTEMPTS
+            && self.disk_failure.next <= now
+        {
+            self.disk_failure.attempts += 1;
+            self.disk_failure.next = now + RETRY_INTERVAL;
             self.append(Input::Election);
             self.run(now);
         }
     }
 
     /// Takes the age of this process for the next elections.
-    pub(super) fn take_age(&mut self, now: Duration) {
+    pub(super) fn update_age(&mut self, now: Duration) {
         let age = self.me.age + now.saturating_sub(self.started);
-        self.elector.set_age(if self.unfit.now { Duration::ZERO } else { age });
+        self.elector.set_age(if self.disk_failure.failing { Duration::ZERO } else { age });
     }
 }

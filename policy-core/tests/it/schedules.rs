@@ -34,7 +34,8 @@ fn history(id: &str, class: &str, task: &str, rc: u32) -> String {
     let expected = if task == "monitor" { 7 } else { 0 };
     format!(
         r#"<lrm_resource id="{id}" class="{class}" {agent}><lrm_rsc_op id="{id}_last_0" operation_key="{id}_{task}_0"
-        operation="{task}" transition-key="1:1:{expected}:x" transition-magic="0:{rc};1:1:{expected}:x" call-id="1" rc-code="{rc}"
+        operation="{task}" transition-key="1:1:{expected}:x" transition-magic="0:{rc};1:1:{expected}:x"
+        call-id="1" rc-code="{rc}"
         op-status="0" interval="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/></lrm_resource>"#
     )
 }
@@ -82,7 +83,8 @@ fn a_failed_resource_is_recovered_and_what_follows_it_restarts() {
         r#"<rsc_order id="o" first="db" then="app"/><rsc_colocation id="c" rsc="app" with-rsc="db" score="INFINITY"/>"#;
     let failure = history("db", "ocf", "start", 0).replace(
         "</lrm_resource>",
-        r#"<lrm_rsc_op id="db_last_failure_0" operation_key="db_monitor_10000" operation="monitor" transition-key="2:1:0:x"
+        r#"<lrm_rsc_op id="db_last_failure_0" operation_key="db_monitor_10000" operation="monitor"
+          transition-key="2:1:0:x"
         transition-magic="0:7;2:1:0:x" call-id="2" rc-code="7" op-status="0" interval="10000"/></lrm_resource>"#,
     );
     let a = failure + &history("app", "ocf", "start", 0);
@@ -145,7 +147,8 @@ fn of_two_entries_the_oldest_names_the_operation_that_is_cancelled() {
     // A failure of a recurring operation leaves a second entry; crm_simulate 2.1.5 keeps the first call id it finds.
     let entry = |id: &str, call: u32, rc: u32| {
         format!(
-            r#"<lrm_rsc_op id="vip_{id}" operation_key="vip_monitor_10000" operation="monitor" interval="10000" op-status="0"
+            r#"<lrm_rsc_op id="vip_{id}" operation_key="vip_monitor_10000" operation="monitor" interval="10000"
+              op-status="0"
             call-id="{call}" rc-code="{rc}" transition-key="1:1:0:x" transition-magic="0:{rc};1:1:0:x"/>"#
         )
     };
@@ -162,7 +165,8 @@ fn of_two_entries_the_oldest_names_the_operation_that_is_cancelled() {
 #[test]
 fn what_colocations_did_to_scores_is_explained() {
     let constraints = r#"<rsc_colocation id="near" rsc="web" with-rsc="vip" score="500000"/>
-        <rsc_location id="likes" rsc="web" node="b" score="100"/><rsc_location id="never" rsc="vip" node="a" score="-INFINITY"/>"#;
+        <rsc_location id="likes" rsc="web" node="b" score="100"/>
+          <rsc_location id="never" rsc="vip" node="a" score="-INFINITY"/>"#;
     let cib = cluster(NO_FENCING, &(dummy("vip") + &dummy("web")), constraints, "", "", false);
     let mut options = Options::at(1_700_000_000);
     options.wants.trace = true;

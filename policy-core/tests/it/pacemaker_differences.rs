@@ -20,7 +20,8 @@ fn cluster(resources: &str, constraints: &str, history: &str) -> Document {
         format!(r#"<lrm_resource id="a" class="ocf" provider="pacemaker" type="Dummy">{history}</lrm_resource>"#);
     let text = format!(
         r#"<cib validate-with="pacemaker-4.0" have-quorum="1" dc-uuid="1"><configuration><crm_config>
-        <cluster_property_set id="o"><nvpair id="o1" name="fencing-enabled" value="false"/></cluster_property_set></crm_config>
+        <cluster_property_set id="o"><nvpair id="o1" name="fencing-enabled" value="false"/></cluster_property_set>
+          </crm_config>
         <nodes><node id="1" uname="node1"/><node id="2" uname="node2"/></nodes>
         <resources>{resources}</resources><constraints>{constraints}</constraints></configuration>
         <status>{}{}</status></cib>"#,
@@ -44,7 +45,8 @@ fn summary(cib: &Document) -> Vec<String> {
 
 fn entry(task: &str, interval: u32, call: u32, status: u32, rc: u32) -> String {
     format!(
-        r#"<lrm_rsc_op id="a_{task}_{interval}" operation_key="a_{task}_{interval}" operation="{task}" interval="{interval}"
+        r#"<lrm_rsc_op id="a_{task}_{interval}" operation_key="a_{task}_{interval}" operation="{task}"
+          interval="{interval}"
         call-id="{call}" op-status="{status}" rc-code="{rc}" transition-key="{call}:1:0:x"
         transition-magic="{status}:{rc};{call}:1:0:x" last-rc-change="{NOW}" on_node="node1"
         op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/>"#
@@ -57,7 +59,8 @@ fn entry(task: &str, interval: u32, call: u32, status: u32, rc: u32) -> String {
 fn a_group_that_cannot_start_blocks_what_must_be_with_it() {
     let stopped = dummy("x").replace(
         "/>",
-        r#"><meta_attributes id="m"><nvpair id="m1" name="target-role" value="Stopped"/></meta_attributes></primitive>"#,
+        r#"><meta_attributes id="m"><nvpair id="m1" name="target-role" value="Stopped"/></meta_attributes>
+          </primitive>"#,
     );
     let resources = format!(r#"{stopped}<group id="g">{}{}</group>{}"#, dummy("b"), dummy("c"), dummy("dep"));
     let with = r#"<rsc_colocation id="w" rsc="dep" with-rsc="g" score="INFINITY"/>"#;
@@ -103,7 +106,8 @@ fn a_timed_out_monitor_that_says_not_running_is_a_failure() {
         dummy("a").replace(
             "/>",
             &format!(
-                r#"><operations><op id="m" name="monitor" interval="10s" on-fail="{on_fail}"/></operations></primitive>"#
+                r#"><operations><op id="m" name="monitor" interval="10s" on-fail="{on_fail}"/></operations>
+                  </primitive>"#
             ),
         )
     };
