@@ -18,7 +18,7 @@ impl Services {
         let policy = || ControllerOptions::value(self.cib(), (self.config.epoch + now).as_secs(), "no-quorum-policy");
         let admitted = match request.client.as_deref() {
             Some(AGENT) => true,
-            // A primary that has marked its standby as outdated goes on alone. Only `freeze` asks for that.
+            // A primary that has marked its standby as outdated continues alone. Only `freeze` allows that.
             Some(PROMOTED_AGENT) => policy().eq_ignore_ascii_case("freeze"),
             _ => return false,
         };
@@ -28,7 +28,7 @@ impl Services {
 
     pub(super) fn warn_of_superseded(&mut self, Tentative { node, name, .. }: Tentative) {
         let node = node.parse().map_or(node, |id| self.name_of(id));
-        self.tell(Event::Warning(format!(
+        self.emit(Event::Warning(format!(
             "{ATTENTION}an agent changed the attribute {name} of {node} without quorum. That change is dropped, \
              because another one conflicts with it. Check the present value"
         )));

@@ -12,7 +12,7 @@ use totem_core::wire::NodeId;
 /// The upper limit for path MTU discovery: that of Ethernet.
 const MTU: u32 = 1500;
 /// The longest name of a node or cluster, in bytes.
-const LONGEST_NAME: usize = 255;
+const MAX_NAME_LEN: usize = 255;
 
 /// Builds a [`NodeConfig`] with one unencrypted link and majority quorum. Made by [`NodeConfig::builder`].
 ///
@@ -37,7 +37,7 @@ pub enum ConfigError {
     #[error("this node, '{0}', is not among the members")]
     NotAMember(String),
     /// The name of a member or of the cluster cannot be used.
-    #[error("{0:?} is not a valid name: use 1 to {LONGEST_NAME} ASCII letters, digits, '-', '_' or '.'")]
+    #[error("{0:?} is not a valid name: use 1 to {MAX_NAME_LEN} ASCII letters, digits, '-', '_' or '.'")]
     InvalidName(String),
     /// The member of this name has id 0.
     #[error("member '{0}' has id 0: ids begin at 1")]
@@ -104,7 +104,7 @@ impl NodeConfigBuilder {
     }
 
     /// Lets one of two members keep quorum alone, once both have met. In a partition, only fencing then decides which
-    /// one goes on: give the fence device a `pcmk_delay_max`.
+    /// one continues: give the fence device a `pcmk_delay_max`.
     pub fn two_node(self, two_node: bool) -> Self {
         Self { two_node, ..self }
     }
@@ -185,7 +185,7 @@ impl NodeConfigBuilder {
 
 fn check_name(name: &str) -> Result<(), ConfigError> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    let valid = (1..=LONGEST_NAME).contains(&name.len()) && name.chars().all(allowed);
+    let valid = (1..=MAX_NAME_LEN).contains(&name.len()) && name.chars().all(allowed);
     if valid { Ok(()) } else { Err(ConfigError::InvalidName(name.to_owned())) }
 }
 

@@ -8,16 +8,17 @@ use cib_core::xml::{Document, XmlNode};
 use policy_core::coordinator::controller::{Event as ControllerEvent, Report};
 use std::collections::BTreeSet;
 
-/// The most objects of one change that are named.
-const MOST: usize = 20;
+/// The maximum number of objects listed for one change.
+const MAX_OBJECTS: usize = 20;
 
-/// News that a change of the CIB brings.
+/// An event derived from a CIB change.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
+#[doc(alias = "CibEvent")]
 pub enum CibNews {
     /// The configuration has changed.
     Configuration(ConfigurationChange),
-    /// An operation on another node has ended. Only the coordinator reports these, in the words of that node.
+    /// An operation on another node has ended. Only the coordinator reports these, as that node would log them.
     Operation(Event),
 }
 
@@ -43,7 +44,7 @@ impl Services {
         self.changes.get_or_insert_default();
     }
 
-    /// The next news that a change of the CIB brought.
+    /// The next event derived from a CIB change.
     #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::News`")]
     pub fn poll_news(&mut self) -> Option<CibNews> {
         self.changes.as_mut()?.pop_front()
@@ -53,11 +54,11 @@ impl Services {
         if self.changes.is_none() {
             return;
         }
-        let mut news = Vec::new();
+        let mut events = Vec::new();
         if changed.configuration {
             let doc = self.replica.cib().document();
             let root = |name: &str| doc.attr(doc.root(), name).filter(|text| !text.is_empty()).map(str::to_owned);
-            news.push(CibNews::Configuration(ConfigurationChange {
+            events.push(CibNews::Configuration(ConfigurationChange {
                 version: changed.version.to_string(),
                 client: root("update-client"),
                 user: root("update-user"),
@@ -66,10 +67,10 @@ impl Services {
             }));
         }
         if let Some(patch) = changed.patch.as_ref().filter(|_| trusted && self.is_dc()) {
-            let told_here = |node: &str| node == self.name() || self.remote_hosts().any(|(name, _)| name == node);
-            news.extend(operations(patch, told_here).into_iter().map(CibNews::Operation));
+            let logged_locally = |node: &str| node == self.name() || self.remote_hosts().any(|(name, _)| name == node);
+            events.extend(operations(patch, logged_locally).into_iter().map(CibNews::Operation));
         }
-        self.changes.get_or_insert_default().extend(news);
+        self.changes.get_or_insert_default().extend(events);
     }
 }
 
@@ -80,7 +81,7 @@ fn remote_host(path: &str) -> Option<&str> {
 }
 
 /// Operations that ended, as the status section shows them; probes and successful monitors are left out.
-fn operations(patch: &Patch, told_here: impl Fn(&str) -> bool) -> Vec<Event> {
+fn operations(patch: &Patch, logged_locally: impl Fn(&str) -> bool) -> Vec<Event> {
     let doc = patch.document();
     let (mut ends, mut calls) = (Vec::new(), BTreeSet::new());
     for change in patch.changes().filter(|change| change.path.starts_with("/cib/status")) {
@@ -89,7 +90,7 @@ fn operations(patch: &Patch, told_here: impl Fn(&str) -> bool) -> Vec<Event> {
             Some(Operation::Modify) => doc.child(change.node, "change-result").and_then(|n| doc.children(n).next()),
             _ => None,
         };
-        // A node that joins writes its whole history again, which is no news.
+        // A joining node rewrites its whole history. Those operations are not new.
         let Some(object) = object.filter(|&object| !matches!(doc.name(object), "lrm" | "node_state")) else { continue };
         for node in std::iter::once(object).chain(doc.descendants(object)).filter(|&n| doc.name(n) == "lrm_rsc_op") {
             let above = doc.parent(node).filter(|&n| doc.name(n) == "lrm_resource").and_then(|n| doc.id(n));
@@ -102,7 +103,7 @@ fn operations(patch: &Patch, told_here: impl Fn(&str) -> bool) -> Vec<Event> {
             let (task, place, failed) =
                 (text("operation"), remote_host(change.path).unwrap_or(text("on_node")), number("rc-code") != expected);
             let is_over = number("op-status") >= 0 && number("rc-code") != 193;
-            if !is_over || place.is_empty() || told_here(place) || (task == "monitor" && !failed) {
+            if !is_over || place.is_empty() || logged_locally(place) || (task == "monitor" && !failed) {
                 continue;
             }
             // The status holds a failure twice.
@@ -168,8 +169,8 @@ fn objects(patch: &Patch, cib: &Document) -> Vec<String> {
             }
         }
     }
-    if objects.len() > MOST {
-        let more = objects.split_off(MOST).len();
+    if objects.len() > MAX_OBJECTS {
+        let more = objects.split_off(MAX_OBJECTS).len();
         objects.push(format!("and {more} more"));
     }
     objects
@@ -209,14 +210,15 @@ mod tests {
         };
         let web = |value: &str| {
             format!(
-                r#"<primitive id="web"><meta_attributes id="m"><nvpair id="m-p" name="password" value="{value}"/></meta_attributes></primitive>"#
+                r#"<primitive id="web"><meta_attributes id="m"><nvpair id="m-p" name="password"
+                    value="{value}"/></meta_attributes></primitive>"#
             )
         };
-        let said = |before: &str, after: &str| changed(&cib(before), &cib(after));
-        assert_eq!(said("", &web("a")), ["web is new"]);
-        assert_eq!(said(&web("a"), ""), ["web is gone"]);
-        assert_eq!(said(&web("a"), &web("b")), ["web: password"]);
-        assert_eq!(said(r#"<primitive id="web"/>"#, &web("a")), ["web: password"]);
+        let described = |before: &str, after: &str| changed(&cib(before), &cib(after));
+        assert_eq!(described("", &web("a")), ["web is new"]);
+        assert_eq!(described(&web("a"), ""), ["web is gone"]);
+        assert_eq!(described(&web("a"), &web("b")), ["web: password"]);
+        assert_eq!(described(r#"<primitive id="web"/>"#, &web("a")), ["web: password"]);
     }
 
     #[test]
@@ -234,27 +236,29 @@ mod tests {
     }
 
     #[test]
-    fn failures_of_other_nodes_are_told_once() {
+    fn failures_of_other_nodes_are_reported_once() {
         let cib = |operations: &str| {
             let text = format!(
-                r#"<cib><configuration/><status><node_state id="2" uname="n2"><lrm id="2"><lrm_resources><lrm_resource id="web">{operations}</lrm_resource></lrm_resources></lrm></node_state></status></cib>"#
+                r#"<cib><configuration/><status><node_state id="2" uname="n2"><lrm id="2"><lrm_resources><lrm_resource
+                    id="web">{operations}</lrm_resource></lrm_resources></lrm></node_state></status></cib>"#
             );
             Document::parse(&text).unwrap()
         };
         let operation = |id: &str, rc: u32| {
             format!(
-                r#"<lrm_rsc_op id="{id}" operation="monitor" interval="1000" call-id="7" rc-code="{rc}" op-status="0" on_node="n2" transition-key="3:4:0:x" exit-reason="gone"/>"#
+                r#"<lrm_rsc_op id="{id}" operation="monitor" interval="1000" call-id="7" rc-code="{rc}" op-status="0"
+                    on_node="n2" transition-key="3:4:0:x" exit-reason="gone"/>"#
             )
         };
-        let (well, ill) = (operation("web_monitor_1000", 0), operation("web_monitor_1000", 7));
-        let ill = ill + &operation("web_last_failure_0", 7);
-        let told = |before: &str, after: &str, here: &str| {
+        let (healthy, failing) = (operation("web_monitor_1000", 0), operation("web_monitor_1000", 7));
+        let failing = failing + &operation("web_last_failure_0", 7);
+        let reported = |before: &str, after: &str, here: &str| {
             let patch = diff_without_version(&cib(before), &cib(after), Ordered::No).unwrap();
             operations(&patch, |node| node == here).iter().map(ToString::to_string).collect::<Vec<_>>()
         };
-        assert_eq!(told("", &ill, "n1"), ["Result of monitor operation for web on n2: Not running (gone)"]);
-        assert_eq!(told(&well, &ill, "n1").len(), 1);
-        assert!(told("", &ill, "n2").is_empty() && told("", &well, "n1").is_empty());
+        assert_eq!(reported("", &failing, "n1"), ["Result of monitor operation for web on n2: Not running (gone)"]);
+        assert_eq!(reported(&healthy, &failing, "n1").len(), 1);
+        assert!(reported("", &failing, "n2").is_empty() && reported("", &healthy, "n1").is_empty());
         assert_eq!(remote_host("/cib/status/node_state[@id='far']/lrm[@id='far']"), Some("far"));
     }
 }

@@ -6,7 +6,7 @@ use policy_core::scheduler::model::{Model, base_name};
 use policy_core::{Options, prepare};
 use std::collections::BTreeSet;
 
-/// The orders of a clean-up or a refresh.
+/// The requests that make up a cleanup or a refresh.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Cleanup {

@@ -30,6 +30,7 @@ pub struct NodeConfig {
     /// Seed of its random numbers: delays and ids. It may stay the same: each start mixes its incarnation in.
     pub seed: u64,
     /// Incarnation number. Left at 1, it is derived from the stored data; otherwise it must grow with each start.
+    #[doc(alias = "incarnation")]
     pub life: u32,
     /// The CIB to begin with if there is none on disk.
     pub initial_cib: Option<String>,
@@ -42,7 +43,8 @@ pub struct NodeConfig {
     pub links: Option<Settings>,
     /// Ports by node and link, for nodes that do not use the link's own port, such as several nodes on one machine.
     pub ports: BTreeMap<(NodeId, u8), u16>,
-    /// Size of the driver's receive buffers in bytes, if it is limited.
+    /// Receive buffer size of the driver in bytes, if it is limited.
+    #[doc(alias = "receive_buffer_size")]
     pub receive_room: Option<usize>,
     /// The driver feeds a watchdog that resets this machine after this time without feeding. It asks
     /// [`super::Node::may_go_on`] before each feeding.
@@ -54,8 +56,8 @@ pub struct NodeConfig {
     /// Features of the program that embeds the engine: [`upgrade::Status::lacks`] tells which nodes do not have one
     /// yet.
     pub features: Vec<String>,
-    /// Message formats that it speaks. Only tests change this, to play another release; `1..=1` is the first one, and
-    /// `0..=0` a node of Pacemaker: it speaks that protocol from its start, and is in no other group.
+    /// Supported message formats. Only tests change this, to emulate another release: `1..=1` is Metronome 0.1.0, and
+    /// `0..=0` is Pacemaker, which uses only its own protocol and process groups.
     pub formats: RangeInclusive<u32>,
     /// Reports every message and change of the ring as [`super::Event::Order`].
     pub observed: bool,
@@ -108,14 +110,14 @@ impl NodeConfig {
     /// Without such a file, use [`NodeConfig::builder`].
     ///
     /// # Errors
-    /// The text is no valid `corosync.conf`, or this host is not in it.
+    /// The text is not a valid `corosync.conf`, or this host is not in it.
     pub fn new(name: &str, addresses: &[IpAddr], corosync: &str, epoch: Duration) -> Result<Self, NodeError> {
         let host = Host::new(name, addresses.iter().copied());
         let totem = Config::read(corosync, Mode::Legacy, &host).map_err(|e| NodeError::Corosync(e.to_string()))?;
         Ok(NodeConfig::of(totem, name, epoch))
     }
 
-    /// The local node of a configuration that was already read; `name` counts if the configuration has none for it.
+    /// The local node of a configuration that was already read; `name` is used if the configuration has none for it.
     pub fn of(totem: Config, name: &str, epoch: Duration) -> Self {
         let local = totem.local_node();
         let (id, listed) = (local.id, super::names::listed(&totem, local));
@@ -159,8 +161,8 @@ impl NodeConfig {
             ..Identity::new(NodeId(self.id), self.seed)
         };
         let mut config = member::Config::of(&self.totem, quorum);
-        if let Some(room) = self.receive_room {
-            config.ring = config.ring.within_room(room);
+        if let Some(buffer_size) = self.receive_room {
+            config.ring = config.ring.within_room(buffer_size);
         }
         let mut member = match self.links.clone() {
             None => Member::new(config, identity, now),
@@ -175,7 +177,7 @@ impl NodeConfig {
 
     /// The message formats this node speaks, and the one that its cluster was confirmed for.
     pub(super) fn releases(&self, stored: &Stored) -> Result<upgrade::Members, NodeError> {
-        if self.plays_pacemaker() {
+        if self.emulates_pacemaker() {
             return Ok(upgrade::Members::new(self.id, &self.release, &[], &(1..=1), 1));
         }
         let (confirmed, newest) = (stored.format(), *self.formats.end());
@@ -185,7 +187,7 @@ impl NodeConfig {
         Ok(upgrade::Members::new(self.id, &self.release, &self.features, &self.formats, confirmed))
     }
 
-    pub(super) fn plays_pacemaker(&self) -> bool {
+    pub(super) fn emulates_pacemaker(&self) -> bool {
         *self.formats.end() == upgrade::PACEMAKERS
     }
 
@@ -200,7 +202,7 @@ impl NodeConfig {
             .map_err(|refusal| NodeError::Corosync(refusal.to_string()))
     }
 
-    /// Ids and names of all listed members. One that has no name yet goes by its number.
+    /// Ids and names of all listed members. One that has no name yet is named after its id.
     pub(super) fn names(&self) -> BTreeMap<u32, String> {
         let name = |n: &totem_core::config::Node| match super::names::listed(&self.totem, n) {
             Some(name) => name,

@@ -7,8 +7,8 @@ use policy_core::coordinator::controller::{AgentKey, RemoteCommand, RemoteInput}
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The most kinds of unreadable messages that are logged for one host.
-const KINDS: usize = 32;
+/// The maximum number of kinds of unreadable messages that are logged for one host.
+const MAX_KINDS: usize = 32;
 
 /// What this node knows of the remote hosts that it is connected to.
 #[derive(Debug, Default)]
@@ -17,7 +17,7 @@ pub(super) struct RemoteHosts(BTreeMap<String, RemoteHost>);
 #[derive(Debug, Default)]
 struct RemoteHost {
     introduction: Option<Introduction>,
-    passed_over: BTreeSet<Unread>,
+    reported_unreadable: BTreeSet<Unread>,
 }
 
 impl RemoteHosts {
@@ -27,14 +27,14 @@ impl RemoteHosts {
 }
 
 impl Services {
-    /// Takes an event of a connection to a remote host.
+    /// Handles an event of a connection to a remote host.
     pub(super) fn take_remote(&mut self, now: Duration, remote: &str, event: RemoteEvent) {
         let input = match event {
             RemoteEvent::Connected => {
                 let take_over = self.taking_over.contains(remote);
-                self.tell_remote(remote, &ToRemote::Hello { take_over });
+                self.send_to_remote(remote, &ToRemote::Hello { take_over });
                 let introduction = Later::Introduction(Introduction::here(Some(self.name())));
-                self.tell_remote(remote, &ToRemote::Later(introduction.encode()));
+                self.send_to_remote(remote, &ToRemote::Later(introduction.encode()));
                 None
             }
             RemoteEvent::Refused { bad_key } => Some(RemoteInput::Refused { bad_key }),
@@ -62,12 +62,12 @@ impl Services {
                         }
                         // The driver logs it.
                         Ok(Later::Transcript(_)) => {}
-                        Err(unread) => self.pass_over(remote, unread),
+                        Err(unread) => self.report_unreadable(remote, unread),
                     }
                     None
                 }
                 Err(unread) => {
-                    self.pass_over(remote, unread);
+                    self.report_unreadable(remote, unread);
                     None
                 }
             },
@@ -77,21 +77,21 @@ impl Services {
         }
     }
 
-    /// The remote hosts that this node is connected to, by name, with what they said of themselves; `None` for hosts of
-    /// the first release, which say nothing.
+    /// The remote hosts that this node is connected to, by name, with their introductions; `None` for hosts of
+    /// Metronome 0.1.0, which send none.
     pub fn remote_hosts(&self) -> impl Iterator<Item = (&str, Option<&Introduction>)> {
         self.remote_hosts.0.iter().map(|(name, host)| (name.as_str(), host.introduction.as_ref()))
     }
 
     /// Logs an unreadable message: once for each host and kind while the connection lasts.
-    fn pass_over(&mut self, remote: &str, unread: Unread) {
+    fn report_unreadable(&mut self, remote: &str, unread: Unread) {
         let host = self.remote_hosts.0.entry(remote.to_owned()).or_default();
-        if host.passed_over.len() < KINDS && host.passed_over.insert(unread.clone()) {
-            self.tell(Event::Warning(format!("{remote} sent a message {unread}. It was ignored")));
+        if host.reported_unreadable.len() < MAX_KINDS && host.reported_unreadable.insert(unread.clone()) {
+            self.emit(Event::Warning(format!("{remote} sent a message {unread}. It was ignored")));
         }
     }
 
-    pub(super) fn tell_remote(&mut self, remote: &str, message: &ToRemote) {
+    pub(super) fn send_to_remote(&mut self, remote: &str, message: &ToRemote) {
         self.remote_output(remote, RemoteOutput::Send(encode(message)));
     }
 
@@ -109,7 +109,7 @@ impl Services {
                 }
                 self.remote_output(remote, RemoteOutput::Connect { address, port });
             }
-            RemoteCommand::Ping => self.tell_remote(remote, &ToRemote::Ping),
+            RemoteCommand::Ping => self.send_to_remote(remote, &ToRemote::Ping),
             RemoteCommand::Disconnect => {
                 self.forget_remote(now, remote);
                 self.remote_output(remote, RemoteOutput::Disconnect);
@@ -121,7 +121,7 @@ impl Services {
     pub(super) fn ask_agent(&mut self, now: Duration, agent: AgentKey, remote: Option<String>) {
         match remote {
             Some(remote) => {
-                self.tell_remote(&remote, &ToRemote::Describe(agent.clone()));
+                self.send_to_remote(&remote, &ToRemote::Describe(agent.clone()));
                 self.described_by.push((remote, agent));
             }
             None => {

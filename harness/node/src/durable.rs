@@ -1,8 +1,8 @@
-//! Holds back what must not leave this node before a write is on disk, while everything else goes on. For drivers that
-//! report when a write is stored.
+//! Durability before acknowledgement: holds back outputs that depend on a write until the driver reports it as durable.
+//! Other outputs are not delayed.
 
+use super::disk_health::DiskHealth;
 use super::services::{Services, Writer};
-use super::trouble::Trouble;
 use super::{Persist, stored};
 use cib_core::cib::Code;
 use cib_core::replica;
@@ -10,16 +10,16 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 /// How long to wait before a write that has failed is tried again.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// A write that takes longer counts as failed until it is done.
-const STALLED: Duration = Duration::from_secs(5);
-/// How long tools wait for a disk from when this node cannot store, if no other member can. Then they get their
-/// answers, because their changes are made.
-const NOWHERE: Duration = Duration::from_secs(3);
+const STALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long after a disk failure replies to tools are held back if no other member can store either. They are then sent
+/// anyway, because the changes have been applied.
+const NO_DISK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The writes that wait, given out one at a time. A newer document replaces one that still waits, so a disk that hangs
-/// costs the memory of three documents, however much changes meanwhile. Numbers are written apart from the document:
-/// there is room for them when there is none for a document.
+/// The write queue, with at most one write in flight. A newer document replaces a queued one, so a hung disk costs the
+/// memory of three documents at most. Numbers are written separately, because they still fit on a disk that has no
+/// space for a document.
 #[derive(Debug, Default)]
 pub(super) struct Durable {
     /// The driver reports when a write is stored. Otherwise each step counts as done when the next output is asked for.
@@ -29,28 +29,28 @@ pub(super) struct Durable {
     document: Vec<Persist>,
     numbers: Numbers,
     /// Number of documents to write so far.
-    asked: u64,
-    given: Option<Given>,
+    requested: u64,
+    in_flight: Option<InFlight>,
     stored: u64,
     held: VecDeque<Held>,
     /// The kinds of writes whose last attempt has failed.
     failed: Vec<Kind>,
     /// When to try them again.
-    again: Option<Duration>,
+    retry_at: Option<Duration>,
     /// The name of the state directory, for messages.
     directory: Option<String>,
     /// The time of the last input.
     pub(super) now: Duration,
-    /// Why nothing can be stored at present.
-    pub(super) trouble: Trouble,
+    /// The current disk failure, if any.
+    pub(super) disk_health: DiskHealth,
 }
 
 /// An output that relies on the disk.
 #[derive(Debug)]
 struct Held {
-    /// It may go out when the document of this number is stored.
+    /// It may be released once the document with this number is durable.
     document: u64,
-    /// If it answers a tool: when it goes out although no member can store.
+    /// For a reply to a tool: when it is released even if no member can store.
     until: Option<Duration>,
     output: replica::Output,
 }
@@ -69,9 +69,9 @@ enum Kind {
     Document,
 }
 
-/// What is being written.
+/// The write in flight.
 #[derive(Debug)]
-enum Given {
+enum InFlight {
     Numbers {
         numbers: Numbers,
         since: Duration,
@@ -84,10 +84,10 @@ enum Given {
     },
 }
 
-impl Given {
+impl InFlight {
     fn since(&self) -> Duration {
         match self {
-            Given::Numbers { since, .. } | Given::Document { since, .. } => *since,
+            InFlight::Numbers { since, .. } | InFlight::Document { since, .. } => *since,
         }
     }
 }
@@ -112,7 +112,7 @@ impl Numbers {
 impl Durable {
     fn step(&mut self, step: Persist) {
         if self.open.is_empty() {
-            self.asked += 1;
+            self.requested += 1;
         }
         self.open.push(step);
     }
@@ -131,36 +131,39 @@ impl Durable {
 
     /// Whether writes of this kind may be tried now.
     fn may_try(&self, kind: Kind) -> bool {
-        self.again.is_none() || !self.failed.contains(&kind)
+        self.retry_at.is_none() || !self.failed.contains(&kind)
     }
 
     fn next(&mut self) -> Option<Vec<Persist>> {
         self.close();
         let since = self.now;
-        if self.given.is_some() {
+        // One write at a time, so an older document never lands on top of a newer one. Numbers go first, because the
+        // ring may be waiting for its sequence.
+        if self.in_flight.is_some() {
             None
         } else if self.numbers != Numbers::default() && self.may_try(Kind::Numbers) {
             let numbers = std::mem::take(&mut self.numbers);
-            self.given = Some(Given::Numbers { numbers, since });
+            self.in_flight = Some(InFlight::Numbers { numbers, since });
             Some(numbers.steps())
         } else if !self.document.is_empty() && self.may_try(Kind::Document) {
             let steps = std::mem::take(&mut self.document);
-            self.given = Some(Given::Document { number: self.asked, steps: steps.clone(), since });
+            self.in_flight = Some(InFlight::Document { number: self.requested, steps: steps.clone(), since });
             Some(steps)
         } else {
             None
         }
     }
 
-    /// The write that was given out has failed. It waits, unless a newer one does.
-    fn put_back(&mut self) {
+    /// Requeues the write in flight after a failure, unless a newer one supersedes it.
+    fn requeue(&mut self) {
         self.close();
-        let kind = match self.given.take() {
-            Some(Given::Numbers { numbers, .. }) => {
+        let kind = match self.in_flight.take() {
+            Some(InFlight::Numbers { numbers, .. }) => {
                 self.numbers = self.numbers.or(numbers);
                 Kind::Numbers
             }
-            Some(Given::Document { steps, .. }) => {
+            Some(InFlight::Document { steps, .. }) => {
+                // Each document is complete, so a newer one already contains the changes of the failed write.
                 if self.document.is_empty() {
                     self.document = steps;
                 }
@@ -170,27 +173,27 @@ impl Durable {
         };
         self.failed.retain(|failed| *failed != kind);
         self.failed.push(kind);
-        self.again.get_or_insert(self.now + AGAIN);
+        self.retry_at.get_or_insert(self.now + RETRY_INTERVAL);
     }
 
-    /// When the write that was given out counts as failed.
+    /// When the write in flight counts as failed.
     fn stalls_at(&self) -> Option<Duration> {
-        let at = self.given.as_ref().map(|given| given.since() + STALLED);
-        at.filter(|_| !self.trouble.is_known())
+        let at = self.in_flight.as_ref().map(|in_flight| in_flight.since() + STALL_TIMEOUT);
+        at.filter(|_| !self.disk_health.is_known())
     }
 
-    /// When tools are answered that wait for a disk although no member can store.
+    /// When held replies to tools are released even though no member can store.
     fn answers_at(&self) -> Option<Duration> {
         self.held.iter().find_map(|held| held.until).filter(|_| !self.failed.is_empty())
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
-        [self.again, self.stalls_at(), self.answers_at()].into_iter().flatten().min()
+        [self.retry_at, self.stalls_at(), self.answers_at()].into_iter().flatten().min()
     }
 }
 
 impl Services {
-    /// From here on the driver reports when a write is on disk, and the services go on meanwhile.
+    /// From now on the driver reports when a write is on disk, and the services continue meanwhile.
     pub(super) fn confirm_writes(&mut self) {
         self.durable.confirmed = true;
     }
@@ -200,7 +203,7 @@ impl Services {
         self.durable.directory = Some(directory.to_owned());
     }
 
-    /// The next write, once the one before is stored. Carry out its steps in order, then call
+    /// The next write, once the one before is stored. Execute its steps in order, then call
     /// [`Services::handle_stored`], or [`Services::handle_unstored`] if one has failed.
     ///
     /// [`Services::poll`] gives writes too. This is for finishing them after the node has ended.
@@ -214,12 +217,12 @@ impl Services {
 
     /// Whether everything that was to be written is on disk.
     pub fn is_stored(&self) -> bool {
-        self.durable.given.is_none() && self.durable.is_idle()
+        self.durable.in_flight.is_none() && self.durable.is_idle()
     }
 
     /// Whether the driver has a write that it has not reported on.
     pub fn is_writing(&self) -> bool {
-        self.durable.given.is_some()
+        self.durable.in_flight.is_some()
     }
 
     /// All steps of the last write are done, and durable. Returns the ring sequence if it was part of the write, to be
@@ -231,25 +234,27 @@ impl Services {
     }
 
     pub(super) fn take_stored(&mut self, now: Duration) -> Option<u64> {
-        let (kind, sequence) = match self.durable.given.take()? {
-            Given::Numbers { numbers, .. } => (Kind::Numbers, numbers.sequence),
-            Given::Document { number, .. } => {
+        let (kind, sequence) = match self.durable.in_flight.take()? {
+            InFlight::Numbers { numbers, .. } => (Kind::Numbers, numbers.sequence),
+            InFlight::Document { number, .. } => {
+                // Not `requested`: documents queued since this write began are not on disk yet.
                 self.durable.stored = number;
                 (Kind::Document, None)
             }
         };
         self.durable.failed.retain(|failed| *failed != kind);
+        // A full disk still accepts numbers, so one successful write does not prove that it has recovered.
         if self.durable.failed.is_empty() {
             self.can_store(now);
         }
         let stored = self.durable.stored;
-        self.let_go(now, |held| held.document <= stored);
+        self.release_held(now, |held| held.document <= stored);
         sequence
     }
 
-    /// A step of the last write has failed, because the disk is full or fails: `why` says it to an administrator, with
-    /// the directory and what to do. The write comes again from [`Services::poll`] after a second. Until then the other
-    /// members do not wait for this disk, and all tools show `why`.
+    /// A step of the last write has failed, because the disk is full or fails: `why` is the message for the
+    /// administrator, with the directory and a remedy. The write comes again from [`Services::poll`] after a second.
+    /// Until then the other members do not wait for this disk, and all tools show `why`.
     pub fn handle_unstored(&mut self, now: Duration, why: &str) {
         self.take_unstored(now, why);
         self.pump(now);
@@ -257,42 +262,41 @@ impl Services {
 
     pub(super) fn take_unstored(&mut self, now: Duration, why: &str) {
         self.durable.now = now;
-        self.durable.put_back();
+        self.durable.requeue();
         self.replica.handle_unstored();
         self.cannot_store(now, why);
     }
 
-    /// The first steps of a node were not carried out, because its disk was full or failed already. The document is
-    /// written as soon as there is room.
-    #[doc(hidden)]
+    /// Reports that the node's initial writes failed because the disk was already full or faulty. The document is
+    /// written as soon as the disk recovers.
     pub fn begin_unstored(&mut self, now: Duration, steps: Vec<Persist>, why: &str) {
-        steps.into_iter().filter(stored::is_of_document).for_each(|step| self.durable.step(step));
+        steps.into_iter().filter(stored::writes_document).for_each(|step| self.durable.step(step));
         self.durable.close();
         self.handle_unstored(now, why);
     }
 
     pub(super) fn take_disk_timeout(&mut self, now: Duration) {
-        if self.durable.again.is_some_and(|at| at <= now) {
-            self.durable.again = None;
+        if self.durable.retry_at.is_some_and(|at| at <= now) {
+            self.durable.retry_at = None;
         }
         if self.durable.stalls_at().is_some_and(|at| at <= now) {
             let directory = self.durable.directory.as_deref().unwrap_or("state directory");
-            let text = format!("{directory}: the disk has not answered for {} s: check it", STALLED.as_secs());
+            let text = format!("{directory}: the disk has not answered for {} s: check it", STALL_TIMEOUT.as_secs());
             self.cannot_store(now, &text);
         }
         self.answer_unstored(now);
     }
 
-    /// Lets go what waits for this node's disk although that takes no writes. Other members have been told, so they
-    /// know what a confirmation is worth. Tools get their answer when all members that can store have the change; if
-    /// there are none, after a while.
+    /// Releases outputs that wait for a failed local disk. The other members have been told of the failure, so they do
+    /// not take this node's confirmation as proof of durability. Tools get their reply once all members that can store
+    /// have the change, or after a timeout if there are none.
     pub(super) fn answer_unstored(&mut self, now: Duration) {
-        if !self.durable.trouble.is_known() {
+        if !self.durable.disk_health.is_known() {
             return;
         }
         // While the disk is only slow to answer, the write may still succeed.
         let (elsewhere, failed) = (self.others_store(), !self.durable.failed.is_empty());
-        self.let_go(now, |held| match held.output {
+        self.release_held(now, |held| match held.output {
             replica::Output::Reply { .. } => elsewhere || (failed && held.until.is_some_and(|at| at <= now)),
             _ => true,
         });
@@ -309,10 +313,10 @@ impl Services {
                 *result = Err(Code::Ecomm);
             }
         }
-        self.let_go(now, |held| matches!(held.output, replica::Output::Reply { .. }));
+        self.release_held(now, |held| matches!(held.output, replica::Output::Reply { .. }));
     }
 
-    fn let_go(&mut self, now: Duration, may: impl Fn(&Held) -> bool) {
+    fn release_held(&mut self, now: Duration, may: impl Fn(&Held) -> bool) {
         let (free, held) = std::mem::take(&mut self.durable.held).into_iter().partition(|held| may(held));
         self.durable.held = held;
         for Held { output, .. } in free {
@@ -341,7 +345,7 @@ impl Services {
         }
     }
 
-    /// Takes an output of this node's copy of the CIB: steps of writing go to the disk, and outputs that rely on them
+    /// Handles an output of this node's copy of the CIB: steps of writing go to the disk, and outputs that rely on them
     /// wait.
     pub(super) fn on_replica(&mut self, now: Duration, output: replica::Output) {
         if !self.durable.confirmed {
@@ -351,10 +355,13 @@ impl Services {
             replica::Output::Persist(step) => self.durable.step(step),
             output => {
                 self.durable.close();
-                if self.durable.asked > self.durable.stored && self.relies_on_disk(&output) {
-                    let until =
-                        self.answers_tool(&output).then_some(self.durable.trouble.since().unwrap_or(now) + NOWHERE);
-                    self.durable.held.push_back(Held { document: self.durable.asked, until, output });
+                // The replica emits a write before the outputs that rely on it, so the newest requested document covers
+                // this one. Sent earlier, it would acknowledge a change that a power cut can lose.
+                if self.durable.requested > self.durable.stored && self.relies_on_disk(&output) {
+                    let until = self
+                        .answers_tool(&output)
+                        .then_some(self.durable.disk_health.since().unwrap_or(now) + NO_DISK_TIMEOUT);
+                    self.durable.held.push_back(Held { document: self.durable.requested, until, output });
                     self.answer_unstored(now);
                 } else {
                     self.take_replica(now, output);
@@ -369,10 +376,10 @@ impl Services {
     }
 
     /// Whether an output acknowledges a change, to the client that asked for it or to the member whose client waits for
-    /// all disks. The cluster's own parts write their status again after a crash, so they wait for no disk.
+    /// all disks. The cluster's own components write their status again after a crash, so they wait for no disk.
     fn relies_on_disk(&self, output: &replica::Output) -> bool {
         match output {
-            replica::Output::Broadcast(message) => tells_of_disk(message),
+            replica::Output::Broadcast(message) => claims_durability(message),
             replica::Output::Reply { id, result: Ok(()), .. } => {
                 matches!(self.writing.get(&id.0), Some(Writer::Client(_) | Writer::Tool { durable: true, .. }))
             }
@@ -381,9 +388,9 @@ impl Services {
     }
 }
 
-/// Whether a message between copies of the CIB says that something is on its sender's disk. It must not leave before
-/// that is true.
-fn tells_of_disk(message: &[u8]) -> bool {
+/// Whether a CIB replication message claims that a change is durable on its sender. It must not be sent before that is
+/// true.
+fn claims_durability(message: &[u8]) -> bool {
     message.starts_with(b"<cib_stored ")
 }
 
@@ -394,9 +401,9 @@ mod tests {
     use cib_core::replica::{MemberId, Message};
 
     #[test]
-    fn one_message_alone_tells_of_the_disk() {
+    fn only_the_stored_message_claims_durability() {
         let stored = Message::Stored { round: 1, origin: MemberId(1), number: 7 };
         let check = Message::Check { version: Version::new(1, 2, 3), digest: "d".into() };
-        assert!(tells_of_disk(&stored.encode()) && !tells_of_disk(&check.encode()));
+        assert!(claims_durability(&stored.encode()) && !claims_durability(&check.encode()));
     }
 }

@@ -11,7 +11,8 @@ use totem_core::wire::RingId;
 pub enum Order {
     /// The ring has accepted a message from this node.
     Submitted {
-        /// Which start of this node it belongs to.
+        /// The incarnation of this node.
+        #[doc(alias = "incarnation")]
         life: u32,
         /// Counts its messages from 0.
         count: u32,
@@ -20,7 +21,8 @@ pub enum Order {
     Delivered {
         /// Id of the sender.
         from: u32,
-        /// Which start of the sender it belongs to.
+        /// The incarnation of the sender.
+        #[doc(alias = "incarnation")]
         life: u32,
         /// Counts the sender's messages from 0.
         count: u32,
@@ -35,7 +37,7 @@ pub enum Order {
     Changed(ConfigurationChange),
 }
 
-/// One line about a node.
+/// A log event of a node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
     /// A ring was formed.
@@ -47,7 +49,7 @@ pub enum Event {
     },
     /// Quorum was gained or lost.
     Quorum(bool),
-    /// Something from the controller.
+    /// An event of the controller.
     Controller(policy_core::coordinator::controller::Event),
     /// A node attribute has a new value.
     Attribute {

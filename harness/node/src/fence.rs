@@ -17,14 +17,14 @@ impl Services {
         let attributes = node_attributes(doc);
         self.fencer.set_node_attributes(attributes);
         if let Err(error) = self.fencer.set_topology(levels) {
-            self.tell(super::Event::Warning(error.to_string()));
+            self.emit(super::Event::Warning(error.to_string()));
         }
         self.rely_on_watchdogs(now);
-        self.heed_signs();
+        self.update_failure_detection();
     }
 
-    /// Tells the fencer which devices this node may use. Their rules may ask for the time and for attributes that are
-    /// no part of the configuration, so this is done anew whenever the devices are about to be used.
+    /// Tells the fencer which devices this node may use. Their rules may depend on the time and on attributes that are
+    /// not part of the configuration, so this is done again whenever the devices are about to be used.
     pub(super) fn configure_devices(&mut self, now: Duration) {
         let sources = fencing::sources(self.cib());
         if sources.is_none() || sources != self.devices.sources {
@@ -47,46 +47,46 @@ pub(super) struct Devices {
     found: Vec<fencing::Device>,
 }
 
-/// Since when each node is in the group: decides whether the target of a finished fencing operation has rebooted since.
+/// Records when each node joined the group, to decide whether a fencing target has rebooted since it was fenced.
 #[derive(Debug, Default)]
-pub(super) struct Stays {
+pub(super) struct JoinTimes {
     /// When this node started.
-    born: Duration,
-    /// Since when the other nodes are in the group.
+    started: Duration,
+    /// When each of the other nodes joined the group.
     since: BTreeMap<u32, Duration>,
     /// A member has left at some time, so this node may have been cut off.
-    parted: bool,
+    saw_departure: bool,
     /// Nodes that were back in the group before their fencing had ended, with the time of that end. They stay here
     /// until they show that they are alive.
-    doubtful: BTreeMap<u32, (Duration, FencingOutcome)>,
+    unconfirmed: BTreeMap<u32, (Duration, FencingOutcome)>,
 }
 
-impl Stays {
-    pub(super) fn of(born: Duration) -> Self {
-        Self { born, ..Self::default() }
+impl JoinTimes {
+    pub(super) fn of(started: Duration) -> Self {
+        Self { started, ..Self::default() }
     }
 
     /// A fencing operation has ended after its target was back in the group. Either the target had rebooted by then, or
     /// it was reset just now and the ring has yet to notice.
-    pub(super) fn doubt(&mut self, now: Duration, node: u32, outcome: FencingOutcome) {
-        self.doubtful.insert(node, (now, outcome));
+    pub(super) fn mark_unconfirmed(&mut self, now: Duration, node: u32, outcome: FencingOutcome) {
+        self.unconfirmed.insert(node, (now, outcome));
     }
 
     /// A node has sent a message, so it is alive.
-    pub(super) fn heard(&mut self, node: u32) {
-        self.doubtful.remove(&node);
+    pub(super) fn mark_alive(&mut self, node: u32) {
+        self.unconfirmed.remove(&node);
     }
 
-    /// The fencing that explains why a node is gone, if it has said nothing since. The ring notices a reset machine
+    /// The fencing that explains why a node is gone, if it has sent nothing since. The ring notices a reset machine
     /// within `missed`. A node that was still there after that time had survived the fencing, and is gone for another
     /// reason.
     pub(super) fn reset_of(&mut self, now: Duration, node: u32, missed: Duration) -> Option<FencingOutcome> {
-        let (ended, outcome) = self.doubtful.remove(&node)?;
+        let (ended, outcome) = self.unconfirmed.remove(&node)?;
         (now < ended + missed).then_some(outcome)
     }
 
     pub(super) fn note(&mut self, now: Duration, joined: &[u32], left: &[u32]) {
-        self.parted |= !left.is_empty();
+        self.saw_departure |= !left.is_empty();
         self.since.retain(|id, _| !left.contains(id));
         self.since.extend(joined.iter().map(|&id| (id, now)));
     }
@@ -99,26 +99,28 @@ impl Services {
     }
 
     /// The longest time the ring takes to notice that a member is gone and to form without it [TM-8.8, TM-8.9].
-    pub(super) fn notices_within(&self) -> Duration {
+    pub(super) fn detection_bound(&self) -> Duration {
         let timers = &self.config.totem.totem.timers;
         timers.token + 2 * timers.consensus
     }
 
     /// Whether the target of a successful fencing operation has rebooted since. A machine that boots before the ring
-    /// misses it receives the result of its own reset, and must not end because of it.
+    /// detects its absence receives the result of its own reset, and must not end because of it.
     pub(super) fn has_booted_since(&self, now: Duration, record: &Record) -> bool {
         let Some((&id, _)) = self.names.iter().find(|(_, name)| name.eq_ignore_ascii_case(&record.target)) else {
             return false;
         };
         if id != self.config.id {
             let began = self.fencer.began(&record.id);
-            return began.is_some_and(|began| self.stays.since.get(&id).is_some_and(|&since| since > began));
+            // Only a join after the operation began can be the result of its reset. Both times are from this node's
+            // monotonic clock.
+            return began.is_some_and(|began| self.join_times.since.get(&id).is_some_and(|&since| since > began));
         }
         // A node that was up when the operation began, or may have been cut off then, was meant to be reset and was
-        // not. A human who confirms that a node is down means the present.
+        // not. A human who confirms that a node is down refers to its current incarnation.
         let by_device = record.delegate.as_deref().is_some_and(|by| by != A_HUMAN);
-        let young = now.saturating_sub(self.stays.born) < Duration::from_millis(record.timeout_ms);
-        by_device && !self.fencer.witnessed(&record.id) && !self.stays.parted && young
+        let young = now.saturating_sub(self.join_times.started) < Duration::from_millis(record.timeout_ms);
+        by_device && !self.fencer.witnessed(&record.id) && !self.join_times.saw_departure && young
     }
 }
 

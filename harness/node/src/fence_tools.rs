@@ -1,4 +1,4 @@
-//! Questions and orders of administrators about fencing, beyond [`Request`](super::Request).
+//! Administrative fencing queries and commands that [`Request`](super::Request) does not cover.
 
 use super::{Asker, RequestError, Services};
 use agents::fencer::{self, FenceResult, Found, Level, LevelTarget, Source};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A question or an order. It is sent over the control socket.
+/// A fencing query or command. It is sent over the control socket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -75,7 +75,7 @@ pub struct FencingOrder {
     pub timeout_s: u64,
     /// Seconds to wait first; `None`: no delays at all, not even those of the devices.
     pub delay_s: Option<u64>,
-    /// An equal operation that succeeded in the last so many seconds is accepted instead; 0: always fence.
+    /// An equal operation that succeeded within this many seconds is accepted instead; 0: always fence.
     pub tolerance_s: u64,
     /// The name of the client in the history.
     pub client: String,
@@ -120,10 +120,10 @@ impl Services {
         &mut self,
         now: Duration,
         number: u64,
-        asker: Asker,
+        caller: Asker,
         question: FencingQuestion,
     ) -> Result<Option<FencingReply>, RequestError> {
-        let reply = self.take_fencing_question(now, number, asker, question);
+        let reply = self.take_fencing_question(now, number, caller, question);
         self.pump(now);
         reply
     }
@@ -132,12 +132,12 @@ impl Services {
         &mut self,
         now: Duration,
         number: u64,
-        asker: Asker,
+        caller: Asker,
         question: FencingQuestion,
     ) -> Result<Option<FencingReply>, RequestError> {
-        self.asker = asker;
+        self.caller = caller;
         let reply = self.answer_fencing(now, number, question);
-        self.asker = Asker::default();
+        self.caller = Asker::default();
         reply
     }
 
@@ -202,7 +202,7 @@ impl Services {
                 self.fencer.ask_device(now, number, &device, &action, timeout_s.max(1));
                 return Ok(None);
             }
-            _ if !self.asker.is_privileged() => return Err(RequestError::Denied),
+            _ if !self.caller.is_privileged() => return Err(RequestError::Denied),
             FencingQuestion::Register { device, agent, parameters } => {
                 self.fencer.register_device(now, &device, &agent, parameters, Source::Api);
             }

@@ -10,7 +10,7 @@ pub(super) const REMEDY: &str =
     "move the state directory away and start the node again: it then takes the configuration from the other members";
 
 impl Services {
-    /// Refuses a CIB that was stored under another cluster name, unless its option `cluster-name` has the present one.
+    /// Refuses a CIB that was stored under another cluster name, unless its option `cluster-name` has the current one.
     pub(super) fn check_cluster_name(&self) -> Result<(), NodeError> {
         let (doc, configured) = (self.cib(), &self.config.cluster_name);
         let other = self.replica.stored_label().filter(|label| label.name != Label::named(configured).name);
@@ -34,7 +34,7 @@ impl Services {
             [] => "None has a majority, so these nodes wait. Start the other nodes, or stop the wrong one".to_owned(),
             refused => format!("{} cannot join and will stay down", names(refused)),
         };
-        self.tell(Event::Warning(format!(
+        self.emit(Event::Warning(format!(
             "{ATTENTION}the nodes of '{}' have state directories of different clusters: {clusters}. \
              No configuration was replaced. {outcome}. There, {REMEDY}",
             self.config.cluster_name

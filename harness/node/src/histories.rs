@@ -13,7 +13,7 @@ use std::time::Duration;
 impl Services {
     /// Records a failure of a resource on a node, even if it never ran there ([CT-6.8]).
     pub(super) fn fail_resource(&mut self, resource: &str, node: &str) -> Result<(), RequestError> {
-        if !self.asker.is_privileged() {
+        if !self.caller.is_privileged() {
             return Err(RequestError::CannotFail);
         }
         let node = &*self.canonical_name(node);
@@ -25,7 +25,7 @@ impl Services {
         let unknown = || RequestError::Command(format!("no resource '{resource}'"));
         let agent = Some(agent_in(self.cib(), resource).ok_or_else(unknown)?);
         let message = controller::Message::FailResource { resource: resource.to_owned(), remote, agent };
-        self.tell_controller(to, message);
+        self.send_to_controller(to, message);
         Ok(())
     }
 
@@ -50,7 +50,7 @@ impl Services {
         for (id, place) in places {
             let (resource, place) = (Some(resource.to_owned()), place.clone());
             let deletion = controller::Deletion { resource, place, ..Default::default() };
-            self.tell_controller(*id, controller::Message::DeleteHistory(deletion));
+            self.send_to_controller(*id, controller::Message::DeleteHistory(deletion));
         }
     }
 

@@ -35,45 +35,45 @@
 //! [`Node`] is the layer below, for drivers that keep Pacemaker's files in a directory, as `harness::drive` does. It
 //! splits into a [`RingMember`] and [`Services`], so that the ring can have a thread of its own.
 
-// What only other rooms need is public, but hidden, and its comments may name private items.
+// The documentation of the hidden modules links to private items.
 #![allow(rustdoc::private_intra_doc_links)]
 
 #[cfg(all(doc, not(doctest)))]
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
-mod acting;
-#[doc(hidden)]
+mod acl_view;
 pub mod agent_writes;
+mod batching;
 mod builder;
 mod changes;
 mod cleanup;
 mod config;
 mod connections;
-mod differing;
+mod decode_cache;
+mod disk_health;
+mod dispatch;
 mod durable;
 mod embedded;
 mod event;
-#[doc(hidden)]
+mod failure_detection;
 pub mod feeder;
 mod fence;
 mod fence_tools;
 mod foreign;
-#[doc(hidden)]
 pub mod guardian;
 mod histories;
 mod incarnation;
 mod inputs;
 pub mod journal;
+mod metadata_runs;
+mod mismatches;
 mod mutation;
 mod names;
-mod orders;
 mod outputs;
-mod own_runs;
 #[doc(hidden)]
 pub mod peers;
 mod pump;
-mod readings;
 mod records;
 mod remote;
 mod request;
@@ -83,12 +83,9 @@ pub mod sbd;
 mod schedule;
 mod screening;
 mod services;
-mod sight;
-mod signs;
 mod stored;
 pub mod timeline;
 mod translate;
-mod trouble;
 pub mod upgrade;
 mod watchdog;
 #[doc(hidden)]
@@ -97,32 +94,29 @@ mod work;
 
 pub use builder::{ConfigError, NodeConfigBuilder};
 pub use changes::{CibNews, ConfigurationChange};
-#[doc(hidden)]
 pub use cleanup::Cleanup;
 pub use config::{NodeConfig, NodeError};
+pub use decode_cache::Readings;
 pub use embedded::{EmbeddedNode, EmbeddedOutput, MemoryStorage};
 pub use event::{Event, Order};
 pub use fence_tools::{FencingOrder, FencingQuestion, FencingReply};
 pub use inputs::{InputPlace, SavedInput, Series};
-#[doc(hidden)]
 pub use mutation::Mutation;
 pub use outputs::ServicesOutput;
-#[doc(hidden)]
-pub use readings::Readings;
 pub use records::{LARGEST_PART, RECORDS, RecordPart, RecordQuestion, Wanted};
 pub use remote::FORMAT as REMOTE_FORMAT;
 pub use remote::{
     ConnectionId, Introduction, RemoteEvent, RemoteExecutor, RemoteHostNotice, RemoteHostOutput, RemoteOutput,
 };
+// Internals of the remote protocol, for `harness-drive` and the fuzz targets.
+pub use acl_view::Sight;
 #[doc(hidden)]
 pub use remote::{hello as remote_hello, is_message_of_host, transcript_in, transcript_message};
 pub use request::{Reply, Request, RequestError};
 pub use rights::Asker;
 pub use ring::{Parcel, RingMember, RingOutput, Wish};
-#[doc(hidden)]
 pub use schedule::Plan;
 pub use services::Services;
-pub use sight::Sight;
 pub use stored::{Persist, Stored};
 pub use work::{Done, Snapshot, Work};
 
@@ -168,13 +162,13 @@ pub enum Output {
         /// What to do.
         output: RemoteOutput,
     },
-    /// Something worth a line in the log.
+    /// An event to log.
     Event(Event),
-    /// News for the tools and logs of the ring: keys, votes, requests of the configuration service.
+    /// Updates for the tools and logs of the ring: keys, votes, requests of the configuration service.
     Member(member::Output),
     /// A request that had a number has ended.
     Reply {
-        /// The asker's number.
+        /// The caller's number.
         number: u64,
         /// Its result.
         reply: Reply,
@@ -200,12 +194,11 @@ pub struct Status {
 }
 
 /// The newest format that this release knows, both for messages and for state directories.
-#[doc(hidden)]
 pub const NEWEST_FORMAT: u32 = wire::NEWEST;
 
 /// One node of a cluster: its ring member and its services, driven as one.
 ///
-/// After each input, carry out all outputs **in order**, until [`Node::poll_output`] gives `None`: a write that must be
+/// After each input, execute all outputs **in order**, until [`Node::poll_output`] gives `None`: a write that must be
 /// durable before a datagram leaves comes before that datagram. [`EmbeddedNode`] is simpler to drive.
 #[derive(Debug)]
 pub struct Node {
@@ -252,7 +245,7 @@ impl Node {
         Ok(node)
     }
 
-    /// Splits the node in two, for a driver whose ring thread must never wait. From here on the driver reports when a
+    /// Splits the node in two, for a driver whose ring thread must never block. From now on the driver reports when a
     /// write is stored ([`Node::confirm_writes`]), and does long computations for the services
     /// ([`ServicesOutput::Work`]).
     ///
@@ -262,20 +255,19 @@ impl Node {
         (self.ring, self.services)
     }
 
-    /// From here on the two parts are driven apart.
-    #[doc(hidden)]
+    /// Prepares the node for driving its [two parts](Node::parts) separately, without consuming it.
     pub fn part(&mut self) {
         self.confirm_writes();
         self.services.lend_work();
     }
 
-    /// From here on the driver reports when a write is on disk, and the node goes on meanwhile. Writes come from
+    /// From now on the driver reports when a write is on disk, and the node continues meanwhile. Writes come from
     /// [`Node::poll_write`] instead of [`Output::Persist`], and outputs that rely on one are held back until
     /// [`Node::handle_stored`].
     ///
     /// Without this, every step counts as done when the next output is asked for.
     pub fn confirm_writes(&mut self) {
-        self.ring.keep_stock();
+        self.ring.reserve_sequences();
         self.services.confirm_writes();
     }
 
@@ -284,8 +276,8 @@ impl Node {
         self.services.poll_write()
     }
 
-    /// All steps of the write that was given out last are done, and durable. If one has failed, call
-    /// [`Node::handle_unstored`] instead.
+    /// All steps of the write in flight are done, and durable. If one has failed, call [`Node::handle_unstored`]
+    /// instead.
     pub fn handle_stored(&mut self, now: Duration) {
         if let Some(sequence) = self.services.take_stored(now) {
             self.ring.handle_stored(sequence);
@@ -293,15 +285,14 @@ impl Node {
         self.pump(now);
     }
 
-    /// A step of the write that was given out last has failed, as for [`Services::handle_unstored`].
+    /// A step of the write in flight has failed, as for [`Services::handle_unstored`].
     pub fn handle_unstored(&mut self, now: Duration, why: &str) {
         self.services.take_unstored(now, why);
         self.pump(now);
     }
 
-    /// The two parts of a node that was [parted](Node::part), for a simulation, which drives them apart and looks at
-    /// them as one.
-    #[doc(hidden)]
+    /// The ring member and the services, after [`Node::part`]. The simulator drives them separately, but inspects them
+    /// as one node.
     pub fn parts(&mut self) -> (&mut RingMember, &mut Services) {
         (&mut self.ring, &mut self.services)
     }
@@ -332,7 +323,7 @@ impl Node {
         self.pump(now);
     }
 
-    /// Takes the load of this machine. Call it every 30 seconds.
+    /// Handles the load of this machine. Call it every 30 seconds.
     pub fn handle_load(&mut self, now: Duration, load: controller::Load) {
         self.services.take_load(now, load);
         self.pump(now);
@@ -340,7 +331,7 @@ impl Node {
 
     /// Sets the clock: `calendar` is the time since 1970 at `now`, `utc_offset` the offset of local time from UTC in
     /// seconds, positive to the east. Call it at the start, when the clock was set, and when summer time begins or
-    /// ends: rules, records and alerts go by it. Without it, the node counts in UTC from [`NodeConfig::epoch`].
+    /// ends: rules, records and alerts use it. Without it, the node counts in UTC from [`NodeConfig::epoch`].
     pub fn handle_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
         self.services.take_calendar(now, calendar, utc_offset);
         self.pump(now);
@@ -360,10 +351,10 @@ impl Node {
         &mut self,
         now: Duration,
         number: u64,
-        asker: Asker,
+        caller: Asker,
         question: FencingQuestion,
     ) -> Result<Option<FencingReply>, RequestError> {
-        let reply = self.services.take_fencing_question(now, number, asker, question);
+        let reply = self.services.take_fencing_question(now, number, caller, question);
         self.pump(now);
         reply
     }
@@ -374,6 +365,7 @@ impl Node {
     }
 
     /// Whether to feed the watchdog: [`Services::may_go_on`].
+    #[doc(alias = "may_feed_watchdog")]
     pub fn may_go_on(&self) -> bool {
         self.services.may_go_on()
     }
@@ -394,12 +386,11 @@ impl Node {
     }
 
     /// The last plan of this node as coordinator, if it is [observed](NodeConfig::observed).
-    #[doc(hidden)]
     pub fn plan(&self) -> Option<&schedule::Plan> {
         self.services.plan()
     }
 
-    /// Takes an event of a connection to a remote host.
+    /// Handles an event of a connection to a remote host.
     pub fn handle_remote(&mut self, now: Duration, remote: &str, event: RemoteEvent) {
         self.services.take_remote(now, remote, event);
         self.pump(now);
@@ -419,12 +410,12 @@ impl Node {
         self.request_by(now, Asker::default(), request)
     }
 
-    /// Like [`Node::request`], with the rights of the user who asks ([CB-13]).
+    /// Like [`Node::request`], with the rights of the caller ([CB-13]).
     ///
     /// # Errors
     /// As for [`Node::request`], and [`RequestError::Denied`].
-    pub fn request_by(&mut self, now: Duration, asker: Asker, request: Request) -> Result<(), RequestError> {
-        let result = self.services.take_request(now, asker, request);
+    pub fn request_by(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {
+        let result = self.services.take_request(now, caller, request);
         self.pump(now);
         result
     }
@@ -456,11 +447,11 @@ impl Node {
     /// Passes outputs between ring and services until there are none left.
     fn pump(&mut self, now: Duration) {
         loop {
-            let mut busy = self.carry_wishes(now);
+            let mut busy = self.forward_ring_commands(now);
             while let Some(output) = self.ring.next() {
                 busy = true;
                 if self.take_ring(now, output) {
-                    self.carry_wishes(now);
+                    self.forward_ring_commands(now);
                 }
             }
             if !self.services.pass(now) && !busy {
@@ -471,10 +462,10 @@ impl Node {
             self.leave(now);
             self.services.outputs.push_back(Output::Exit { code });
         }
-        self.services.end_turn();
+        self.services.end_iteration();
     }
 
-    /// Carries out an output of the ring. Returns whether it went to the services; datagrams go to the driver.
+    /// Executes an output of the ring. Returns whether it went to the services; datagrams go to the driver.
     fn take_ring(&mut self, now: Duration, output: RingOutput) -> bool {
         match output {
             RingOutput::Transmit { link, to, datagram } => {
@@ -483,22 +474,22 @@ impl Node {
             }
             RingOutput::Tell(output) => self.services.take_ring(now, output),
             RingOutput::Store(sequence) => self.services.store_ring(sequence),
-            RingOutput::Event(event) => self.services.tell(event),
+            RingOutput::Event(event) => self.services.emit(event),
         }
         true
     }
 
-    /// Passes what the services want to the ring. Returns whether there was anything.
-    fn carry_wishes(&mut self, now: Duration) -> bool {
+    /// Passes the services' commands to the ring. Returns whether there were any.
+    fn forward_ring_commands(&mut self, now: Duration) -> bool {
         let mut busy = false;
-        while let Some(wish) = self.services.next_wish() {
+        while let Some(command) = self.services.next_ring_command() {
             busy = true;
-            self.ring.take_wish(now, wish, &mut self.services.outputs);
+            self.ring.take_command(now, command, &mut self.services.outputs);
         }
         self.ring.send(&mut self.services.outputs) || busy
     }
 
-    /// Leaves the ring. The datagrams of its farewell go out before the node ends.
+    /// Leaves the ring. The leave messages are sent before the node exits.
     fn leave(&mut self, now: Duration) {
         self.ring.member.shutdown(now);
         while let Some(output) = self.ring.next() {
@@ -520,7 +511,7 @@ impl Node {
         result
     }
 
-    /// Whether it speaks Pacemaker's tongue: [`Services::is_beside_pacemaker`].
+    /// Whether it speaks Pacemaker's protocol: [`Services::is_beside_pacemaker`].
     pub fn is_beside_pacemaker(&self) -> bool {
         self.services.is_beside_pacemaker()
     }
@@ -576,13 +567,13 @@ impl Node {
     }
 
     /// See [`Services::last_patch`].
-    #[doc(hidden)]
     pub fn last_patch(&self) -> Option<&cib_core::patch::Patch> {
         self.services.last_patch()
     }
 
-    /// Number of inputs so far that concerned more than the ring. While it stays the same, so does everything that
-    /// [`Node`] shows, except timers of the ring.
+    /// Iteration count: the number of inputs so far that reached the services. While it is unchanged, so is all visible
+    /// state except the ring's timers.
+    #[doc(alias = "iterations")]
     pub fn turns(&self) -> u64 {
         self.services.turns()
     }

@@ -1,11 +1,11 @@
-//! Rules that a simulation breaks on purpose.
+//! Deliberate bugs that a simulation injects to test its checkers.
 
-/// A rule that a node breaks.
+/// A deliberate bug that a simulation injects into a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mutation {
     /// On node 2, two ordered messages change places from time to time.
     OutOfOrder,
-    /// Power switches report that they have cut the power when they have not. So resources are recovered before their
+    /// Fence devices report that they have cut the power when they have not. So resources are recovered before their
     /// node is fenced.
     RecoverUnfenced,
     /// The controller of the node with the highest id and those of the others do not get each other's messages. So each

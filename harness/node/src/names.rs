@@ -1,8 +1,8 @@
 //! Names of nodes that `corosync.conf` does not name. Names are optional there, and a file with a multicast group does
 //! not even list the nodes.
 //!
-//! Such a node goes by its host name. The others learn it from the first message of its attribute manager ([CT-8.3]),
-//! and the CIB keeps it. Until then a node is called by its number.
+//! Such a node uses its host name. The others learn it from the first message of its attribute manager ([CT-8.3]), and
+//! the CIB keeps it. Until then a node is named after its id.
 
 use super::wire::Envelope;
 use super::{NodeConfig, Services};
@@ -69,7 +69,7 @@ impl Services {
     }
 
     /// Tells new members the name of this node, if no node list has it.
-    pub(super) fn tell_name(&mut self) {
+    pub(super) fn announce_name(&mut self) {
         let name = &self.config.name;
         let own = self.attributes.status().get(PROTOCOL).and_then(|known| known.values.get(&name.to_lowercase()));
         // An attribute manager that has just started sends this by itself.
@@ -80,7 +80,7 @@ impl Services {
     }
 
     /// Learns the name of an unlisted node from its message.
-    pub(super) fn hear_name(&mut self, now: Duration, from: u32, message: &Message) {
+    pub(super) fn learn_name(&mut self, now: Duration, from: u32, message: &Message) {
         let Message::Request(Request::Update(updates)) = message else { return };
         let own = updates.iter().find(|update| update.name == PROTOCOL && update.value.is_some());
         let Some(name) = own.and_then(|update| update.node.clone()) else { return };
@@ -91,7 +91,7 @@ impl Services {
         self.fencer.set_node_ids(self.names.clone());
         if self.in_group.contains(&from) && from != self.config.id {
             self.attributes.handle_group(now, &[(from, name)], &[]);
-            self.tell_fencer_of_peers(now);
+            self.update_fencer_peers(now);
         }
         // The controller is told again, with the new name.
         self.shown = None;

@@ -19,7 +19,7 @@ pub enum ServicesOutput {
     Record(u64, RecordPart),
     /// The other node has refused [`Services::ask_record`] with this number, for this reason.
     RecordRefused(u64, String),
-    /// An output as a whole node gives it, but never a datagram or a write.
+    /// An output of the node, other than a datagram or a write.
     Node(Output),
     /// Perform this in any thread, and pass the result to [`Services::handle_done`].
     Work(Work),
@@ -27,7 +27,7 @@ pub enum ServicesOutput {
     News(CibNews),
     /// Another node asks for a record: answer with [`Services::give_record`].
     ReadRecord(Wanted),
-    /// Carry out these steps in order, then call [`Services::handle_stored`] or [`Services::handle_unstored`].
+    /// Execute these steps in order, then call [`Services::handle_stored`] or [`Services::handle_unstored`].
     Write(Vec<Persist>),
 }
 
@@ -38,11 +38,11 @@ impl Services {
             Ok(part) => ServicesOutput::Record(number, part),
             Err(reason) => ServicesOutput::RecordRefused(number, reason),
         };
-        // The guardian learns of a resource before its agent runs, and an input is kept before its plan is carried out.
+        // The supervisor learns of a resource before its agent runs, and an input is kept before its plan is executed.
         // Ring commands and answers come before `Output::Exit`, at which drivers stop polling.
-        self.poll_guardian()
+        self.poll_supervisor()
             .map(ServicesOutput::Guardian)
-            .or_else(|| self.next_wish().map(ServicesOutput::Ring))
+            .or_else(|| self.next_ring_command().map(ServicesOutput::Ring))
             .or_else(|| self.saved.pop_front().map(ServicesOutput::SaveInput))
             .or_else(|| self.next_fencing().map(|(number, reply)| ServicesOutput::Fencing(number, reply)))
             .or_else(|| self.records.found.pop_front().map(record))

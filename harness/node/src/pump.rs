@@ -1,4 +1,4 @@
-//! Passes the outputs of each part of a node to the others until there are none left.
+//! Routes outputs between the components of a node until all are drained.
 
 use super::event::Order;
 use super::peers::tongue::Group;
@@ -24,26 +24,27 @@ use totem_core::member::{self, DIFFERENCES};
 use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::RingId;
 
-/// How long a node that takes its votes along stays in the ring, so that the others hear of it [QG-2.10].
-const LAST_WORDS: Duration = Duration::from_millis(500);
+/// How long a node stays in the ring after withdrawing its votes, so that the others learn of it [QG-2.10].
+const LEAVE_DELAY: Duration = Duration::from_millis(500);
 
 impl Services {
-    /// Takes the next output of the ring member, other than datagrams.
+    /// Handles the next output of the ring member, other than datagrams.
     pub fn handle_ring(&mut self, now: Duration, output: member::Output) {
-        if !self.passes_by(&output) {
+        if !self.is_for_another_node(&output) {
             self.take_ring(now, output);
             self.pump(now);
         }
     }
 
-    /// Whether an output is an order for another node, which concerns no part of this one. Most messages of a large
-    /// cluster are.
-    fn passes_by(&mut self, output: &member::Output) -> bool {
+    /// Whether an output is an operation request for another node, and can be skipped. Most messages of a large cluster
+    /// are.
+    fn is_for_another_node(&mut self, output: &member::Output) -> bool {
         let member::Output::Message { group, from, ring, seq, payload, .. } = output else { return false };
         let stamp = Message::order_for_another(payload, self.config.id).filter(|_| Group::named(group).is_none());
         if stamp.is_some() {
             self.note_delivery(from.0, *ring, *seq, stamp);
-            self.stays.heard(from.0);
+            // Even a skipped message shows that its sender has survived a fencing operation.
+            self.join_times.mark_alive(from.0);
         }
         stamp.is_some()
     }
@@ -62,13 +63,13 @@ impl Services {
         }
     }
 
-    /// Takes the load of this machine. Call it every 30 seconds.
+    /// Handles the load of this machine. Call it every 30 seconds.
     pub fn handle_load(&mut self, now: Duration, load: controller::Load) {
         self.take_load(now, load);
         self.pump(now);
     }
 
-    /// Takes an event of a connection to a remote host.
+    /// Handles an event of a connection to a remote host.
     pub fn handle_remote(&mut self, now: Duration, remote: &str, event: RemoteEvent) {
         self.take_remote(now, remote, event);
         self.pump(now);
@@ -86,12 +87,12 @@ impl Services {
         self.pump(now);
     }
 
-    /// A request with the rights of the user who asks ([CB-13]).
+    /// A request with the rights of the caller ([CB-13]).
     ///
     /// # Errors
     /// It was refused at once, and nothing is changed.
-    pub fn request_by(&mut self, now: Duration, asker: Asker, request: Request) -> Result<(), RequestError> {
-        let result = self.take_request(now, asker, request);
+    pub fn request_by(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {
+        let result = self.take_request(now, caller, request);
         self.pump(now);
         result
     }
@@ -100,20 +101,20 @@ impl Services {
     ///
     /// # Errors
     /// It was refused, and nothing is changed.
-    pub fn set_private_attribute(&mut self, now: Duration, asker: Asker, update: Update) -> Result<(), RequestError> {
+    pub fn set_private_attribute(&mut self, now: Duration, caller: Asker, update: Update) -> Result<(), RequestError> {
         let request = attributes::Request::Update(vec![Update { private: true, ..update }]);
-        let result = self.take_attributes(asker, request);
+        let result = self.take_attributes(caller, request);
         self.pump(now);
         result
     }
 
-    /// Passes outputs between the parts until there are none left.
+    /// Passes outputs between the components until there are none left.
     pub(super) fn pump(&mut self, now: Duration) {
         while self.pass(now) {}
-        self.end_turn();
+        self.end_iteration();
     }
 
-    /// Takes the outputs of each part once. Returns whether there were any.
+    /// Drains each component once. Returns whether there were any outputs.
     pub(super) fn pass(&mut self, now: Duration) -> bool {
         self.durable.now = now;
         let mut busy = false;
@@ -141,15 +142,16 @@ impl Services {
         busy
     }
 
-    /// No part has anything more to say. If one of them has ended the node, it leaves the ring first.
-    pub(super) fn end_turn(&mut self) {
-        self.turns += 1;
+    /// Ends an iteration, after all components are drained. If one has requested an exit, the node leaves the ring
+    /// first.
+    pub(super) fn end_iteration(&mut self) {
+        self.iterations += 1;
         if let Some(code) = self.ending.take() {
-            self.say_farewell(code);
+            self.report_exit(code);
             if std::mem::take(&mut self.held) {
-                self.wishes.clear();
+                self.ring_commands.clear();
             }
-            self.wishes.push_back(Wish::Leave);
+            self.ring_commands.push_back(Wish::Leave);
             self.outputs.push_back(Output::Exit { code });
         }
         self.wake = self.next_timeout();
@@ -163,23 +165,25 @@ impl Services {
     /// acknowledges one that could be lost with it.
     pub(super) fn broadcast(&mut self, envelope: Envelope) {
         if self.is_beside_pacemaker() {
-            return self.tell_peers(self.durable.now, &envelope);
+            return self.send_to_peers(self.durable.now, &envelope);
         }
-        self.say(&Message::First(envelope));
+        self.send_message(&Message::First(envelope));
     }
 
     /// Like [`Services::broadcast`], for every kind of message.
-    pub(super) fn say(&mut self, message: &Message) {
+    pub(super) fn send_message(&mut self, message: &Message) {
         self.send_orders();
+        // Safe delivery for whatever cannot be undone: no member may act on a CIB change or an upgrade confirmation
+        // that the others have not received.
         let safe = matches!(message, Message::First(Envelope::Cib(_)) | Message::Confirmation(_));
         let format = self.releases.in_use(&self.in_group);
-        let stamp = Stamp { life: self.config.life, count: self.sent, safe };
+        let stamp = Stamp { incarnation: self.config.life, count: self.sent, safe };
         self.sent += 1;
         let encode = if self.sends_bulk() { Message::encode_packed } else { Message::encode };
-        self.wishes.push_back(Wish::Send(Parcel::new(stamp, Bytes::from(encode(message, stamp, format)))));
+        self.ring_commands.push_back(Wish::Send(Parcel::new(stamp, Bytes::from(encode(message, stamp, format)))));
     }
 
-    pub(super) fn tell_controller(&mut self, to: NodeId, message: controller::Message) {
+    pub(super) fn send_to_controller(&mut self, to: NodeId, message: controller::Message) {
         self.broadcast(Envelope::Controller(Receiver::Node(to), message));
     }
 
@@ -192,7 +196,7 @@ impl Services {
             }
             member::Output::Configuration(change) => self.configuration(now, &change),
             member::Output::Synchronized(_) => {
-                self.coming = None;
+                self.pending_ring = None;
                 self.returned(now);
                 self.quorum_of_cib(now);
                 self.show_view(now);
@@ -201,11 +205,12 @@ impl Services {
             member::Output::PersistTracking(votes) => self.store_votes(votes),
             member::Output::Stop => self.ending = Some(1),
             member::Output::Quorum(change) => {
-                self.coming = self.coming.filter(|ring| *ring != change.ring);
+                // A quorum result for an earlier ring says nothing about the one being installed.
+                self.pending_ring = self.pending_ring.filter(|ring| *ring != change.ring);
                 self.quorum(now, change.quorate);
             }
             member::Output::Message { group, from, ring, seq, payload, .. } => match Group::named(&group) {
-                Some(group) => self.hear_peer(now, group, from.0, &payload),
+                Some(group) => self.receive_from_peer(now, group, from.0, &payload),
                 None => self.ordered(now, from.0, ring, seq, &payload),
             },
             member::Output::Group(change) => match Group::named(&change.group) {
@@ -229,19 +234,19 @@ impl Services {
     }
 
     fn note_delivery(&mut self, from: NodeId, ring: RingId, seq: u32, stamp: Option<Stamp>) {
-        if let Some(Stamp { life, count, safe }) = stamp.filter(|_| self.config.observed) {
-            self.tell(Event::Order(Order::Delivered { from, life, count, ring, seq, safe }));
+        if let Some(Stamp { incarnation, count, safe }) = stamp.filter(|_| self.config.observed) {
+            self.emit(Event::Order(Order::Delivered { from, life: incarnation, count, ring, seq, safe }));
         }
     }
 
     pub(super) fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
-        self.stays.heard(from);
+        self.join_times.mark_alive(from);
         match envelope {
             Envelope::Controller(to, message) => self.controller.handle_message(now, from, to, message),
             Envelope::Attributes(message) => {
-                self.hear_name(now, from, &message);
+                self.learn_name(now, from, &message);
                 self.attributes.handle_message(now, from, message);
-                self.heed_disks(now);
+                self.update_disk_health(now);
             }
             Envelope::Fencer(to, message) => {
                 if to.is_none_or(|to| to == self.config.name) {
@@ -252,29 +257,31 @@ impl Services {
                     self.fencer.handle_message(now, &name, message);
                 }
             }
-            Envelope::Cib(bytes) => match self.hear_copy(now, MemberId(from), bytes) {
+            Envelope::Cib(bytes) => match self.receive_cib_message(now, MemberId(from), bytes) {
                 Ok(()) => {}
-                Err(MessageError::Unknown(element)) => self.passed_over(from, Unread::Kind(format!("cib/{element}"))),
-                Err(_) => self.passed_over(from, Unread::Cut("cib".to_owned())),
+                Err(MessageError::Unknown(element)) => {
+                    self.log_unreadable(from, Unread::Kind(format!("cib/{element}")))
+                }
+                Err(_) => self.log_unreadable(from, Unread::Cut("cib".to_owned())),
             },
         }
     }
 
     fn configuration(&mut self, now: Duration, change: &ConfigurationChange) {
         if self.config.observed {
-            self.tell(Event::Order(Order::Changed(change.clone())));
+            self.emit(Event::Order(Order::Changed(change.clone())));
         }
         if change.kind != ConfigurationKind::Regular {
             self.departed.extend(change.left.iter().map(|node| node.0));
             // What the old ring still delivers reaches only the members that join the new one.
-            self.coming = Some(change.ring);
+            self.pending_ring = Some(change.ring);
             return self.quorum_of_cib(now);
         }
         self.ring = Some(change.ring);
         self.ring_text = change.ring.to_string();
         self.members = change.members.iter().map(|n| n.0).collect();
         let members = self.members.iter().map(|&id| self.name_of(id)).collect();
-        self.tell(Event::Ring { id: self.ring_text.clone(), members });
+        self.emit(Event::Ring { id: self.ring_text.clone(), members });
     }
 
     /// Tells the controller who is in this ring, once.
@@ -287,7 +294,7 @@ impl Services {
 
     fn quorum(&mut self, now: Duration, quorate: bool) {
         if quorate != self.quorate {
-            self.tell(Event::Quorum(quorate));
+            self.emit(Event::Quorum(quorate));
         }
         let changed = self.quorate != quorate;
         self.quorate = quorate;
@@ -306,13 +313,13 @@ impl Services {
     /// for it.
     pub(super) fn quorum_of_cib(&mut self, now: Duration) {
         let ignored = self.controller.options().ignores_quorum;
-        match self.coming {
+        match self.pending_ring {
             Some(_) => self.replica.handle_parting(now, ignored),
             None => self.replica.handle_quorum(now, self.quorate || ignored),
         }
     }
 
-    /// A number for the present membership of the group: the same on all its members, and another one for each other
+    /// A number for the current membership of the group: the same on all its members, and another one for each other
     /// membership.
     fn view_number(&self) -> u32 {
         let ring = self.ring.map_or([0, 0], |r| [u64::from(r.rep.0), r.seq]);
@@ -324,8 +331,8 @@ impl Services {
         (hash ^ (hash >> 32)) as u32
     }
 
-    /// Takes a change of the group. A node that left and came back within one change has missed messages in between, so
-    /// it is treated as leaving first.
+    /// Handles a change of the group. A node that left and came back within one change has missed messages in between,
+    /// so it is treated as leaving first.
     fn group_changed(&mut self, now: Duration, change: &member::GroupChange) {
         let ids = |of: &[totem_core::groups::Address]| of.iter().map(|m| m.node.0).collect::<Vec<NodeId>>();
         let (members, away, back) = (ids(&change.members), ids(&change.left), ids(&change.joined));
@@ -338,7 +345,7 @@ impl Services {
             .copied()
             .filter(|m| away.contains(m) || back.contains(m) || !members.contains(m))
             .collect();
-        self.tell(Event::Group { members: members.clone(), left: away, joined: back });
+        self.emit(Event::Group { members: members.clone(), left: away, joined: back });
         self.departed.retain(|m| !left.contains(m));
         if !left.is_empty() {
             let rest = self.in_group.iter().copied().filter(|m| !left.contains(m)).collect();
@@ -381,6 +388,8 @@ impl Services {
 
     fn regroup(&mut self, now: Duration, members: Vec<NodeId>, joined: &[NodeId], left: &[NodeId]) {
         if !joined.is_empty() {
+            // Before `in_group` changes: the disks of the joining nodes do not hold these changes, and must not count
+            // as copies.
             self.fail_unstored(now);
         }
         self.in_group = members;
@@ -388,32 +397,32 @@ impl Services {
         if !joined.is_empty() {
             self.introduce(joined);
         }
-        self.tell_parts(now, joined, left);
+        self.notify_group_change(now, joined, left);
     }
 
-    pub(super) fn note_stays(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
-        let missed = self.notices_within();
+    pub(super) fn note_join_times(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
+        let missed = self.detection_bound();
         for &node in left {
-            if let Some(outcome) = self.stays.reset_of(now, node, missed) {
+            if let Some(outcome) = self.join_times.reset_of(now, node, missed) {
                 self.controller.handle_reset(now, &outcome);
             }
         }
-        self.stays.note(now, joined, left);
+        self.join_times.note(now, joined, left);
     }
 
-    /// Tells all parts of a change of the group.
-    pub(super) fn tell_parts(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
-        self.note_stays(now, joined, left);
+    /// Tells all components of a change of the group.
+    pub(super) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
+        self.note_join_times(now, joined, left);
         self.compare_copies(now);
         let named: Vec<(NodeId, String)> = joined.iter().map(|&id| (id, self.name_of(id))).collect();
         self.attributes.handle_group(now, &named, left);
-        self.heed_disks(now);
-        self.tell_fencer_of_peers(now);
-        self.heed_bulk();
+        self.update_disk_health(now);
+        self.update_fencer_peers(now);
+        self.update_bulk_mode();
         self.controller.handle_group(now, joined, left);
     }
 
-    pub(super) fn tell_fencer_of_peers(&mut self, now: Duration) {
+    pub(super) fn update_fencer_peers(&mut self, now: Duration) {
         let names: Vec<String> = self.fencers().into_iter().map(|id| self.name_of(id)).collect();
         self.fencer.handle_peers(now, names.iter().map(String::as_str));
     }
@@ -421,7 +430,7 @@ impl Services {
     // --- the CIB -----------------------------------------------------------------------------------------------------
 
     pub(super) fn write_cib(&mut self, now: Duration, writer: Writer, writes: &[CibWrite]) {
-        // Pacemaker 2.1.5 has no transactions, and its own parts write one thing after the other, too.
+        // Pacemaker 2.1.5 has no transactions, and its own components write one thing after the other, too.
         if writes.len() > 1 && self.is_beside_pacemaker() && !matches!(writer, Writer::Client(_)) {
             let (others, last) = writes.split_at(writes.len() - 1);
             others.chunks(1).for_each(|write| self.write_cib(now, Writer::Nobody, write));
@@ -444,7 +453,7 @@ impl Services {
             // Without a change in between, another attempt would end as this one did.
             Writer::Restoration(changes) if changes != self.cib_changes => self.restore_status(now),
             Writer::Restoration(_) | Writer::Nobody | Writer::Client(0) => {}
-            Writer::Client(number) => self.tell(Event::Acknowledged { number, ok }),
+            Writer::Client(number) => self.emit(Event::Acknowledged { number, ok }),
             Writer::Tool { number, .. } => {
                 let result = if ok { Ok(()) } else { Err(Code::Error) };
                 self.outputs.push_back(Output::Reply { number, reply: Reply::Cib { result, output: None } });
@@ -468,23 +477,23 @@ impl Services {
                 }
                 let restores = matches!(self.writing.get(&id.0), Some(Writer::Restoration(_)));
                 if let Some(code) = result.err().filter(|&code| !(restores && code == Code::OldData)) {
-                    self.tell(Event::Warning(format!("CIB write refused: {}", code.text())));
+                    self.emit(Event::Warning(format!("CIB write refused: {}", code.text())));
                 }
                 if let Some(writer) = self.writing.remove(&id.0) {
                     self.written(now, writer, result.is_ok());
                 }
             }
             replica::Output::Failed { origin, operation, why } => {
-                // A simulation is to fail here.
+                // In a simulation, this must fail the run.
                 assert!(!self.config.observed, "{operation:?} panicked: {why}");
                 let (from, what) = (self.name_of(origin.0), operation.wire_name());
-                self.tell(Event::Warning(format!(
+                self.emit(Event::Warning(format!(
                     "{ATTENTION}a request of {from} ({what}) hit a bug in this program and was refused by all nodes: \
                      {why}. Please report it"
                 )));
             }
             replica::Output::Synchronized { version, owner } => {
-                self.tell(Event::Synchronized {
+                self.emit(Event::Synchronized {
                     version: version.to_string(),
                     owner: owner.map(|m| self.name_of(m.0)),
                 });
@@ -493,7 +502,7 @@ impl Services {
             replica::Output::Conflict(conflict) => self.take_conflict(&conflict),
             replica::Output::Superseded(change) => self.warn_of_superseded(change),
             replica::Output::Diverged { member, version } => {
-                self.tell(Event::Warning(format!(
+                self.emit(Event::Warning(format!(
                     "the CIB of {} differs at version {version}",
                     self.name_of(member.0)
                 )));
@@ -531,10 +540,10 @@ impl Services {
         }
         self.note_change(&changed, trusted);
         if changed.configuration {
-            self.tracking.told_configuration = false;
+            self.tracking.sent_configuration = false;
             self.configure_fencer(now);
             self.quorum_of_cib(now);
-            self.tell_unfit();
+            self.warn_of_unsupported();
         }
         self.note_service();
         let requested = matches!(changed.cause, replica::Cause::Request { .. });
@@ -566,7 +575,7 @@ impl Services {
             controller::Output::Send { to, message } => self.send_for_controller(to, message),
             controller::Output::Write { call, writes } => self.write_cib(now, Writer::Controller(call), &writes),
             controller::Output::SyncCib { call, holder } if self.is_beside_pacemaker() => {
-                self.spread_copy(now, call, holder)
+                self.broadcast_copy(now, call, holder)
             }
             controller::Output::SyncCib { call, .. } => {
                 // The copies of the CIB agree on the newest one by themselves after each change of the membership.
@@ -579,7 +588,7 @@ impl Services {
             controller::Output::Schedule(request) => self.schedule(now, request),
             controller::Output::Execute(operation) => self.execute(now, &operation),
             controller::Output::Cancel { remote: Some(remote), resource, task, interval_ms, .. } => {
-                self.tell_remote(&remote, &ToRemote::Cancel { resource, task, interval_ms });
+                self.send_to_remote(&remote, &ToRemote::Cancel { resource, task, interval_ms });
             }
             controller::Output::Cancel { remote: None, call, resource, task, interval_ms } => {
                 if self.executor.cancel(now, &resource, &task, interval_ms).is_err() {
@@ -589,7 +598,7 @@ impl Services {
                 }
             }
             controller::Output::Unregister { remote: Some(remote), resource } => {
-                self.tell_remote(&remote, &ToRemote::Unregister { resource });
+                self.send_to_remote(&remote, &ToRemote::Unregister { resource });
             }
             controller::Output::Unregister { remote: None, resource } => {
                 self.executor.unregister(now, &resource);
@@ -612,16 +621,16 @@ impl Services {
                     target.attributes.entry("METRONOME_alert_sentence".to_owned()).or_insert(Some(sentence));
                 }
                 self.executor.alert(now, &target, &translate::alert_event(&alert), moment);
-                self.tell(Event::Alert { path: to.path, recipient: to.recipient });
+                self.emit(Event::Alert { path: to.path, recipient: to.recipient });
             }
             controller::Output::Log(event) => {
                 let time = i64::try_from((self.config.epoch + now).as_millis()).unwrap_or(i64::MAX);
                 self.alert_sentences.take(&event, time);
-                self.tell(Event::Controller(event));
+                self.emit(Event::Controller(event));
             }
             controller::Output::Exit { code: 0 } if self.config.totem.quorum.allow_downscale => {
-                self.wishes.push_back(Wish::WithdrawVotes);
-                self.ends_at = Some(now + LAST_WORDS);
+                self.ring_commands.push_back(Wish::WithdrawVotes);
+                self.ends_at = Some(now + LEAVE_DELAY);
             }
             controller::Output::Exit { code } => self.ending = Some(code),
             controller::Output::Panic => self.reset_machine(),
@@ -636,10 +645,10 @@ impl Services {
                 self.controller.handle_attribute_written(&node, &name, value.as_deref());
             }
             attributes::Output::Answered { ticket, in_time } => {
-                self.tell(Event::Acknowledged { number: ticket, ok: in_time });
+                self.emit(Event::Acknowledged { number: ticket, ok: in_time });
             }
             attributes::Output::Changed { name, node, old, new } => {
-                self.tell(Event::Attribute { name, node, old, new })
+                self.emit(Event::Attribute { name, node, old, new })
             }
         }
     }

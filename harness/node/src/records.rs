@@ -1,7 +1,7 @@
-//! Lets every node read what another one keeps: its journal, the inputs of its decisions, its configuration.
+//! Remote reads of another node's records: its journal, scheduler inputs and configuration.
 //!
 //! A node reads no files itself: it asks its driver ([`Services::poll`]), which answers by [`Services::give_record`].
-//! Questions and answers go through the ring in small parts, one at a time for each asker, so a report costs the
+//! Questions and answers go through the ring in small parts, one at a time for each caller, so a report costs the
 //! cluster no more than a few changes do.
 
 use super::wire::Message;
@@ -16,10 +16,10 @@ pub const RECORDS: &str = "records";
 /// The largest size of one part, in bytes.
 pub const LARGEST_PART: usize = 48 * 1024;
 
-/// The most questions that may wait for the driver; further ones are refused.
-const WAITING: usize = 64;
+/// The maximum number of questions that may wait for the driver; further ones are refused.
+const MAX_PENDING: usize = 64;
 
-/// A question for one part of what a node keeps.
+/// A request for one chunk of a node's records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RecordQuestion {
@@ -52,7 +52,7 @@ impl RecordQuestion {
     }
 }
 
-/// One part.
+/// One chunk of a record.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RecordPart {
@@ -95,20 +95,18 @@ mod bytes {
     }
 }
 
-/// A question of one node to another.
+/// A read request from one node to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Inquiry {
     /// Id of the node that is asked.
     pub(super) to: u32,
-    /// The asker's number for it, and in which start of the asker it was asked.
+    /// The caller's incarnation and request number.
     pub(super) number: (u32, u64),
     pub(super) question: RecordQuestion,
 }
 
 /// The answer to an [`Inquiry`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Finding {
     /// Id of the node that has asked.
     pub(super) to: u32,
@@ -116,17 +114,17 @@ pub struct Finding {
     pub(super) found: Result<RecordPart, String>,
 }
 
-/// A question of another node, for the driver to answer.
+/// A read request from another node, for the driver to answer.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Wanted {
-    /// What.
+    /// The request.
     pub question: RecordQuestion,
     from: u32,
     number: (u32, u64),
 }
 
-/// Questions and answers under way.
+/// Pending requests and responses.
 #[derive(Debug, Default)]
 pub(super) struct Records {
     pub(super) wanted: VecDeque<Wanted>,
@@ -164,7 +162,7 @@ impl Services {
             return Err(cannot);
         }
         let number = (self.config.life, number);
-        self.say(&Message::Inquiry(Inquiry { to: release.id, number, question }));
+        self.send_message(&Message::Inquiry(Inquiry { to: release.id, number, question }));
         self.pump(now);
         Ok(())
     }
@@ -183,23 +181,24 @@ impl Services {
 
     /// Answers a question of another node; an error says why it cannot be answered.
     pub fn give_record(&mut self, now: Duration, wanted: &Wanted, found: Result<RecordPart, String>) {
-        self.say(&Message::Finding(Finding { to: wanted.from, number: wanted.number, found }));
+        self.send_message(&Message::Finding(Finding { to: wanted.from, number: wanted.number, found }));
         self.pump(now);
     }
 
-    pub(super) fn hear_inquiry(&mut self, from: u32, inquiry: Inquiry) {
+    pub(super) fn receive_record_request(&mut self, from: u32, inquiry: Inquiry) {
         let Inquiry { to, number, question } = inquiry;
         if to != self.config.id {
             return;
         }
-        if self.records.wanted.len() >= WAITING {
+        if self.records.wanted.len() >= MAX_PENDING {
             let found = Err("it is busy with other requests: try again".to_owned());
-            return self.say(&Message::Finding(Finding { to: from, number, found }));
+            return self.send_message(&Message::Finding(Finding { to: from, number, found }));
         }
         self.records.wanted.push_back(Wanted { question, from, number });
     }
 
-    pub(super) fn hear_finding(&mut self, finding: Finding) {
+    pub(super) fn receive_record_response(&mut self, finding: Finding) {
+        // Request numbers start over with each incarnation, so a late response must not match a new request.
         if finding.to == self.config.id && finding.number.0 == self.config.life {
             self.records.found.push_back((finding.number.1, finding.found));
         }
@@ -237,16 +236,16 @@ mod tests {
         assert_eq!(ask(&mut node, "n2"), Err("n2 is not connected".to_owned()));
         assert_eq!(ask(&mut node, "n3"), Err("there is no node 'n3'".to_owned()));
         let inquiry = |to| Inquiry { to, number: (9, 7), question: RecordQuestion::new("events") };
-        node.hear_inquiry(2, inquiry(2));
+        node.receive_record_request(2, inquiry(2));
         assert!(node.records.wanted.pop_front().is_none(), "another node was asked");
-        (0..=WAITING).for_each(|_| node.hear_inquiry(2, inquiry(1)));
+        (0..=MAX_PENDING).for_each(|_| node.receive_record_request(2, inquiry(1)));
         let wanted: Vec<Wanted> = std::iter::from_fn(|| node.records.wanted.pop_front()).collect();
-        assert_eq!((wanted.len(), wanted[0].from, wanted[0].number), (WAITING, 2, (9, 7)));
-        let life = node.config.life;
-        for (to, life) in [(2, life), (1, life + 1), (1, life)] {
-            node.hear_finding(Finding { to, number: (life, 5), found: Err("no".to_owned()) });
+        assert_eq!((wanted.len(), wanted[0].from, wanted[0].number), (MAX_PENDING, 2, (9, 7)));
+        let incarnation = node.config.life;
+        for (to, incarnation) in [(2, incarnation), (1, incarnation + 1), (1, incarnation)] {
+            node.receive_record_response(Finding { to, number: (incarnation, 5), found: Err("no".to_owned()) });
         }
         assert_eq!(node.records.found.pop_front(), Some((5, Err("no".to_owned()))));
-        assert_eq!(node.records.found.pop_front(), None, "one was another's, one of an earlier life");
+        assert_eq!(node.records.found.pop_front(), None, "one was another's, one of an earlier incarnation");
     }
 }

@@ -50,7 +50,7 @@ pub enum Request {
         update: Update,
         /// What to wait for.
         until: attributes::SyncPoint,
-        /// The asker's number.
+        /// The caller's number.
         number: u64,
     },
     /// Set a cluster property.
@@ -62,7 +62,7 @@ pub enum Request {
     },
     /// Fence a node.
     Fence {
-        /// The asker's number for [`super::Output::Reply`]; 0 if nobody waits.
+        /// The caller's number for [`super::Output::Reply`]; 0 if nobody waits.
         number: u64,
         /// The target.
         target: String,
@@ -72,7 +72,7 @@ pub enum Request {
     /// An administrator has checked that a node is down, because fencing cannot ([CT-9.13]). Answered like
     /// [`Request::Fence`].
     ConfirmDown {
-        /// The asker's number; 0 if nobody waits.
+        /// The caller's number; 0 if nobody waits.
         number: u64,
         /// The node.
         target: String,
@@ -98,14 +98,14 @@ pub enum Request {
     /// Query or change the CIB. [`super::Output::Reply`] with this number has the answer; for a change it comes once
     /// that is durable on this node.
     Cib {
-        /// The asker's number.
+        /// The caller's number.
         number: u64,
         /// What to do.
         request: Box<CibRequest>,
     },
     /// Write to the CIB. [`super::Event::Acknowledged`] with this number has the result.
     Write {
-        /// The asker's number.
+        /// The caller's number.
         number: u64,
         /// What to write.
         writes: Vec<CibWrite>,
@@ -149,7 +149,7 @@ pub enum Reply {
 /// Marks fencing requests that a tool waits for.
 const TOKEN: &str = "tool:";
 
-/// The asker's number, if a tool asked for this fencing.
+/// The caller's number, if a tool asked for this fencing.
 pub(super) fn number_of(token: &str) -> Option<u64> {
     token.strip_prefix(TOKEN)?.parse().ok()
 }
@@ -164,7 +164,7 @@ pub enum RequestError {
     /// The command is not known.
     #[error("unknown command: {0}")]
     Command(String),
-    /// The command failed; this is what it said.
+    /// The command failed with this message.
     #[error("{0}")]
     Refused(String),
     /// There is no node of that name.
@@ -173,7 +173,7 @@ pub enum RequestError {
     /// The node's controller has ended, but it is still a member of the ring.
     #[error("Node is offline according to Pacemaker, but online according to corosync. First shut down node '{0}'")]
     StillMember(String),
-    /// The user who asks has no right to do that.
+    /// The caller has no right to do that.
     #[error("Permission denied")]
     Denied,
     /// Only root and the cluster's own user may do that ([CT-6.8]).
@@ -188,28 +188,28 @@ pub enum RequestError {
 }
 
 impl Services {
-    /// Takes a request with the rights of the user who asks ([CB-13]).
-    pub(super) fn take_request(&mut self, now: Duration, asker: Asker, request: Request) -> Result<(), RequestError> {
-        self.asker = asker;
+    /// Handles a request with the rights of the caller ([CB-13]).
+    pub(super) fn take_request(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {
+        self.caller = caller;
         let result = self.accept(now, request);
-        self.asker = Asker::default();
+        self.caller = Asker::default();
         result
     }
 
     /// Records that `resource` has failed on `node`, so that the cluster recovers it ([CT-6.8]).
     ///
     /// # Errors
-    /// `asker` is not privileged, or there is no such resource or node.
-    pub fn fail_by(&mut self, now: Duration, asker: Asker, resource: &str, node: &str) -> Result<(), RequestError> {
-        self.on_behalf(now, asker, |services| services.fail_resource(resource, node))
+    /// `caller` is not privileged, or there is no such resource or node.
+    pub fn fail_by(&mut self, now: Duration, caller: Asker, resource: &str, node: &str) -> Result<(), RequestError> {
+        self.on_behalf(now, caller, |services| services.fail_resource(resource, node))
     }
 
     /// Makes the cluster forget the state of `node`, as `crm node clearstate` does.
     ///
     /// # Errors
-    /// `asker` has no right to, there is no such node, or only its controller has ended.
-    pub fn clear_state_by(&mut self, now: Duration, asker: Asker, node: &str) -> Result<(), RequestError> {
-        self.on_behalf(now, asker, |services| services.clear_state(now, node))
+    /// `caller` has no right to, there is no such node, or only its controller has ended.
+    pub fn clear_state_by(&mut self, now: Duration, caller: Asker, node: &str) -> Result<(), RequestError> {
+        self.on_behalf(now, caller, |services| services.clear_state(now, node))
     }
 
     /// Passes a request to the attribute manager. With `wait`, [`super::Event::Acknowledged`] with that number says
@@ -220,7 +220,7 @@ impl Services {
     pub fn change_attributes_by(
         &mut self,
         now: Duration,
-        asker: Asker,
+        caller: Asker,
         mut request: attributes::Request,
         wait: Option<(attributes::SyncPoint, u64)>,
     ) -> Result<(), RequestError> {
@@ -233,17 +233,17 @@ impl Services {
             update.node = update.node.as_deref().map(|node| self.canonical_name(node));
             update.remote = update.node.as_ref().is_some_and(|node| self.node_id(node).is_err());
         }
-        self.on_behalf(now, asker, |services| {
+        self.on_behalf(now, caller, |services| {
             let Some((until, number)) = wait else { return services.change_attributes(request) };
             services.permit_attributes(&request)?;
             Ok(services.attributes.request_and_wait(now, request, until, number)?)
         })
     }
 
-    fn on_behalf<T>(&mut self, now: Duration, asker: Asker, act: impl FnOnce(&mut Services) -> T) -> T {
-        self.asker = asker;
+    fn on_behalf<T>(&mut self, now: Duration, caller: Asker, act: impl FnOnce(&mut Services) -> T) -> T {
+        self.caller = caller;
         let result = act(self);
-        self.asker = Asker::default();
+        self.caller = Asker::default();
         self.pump(now);
         result
     }
@@ -303,11 +303,11 @@ impl Services {
         Ok(())
     }
 
-    /// Takes a request to the attribute manager, with the rights of the user who asks.
-    pub(super) fn take_attributes(&mut self, asker: Asker, request: attributes::Request) -> Result<(), RequestError> {
-        self.asker = asker;
+    /// Handles a request to the attribute manager, with the rights of the caller.
+    pub(super) fn take_attributes(&mut self, caller: Asker, request: attributes::Request) -> Result<(), RequestError> {
+        self.caller = caller;
         let result = self.change_attributes(request);
-        self.asker = Asker::default();
+        self.caller = Asker::default();
         result
     }
 
@@ -398,7 +398,7 @@ impl Services {
         Ok(())
     }
 
-    /// Unsets an attribute that lasts until the node's reboot, if there is one, because it would overrule the lasting
+    /// Unsets an attribute that lasts until the node's reboot, if there is one, because it would overrule the permanent
     /// one.
     fn end_transient(&mut self, node: &str, name: &str) -> Result<(), RequestError> {
         match self.attributes().get(name).and_then(|attribute| attribute.values.get(&node.to_lowercase())) {
@@ -464,22 +464,22 @@ impl Services {
         if outcome.changed { self.change_configuration(now, &doc) } else { Ok(()) }
     }
 
-    /// Passes on a tool's request as one from this node, never as one from the cluster's own parts.
+    /// Passes on a tool's request as one from this node, never as one from the cluster's own components.
     fn cib_request(&mut self, now: Duration, number: u64, request: CibRequest) {
         let client = request.client.clone().filter(|name| name != OWN_CLIENT);
         let modifies = request.operation.modifies();
         let durable = modifies && request.section.as_deref() != Some("status");
         let request = self.with_rights(request).from(&self.config.name, client.as_deref().unwrap_or("tool"));
-        let request = match self.sight(&self.asker).blind(request) {
+        let request = match self.sight(&self.caller).restrict(request) {
             Ok(request) => request,
             Err(code) => {
                 let reply = Reply::Cib { result: Err(code), output: None };
                 return self.outputs.push_back(super::Output::Reply { number, reply });
             }
         };
-        if !modifies && self.lends && self.replica.is_usable() {
+        if !modifies && self.offloads_work && self.replica.is_usable() {
             let cib = self.replica.snapshot();
-            return self.lend(now, Task::Query { number, cib, request: Box::new(request) });
+            return self.offload(now, Task::Query { number, cib, request: Box::new(request) });
         }
         self.submit_for_client(now, Writer::Tool { number, durable }, request);
     }

@@ -8,9 +8,9 @@ use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::CibWrite;
 use serde::{Deserialize, Serialize};
 
-/// The user who asks a node for something. By default that is the program that embeds the node, which may do
-/// everything.
+/// The caller (principal) of a request. The default is the program that embeds the node, which has all rights.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(alias = "Caller")]
 pub struct Asker {
     /// Name of the user; `None`: the program that embeds the node.
     pub user: Option<String>,
@@ -26,21 +26,21 @@ impl Asker {
 }
 
 impl Services {
-    /// Puts the asker's rights on a request. Only privileged users may ask in the name of others.
+    /// Puts the caller's rights on a request. Only privileged users may ask in the name of others.
     pub(super) fn with_rights(&self, mut request: CibRequest) -> CibRequest {
-        if !self.asker.is_privileged() {
-            request.user.clone_from(&self.asker.user);
-            request.groups.clone_from(&self.asker.groups);
+        if !self.caller.is_privileged() {
+            request.user.clone_from(&self.caller.user);
+            request.groups.clone_from(&self.caller.groups);
             request.final_versions = false;
         } else if request.user.is_none() {
-            request.user.clone_from(&self.asker.user);
+            request.user.clone_from(&self.caller.user);
         }
         request
     }
 
-    /// Checks the asker's right to make a change, by trying it on a copy of the CIB.
+    /// Checks the caller's right to make a change, by trying it on a copy of the CIB.
     pub(super) fn permit(&self, request: &CibRequest) -> Result<(), RequestError> {
-        if self.asker.is_privileged() {
+        if self.caller.is_privileged() {
             return Ok(());
         }
         let request = self.with_rights(request.clone().options(CallOptions::DRY_RUN));
@@ -50,9 +50,9 @@ impl Services {
         }
     }
 
-    /// The same for writes that the cluster's own parts make on behalf of the asker.
+    /// The same for writes that the cluster's own components make on behalf of the caller.
     pub(super) fn permit_writes(&self, writes: &[CibWrite]) -> Result<(), RequestError> {
-        if self.asker.is_privileged() {
+        if self.caller.is_privileged() {
             return Ok(());
         }
         CibWrite::to_request(writes).map_or(Ok(()), |request| self.permit(&request))
@@ -60,14 +60,14 @@ impl Services {
 
     /// The same for attributes, which the attribute manager writes.
     pub(super) fn permit_attributes(&self, request: &attributes::Request) -> Result<(), RequestError> {
-        if self.asker.is_privileged() {
+        if self.caller.is_privileged() {
             return Ok(());
         }
         self.permit_writes(&self.attributes.writes_of(request))
     }
 
     /// To have a node fenced, or to confirm that it is down, a user must have the right to change the node's state in
-    /// the CIB. The released fencer lets everybody who can reach it do so.
+    /// the CIB. Pacemaker's fencer lets everybody who can reach it do so.
     pub(super) fn permit_fencing(&self, target: Option<&str>) -> Result<(), RequestError> {
         let doc = self.cib();
         let known = |&n: &XmlNode| target.is_none_or(|name| doc.attr(n, "uname") == Some(name));

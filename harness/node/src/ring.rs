@@ -19,39 +19,41 @@ use totem_core::ring::Guarantee;
 /// The process group that all nodes of a cluster are in.
 const GROUP: &str = "metronome";
 
-/// A message of the services to their group.
+/// An outgoing message from the services to their process group.
 #[derive(Clone, Debug)]
+#[doc(alias = "OutgoingMessage")]
 pub struct Parcel {
-    to: Addressee,
+    to: Destination,
     payload: Bytes,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Addressee {
+enum Destination {
     Own(Stamp),
     Peers(Group),
 }
 
 impl Parcel {
     pub(super) fn new(stamp: Stamp, payload: Bytes) -> Parcel {
-        Parcel { to: Addressee::Own(stamp), payload }
+        Parcel { to: Destination::Own(stamp), payload }
     }
 
     /// A message to one of Pacemaker's groups.
     pub(super) fn for_peers(group: Group, payload: Bytes) -> Parcel {
-        Parcel { to: Addressee::Peers(group), payload }
+        Parcel { to: Destination::Peers(group), payload }
     }
 
     #[cfg(test)]
-    pub(super) fn opened(self) -> (GroupName, Bytes) {
-        let Addressee::Peers(group) = self.to else { return (GroupName::new(GROUP).unwrap(), self.payload) };
+    pub(super) fn into_parts(self) -> (GroupName, Bytes) {
+        let Destination::Peers(group) = self.to else { return (GroupName::new(GROUP).unwrap(), self.payload) };
         (group.name(), self.payload)
     }
 }
 
-/// A request of a node's services to its ring member.
+/// A ring command: a request from a node's services to its ring member.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[doc(alias = "RingCommand")]
 pub enum Wish {
     /// Join the group of all nodes.
     Join,
@@ -59,9 +61,9 @@ pub enum Wish {
     Send(Parcel),
     /// Leave the ring: the cluster software ends.
     Leave,
-    /// From now on, take these signs for the end of a member.
+    /// Use these failure detection signals from now on.
     Heed(Signs),
-    /// Tell the others that this node is about to leave with its votes, as `allow_downscale` wants it.
+    /// Tell the others that this node is about to leave with its votes, as `allow_downscale` requires.
     WithdrawVotes,
     /// Join Pacemaker's groups, too.
     JoinPacemaker,
@@ -87,7 +89,7 @@ pub enum RingOutput {
     /// Make this ring sequence durable, then call [`RingMember::handle_stored`]. Outputs that follow need not wait for
     /// it.
     Store(u64),
-    /// Something worth a line in the log.
+    /// An event to log.
     Event(Event),
 }
 
@@ -99,11 +101,11 @@ pub struct RingMember {
     unsent: VecDeque<Parcel>,
     /// Whether to report messages that the ring has taken.
     observed: bool,
-    /// The sequence that was stored last, for a driver that carries out everything in order.
+    /// The sequence that was stored last, for a driver that executes everything in order.
     sequence: u64,
     outputs: VecDeque<RingOutput>,
-    /// Whether its machine was set back to a snapshot [LK-25.2].
-    set_back: bool,
+    /// Whether its machine was rolled back to a snapshot [LK-25.2].
+    rolled_back: bool,
     /// Set while it is in its own group and not in Pacemaker's.
     watch: Option<Watch>,
     /// Its connection to its own group.
@@ -137,11 +139,12 @@ impl fmt::Debug for RingMember {
 impl RingMember {
     pub(super) fn new(member: Member, sequence: u64, observed: bool) -> Self {
         let (unsent, outputs) = (VecDeque::new(), VecDeque::new());
-        RingMember { member, unsent, observed, sequence, outputs, set_back: false, watch: None, connection: None }
+        RingMember { member, unsent, observed, sequence, outputs, rolled_back: false, watch: None, connection: None }
     }
 
-    /// From here on the driver reports when a sequence is stored, and the member goes on meanwhile.
-    pub(super) fn keep_stock(&mut self) {
+    /// Reserves ring sequence numbers in advance. From now on the driver reports when one is stored, and the member
+    /// continues meanwhile.
+    pub(super) fn reserve_sequences(&mut self) {
         self.member.keep_stock(self.sequence, self.sequence);
     }
 
@@ -150,11 +153,12 @@ impl RingMember {
         &mut self.member
     }
 
-    /// Takes a request of the services.
-    pub fn handle_wish(&mut self, now: Duration, wish: Wish) {
+    /// Handles a ring command from the services.
+    #[doc(alias = "handle_command")]
+    pub fn handle_wish(&mut self, now: Duration, command: Wish) {
         let mut reports = VecDeque::new();
-        self.take_wish(now, wish, &mut reports);
-        self.tell(reports);
+        self.take_command(now, command, &mut reports);
+        self.emit_reports(reports);
     }
 
     /// Whether it is in a ring whose members have synchronised, so that its quorum is up to date.
@@ -184,7 +188,7 @@ impl RingMember {
             if !self.send(&mut reports) {
                 return None;
             }
-            self.tell(reports);
+            self.emit_reports(reports);
         }
     }
 
@@ -195,18 +199,20 @@ impl RingMember {
                 return Some(output);
             }
             let Some(output) = self.member.poll_output() else { return self.look_for_pacemaker() };
-            // The services decide on their tongue before they hear of new members or of quorum.
+            // The services must select their protocol before they learn of new members or quorum. Otherwise they could
+            // start resources that Pacemaker already runs.
             if matches!(output, member::Output::Group(_) | member::Output::Quorum(_))
-                && let Some(news) = self.look_for_pacemaker()
+                && let Some(group_change) = self.look_for_pacemaker()
             {
                 self.outputs.push_back(RingOutput::Tell(output));
-                return Some(news);
+                return Some(group_change);
             }
             if let Some(Lapse::SetBack(_)) = self.member.take_lapse() {
-                self.end_set_back();
+                self.exit_after_rollback();
             }
             return Some(match output {
-                member::Output::Transmit { .. } if self.set_back => continue,
+                // A rolled-back member would reuse sequence numbers that it has already sent.
+                member::Output::Transmit { .. } if self.rolled_back => continue,
                 member::Output::Transmit { link, to, datagram } => RingOutput::Transmit { link, to, datagram },
                 member::Output::PersistRingSequence(number) if self.member.keeps_stock() => RingOutput::Store(number),
                 member::Output::PersistRingSequence(sequence) => {
@@ -234,10 +240,10 @@ impl RingMember {
         Some(RingOutput::Tell(member::Output::Group(change)))
     }
 
-    /// All that the node knows is of the past, and the services that ran then may run elsewhere. It says nothing more
-    /// and ends, so that its guardian stops them.
-    fn end_set_back(&mut self) {
-        if !std::mem::replace(&mut self.set_back, true) {
+    /// Handles a snapshot rollback. The node's state is stale, and its resources may now run elsewhere. It sends
+    /// nothing more and exits, so that its supervisor stops them.
+    fn exit_after_rollback(&mut self) {
+        if !std::mem::replace(&mut self.rolled_back, true) {
             let text = "this machine was set back to a snapshot: the node ends, and its services are stopped. Start it \
                 again to join the cluster";
             self.outputs.push_back(RingOutput::Event(Event::Warning(format!("{ATTENTION}{text}"))));
@@ -245,14 +251,14 @@ impl RingMember {
         }
     }
 
-    fn tell(&mut self, reports: VecDeque<Output>) {
+    fn emit_reports(&mut self, reports: VecDeque<Output>) {
         let event = |output| if let Output::Event(event) = output { Some(RingOutput::Event(event)) } else { None };
         self.outputs.extend(reports.into_iter().filter_map(event));
     }
 
-    /// Takes a request of the services. Reports about it are added to `reports`.
-    pub(super) fn take_wish(&mut self, now: Duration, wish: Wish, reports: &mut VecDeque<Output>) {
-        match wish {
+    /// Handles a ring command, and appends the resulting events to `reports`.
+    pub(super) fn take_command(&mut self, now: Duration, command: Wish, reports: &mut VecDeque<Output>) {
+        match command {
             Wish::Join => {
                 let own = self.member.join(GroupName::new(GROUP).expect("short enough")).expect("a member joins once");
                 (self.connection, self.watch) = (Some(own), Some(Watch::new()));
@@ -269,8 +275,8 @@ impl RingMember {
                 // An error says that it is not in that group.
                 Group::ALL.into_iter().for_each(|group| _ = self.member.leave(&group.name()));
             }
-            Wish::Send(parcel) => {
-                self.unsent.push_back(parcel);
+            Wish::Send(outgoing) => {
+                self.unsent.push_back(outgoing);
                 self.send(reports);
             }
             Wish::Leave => self.member.shutdown(now),
@@ -280,7 +286,7 @@ impl RingMember {
     }
 
     /// Sends messages that wait, in order, as far as the ring takes them. The rest has to be tried again later: no
-    /// output says when the ring has room. Returns whether anything was sent.
+    /// output says when the ring has capacity again. Returns whether anything was sent.
     pub(super) fn send(&mut self, reports: &mut VecDeque<Output>) -> bool {
         let waiting = self.unsent.len();
         if waiting == 0 {
@@ -289,18 +295,19 @@ impl RingMember {
         let own = GroupName::new(GROUP).expect("short enough");
         while let Some(Parcel { to, payload }) = self.unsent.front() {
             let sent = match to {
-                Addressee::Own(stamp) if stamp.safe => self.member.send(&own, payload.clone(), Guarantee::Safe),
-                Addressee::Own(_) => self.member.send(&own, payload.clone(), Guarantee::Agreed),
-                Addressee::Peers(group) => self.member.send(&group.name(), payload.clone(), Guarantee::Agreed),
+                Destination::Own(stamp) if stamp.safe => self.member.send(&own, payload.clone(), Guarantee::Safe),
+                Destination::Own(_) => self.member.send(&own, payload.clone(), Guarantee::Agreed),
+                Destination::Peers(group) => self.member.send(&group.name(), payload.clone(), Guarantee::Agreed),
             };
             match sent {
                 Ok(()) => {
-                    if let (true, Addressee::Own(stamp)) = (self.observed, to) {
-                        let submitted = Order::Submitted { life: stamp.life, count: stamp.count };
+                    if let (true, Destination::Own(stamp)) = (self.observed, to) {
+                        let submitted = Order::Submitted { life: stamp.incarnation, count: stamp.count };
                         reports.push_back(Output::Event(Event::Order(submitted)));
                     }
                     self.unsent.pop_front();
                 }
+                // Do not try later messages: they would overtake this one.
                 Err(Busy::Synchronising | Busy::Queue { .. }) => break,
                 Err(error) => {
                     self.unsent.pop_front();

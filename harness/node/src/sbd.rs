@@ -6,7 +6,7 @@
 use cib_core::rules::parse_boolean;
 use std::time::Duration;
 
-/// How long sbd goes on feeding after the node's last answer.
+/// How long sbd continues feeding after the node's last answer.
 const DETECTION: Duration = Duration::from_secs(5);
 
 /// How far the start or the shutdown of a node has come.
@@ -20,7 +20,7 @@ pub enum Phase {
     Running,
     /// Its resources move away.
     Stopping,
-    /// It has left in order, so its end is no reason for a reset.
+    /// It has left cleanly, so its end is no reason for a reset.
     Stopped,
 }
 
@@ -74,13 +74,13 @@ pub struct Handshake {
     phase: Phase,
     needs_ping: bool,
     /// The last phase that sbd has been sent.
-    told: Option<Phase>,
+    reported: Option<Phase>,
 }
 
 impl Handshake {
     /// For a node that starts beside sbd.
     pub fn new(settings: &Settings) -> Handshake {
-        Handshake { phase: Phase::Waiting, needs_ping: settings.waits_for_ping, told: None }
+        Handshake { phase: Phase::Waiting, needs_ping: settings.waits_for_ping, reported: None }
     }
 
     /// What to answer to a ping. While it is [`Phase::Waiting`], the node is [held](crate::Node::held).
@@ -89,13 +89,13 @@ impl Handshake {
     }
 
     /// sbd has been sent this phase.
-    pub fn handle_ping(&mut self, told: Phase) {
-        self.told = Some(told);
+    pub fn handle_ping(&mut self, reported: Phase) {
+        self.reported = Some(reported);
     }
 
     /// sbd runs and has finished starting. Call this at intervals while that is so.
     pub fn handle_ready(&mut self) {
-        if self.phase == Phase::Waiting && (self.told.is_some() || !self.needs_ping) {
+        if self.phase == Phase::Waiting && (self.reported.is_some() || !self.needs_ping) {
             self.phase = Phase::Running;
         }
     }
@@ -112,9 +112,9 @@ impl Handshake {
         self.phase = Phase::Stopped;
     }
 
-    /// Whether the process has to stay, because sbd would take its end for a crash.
+    /// Whether the process has to stay, because sbd would treat its exit as a crash.
     pub fn must_linger(&self) -> bool {
-        self.phase == Phase::Stopped && self.told.is_some_and(|told| told != Phase::Stopped)
+        self.phase == Phase::Stopped && self.reported.is_some_and(|reported| reported != Phase::Stopped)
     }
 }
 

@@ -16,8 +16,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Whether an action cancels an operation that has long ended: only its failure is left in the history. Like the
-/// released scheduler, ours orders that each time as long as the resource is not managed.
+/// Whether an action cancels an operation that has long ended: only its failure is left in the history. Like
+/// Pacemaker's scheduler, ours orders that each time as long as the resource is not managed.
 fn is_over(cib: &Document, element: &policy_core::scheduler::graph::Element) -> bool {
     let Some(place) = element.node.as_ref().filter(|_| element.operation == "cancel") else { return false };
     let mut states = cib.path(cib.root(), &["status"]).into_iter().flat_map(|s| cib.children_named(s, "node_state"));
@@ -38,7 +38,7 @@ pub struct Plan {
     pub utc_offset: i32,
     /// The time of the plan, in seconds since 1970.
     pub(super) clock: i64,
-    /// When it has to be made anew at the latest, in seconds since 1970.
+    /// When it must be recomputed at the latest, in seconds since 1970.
     expires: Option<i64>,
     /// The series in which its input is kept.
     pub(super) series: Series,
@@ -53,12 +53,23 @@ pub struct Plan {
 pub(super) struct Planning {
     /// Local time against UTC, in seconds, positive to the east.
     pub(super) utc_offset: i32,
-    /// What the last plan complained of.
+    /// The errors that the last plan reported.
     complaints: BTreeSet<String>,
     /// The last plan, if the node is [observed](super::NodeConfig::observed).
     last: Option<Plan>,
     /// The nodes that were listed when this one started, and have not been in its CIB since.
     pub(super) unseen: Vec<u32>,
+}
+
+/// Why there is no plan.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PlanError {
+    #[error(transparent)]
+    Prepare(#[from] policy_core::PrepareError),
+    #[error(transparent)]
+    Schedule(#[from] policy_core::Error),
+    #[error("the scheduler has hit a bug in this program. Please report it")]
+    Panicked,
 }
 
 /// Makes a plan from the stored CIB, the coordinator's request, the nodes that joined without quorum, and the time.
@@ -67,24 +78,24 @@ pub(super) fn plan(
     request: &ScheduleRequest,
     newcomers: &[u32],
     options: &Options,
-) -> Result<Plan, String> {
-    let mut input = prepare_for(stored, request, options.clock).map_err(|error| error.to_string())?;
+) -> Result<Plan, PlanError> {
+    let mut input = prepare_for(stored, request, options.clock)?;
     exclude_newcomers(&mut input, newcomers, options);
-    let mut model = Model::read(&input, options).map_err(|error| error.to_string())?;
+    let mut model = Model::read(&input, options)?;
     if let Some(other) = reconnect_guests(&input, &model, options) {
-        model = Model::read(&other, options).map_err(|error| error.to_string())?;
+        model = Model::read(&other, options)?;
         input = other;
     }
     let (mut graph, mut safeguards) = model.decide_for_execution();
     if let Some(other) = model.revised_input(&input, &graph) {
-        model = Model::read(&other, options).map_err(|error| error.to_string())?;
+        model = Model::read(&other, options)?;
         (graph, safeguards) = model.decide_for_execution();
         input = other;
     }
     graph.header.transition_id = request.transition;
     let expires = model.next_expiry();
-    // Other warnings do not count: the released coordinator, too, keeps a plain `pe-input` when it warns that it may
-    // not fence unseen nodes.
+    // Other warnings do not count: Pacemaker, too, keeps a plain `pe-input` when it warns that it may not fence unseen
+    // nodes.
     let series = match () {
         () if model.messages.iter().any(|m| matches!(m.level, Level::ConfigError | Level::Error)) => Series::Wrong,
         () if graph.steps.iter().any(|s| s.action.element.operation == "stonith") => Series::Warned,
@@ -110,7 +121,7 @@ impl Services {
         let (mut stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
         self.add_unseen_nodes(&mut stored);
         let newcomers = self.controller.joined_without_quorum().collect();
-        self.lend(now, Task::Schedule { request: Box::new(request), stored, newcomers, options });
+        self.offload(now, Task::Schedule { request: Box::new(request), stored, newcomers, options });
     }
 
     /// Where two partitions may act at once, a listed node that the CIB lacks may be in the other one. With an entry,
@@ -132,7 +143,7 @@ impl Services {
     }
 
     /// Passes the scheduler's result to the controller.
-    pub(super) fn planned(&mut self, now: Duration, request: &ScheduleRequest, plan: Result<Plan, String>) {
+    pub(super) fn planned(&mut self, now: Duration, request: &ScheduleRequest, plan: Result<Plan, PlanError>) {
         let mut source = None;
         let graph = match plan {
             Ok(mut plan) => {
@@ -153,7 +164,7 @@ impl Services {
                 };
                 safeguards.apply(&mut graph);
                 graph.header.recheck_by = expires;
-                self.wait_for_guardians(&mut graph);
+                self.wait_for_supervisors(&mut graph);
                 graph
             }
             Err(reason) => {
@@ -161,7 +172,7 @@ impl Services {
                     "{ATTENTION}the configuration is invalid, so the cluster takes no action until it is changed: \
                      {reason}"
                 );
-                self.tell(super::Event::Warning(text));
+                self.emit(super::Event::Warning(text));
                 let mut nothing = CompactGraph::default();
                 nothing.header.transition_id = request.transition;
                 nothing
@@ -170,11 +181,11 @@ impl Services {
         let source = source.unwrap_or_else(|| format!("pe-input-{}", request.transition));
         self.controller.handle_compact_graph(now, request.reference, graph, &source);
         if let Some(repetition) = self.controller.poll_repetition() {
-            self.tell(super::Event::Warning(format!("{ATTENTION}{repetition}")));
+            self.emit(super::Event::Warning(format!("{ATTENTION}{repetition}")));
         }
     }
 
-    /// The scheduler's options, with the present time.
+    /// The scheduler's options, with the current time.
     pub(super) fn scheduling(&self, now: Duration) -> Options {
         let clock = i64::try_from((self.config.epoch + now).as_secs()).unwrap_or(i64::MAX);
         let utc_offset = self.planning.utc_offset;
@@ -190,13 +201,11 @@ impl Services {
     }
 
     /// The last plan of this node as coordinator, if it is [observed](super::NodeConfig::observed).
-    #[doc(hidden)]
     pub fn plan(&self) -> Option<&Plan> {
         self.planning.last.as_ref()
     }
 
-    /// Lets go of that plan, which in a large cluster is as large as the CIB.
-    #[doc(hidden)]
+    /// Drops that plan, which in a large cluster is as large as the CIB.
     pub fn forget_plan(&mut self) {
         self.planning.last = None;
     }

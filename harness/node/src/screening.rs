@@ -1,5 +1,5 @@
 //! Passes requests of tools to the CIB without letting them overwrite its status, and restores the status after tools
-//! on nodes that do not see to that. See [`cib_core::cib::screen`].
+//! on nodes that do not prevent this. See [`cib_core::cib::screen`].
 
 use super::services::{OWN_CLIENT, Writer};
 use super::{Event, Services, schedule};
@@ -22,7 +22,7 @@ impl Services {
         }
     }
 
-    /// Sends a request of the node's own parts.
+    /// Sends a request of the node's own components.
     pub(super) fn submit(&mut self, now: Duration, writer: Writer, request: Request) {
         let id = self.await_reply(writer);
         self.replica.handle_request(now, id, request.from(&self.config.name, OWN_CLIENT));
@@ -35,7 +35,7 @@ impl Services {
     }
 
     fn screen(&mut self, now: Duration, mut request: Request) -> Result<Request, Code> {
-        // A node that stands for Pacemaker or the first release sends what those send.
+        // A node that emulates Pacemaker or Metronome 0.1.0 sends what those send.
         if *self.config.formats.end() < 2 {
             return Ok(request);
         }
@@ -49,7 +49,7 @@ impl Services {
         let Screened { request, ignored, reprobe, .. } = cib.screen(request, &is_managed)?;
         if ignored && !self.probe_again(now, &reprobe) {
             let client = request.client.as_deref().unwrap_or_default();
-            self.tell(Event::Warning(format!("ignored the changes of {client} to the status section of the CIB")));
+            self.emit(Event::Warning(format!("ignored the changes of {client} to the status section of the CIB")));
         }
         Ok(request)
     }

@@ -1,10 +1,10 @@
-//! Everything of a node above its ring: its parts and their state.
+//! The components of a node above its ring, and their state.
 
-use super::differing::Differing;
 use super::durable::Durable;
 use super::guardian::{Notices, Tracking};
 use super::inputs::{Inputs, SavedInput};
-use super::own_runs::OwnRuns;
+use super::metadata_runs::MetadataRuns;
+use super::mismatches::Mismatches;
 use super::peers::{Neighbours, Peers};
 use super::records::Records;
 use super::schedule::Planning;
@@ -27,7 +27,7 @@ use std::fmt;
 use std::time::Duration;
 use totem_core::wire::RingId;
 
-/// The name under which the node's own parts write to the CIB.
+/// The name under which the node's own components write to the CIB.
 pub(super) const OWN_CLIENT: &str = "crmd";
 
 /// Who asked for a CIB write.
@@ -35,7 +35,7 @@ pub(super) const OWN_CLIENT: &str = "crmd";
 pub(super) enum Writer {
     Controller(u64),
     Attributes(u64),
-    /// One of the node's own parts, which does not wait for the answer.
+    /// One of the node's own components, which does not wait for the answer.
     Nobody,
     /// The node restores an overwritten status, after this number of changes of the CIB.
     Restoration(u64),
@@ -51,8 +51,8 @@ pub(super) enum Writer {
 /// Everything of a node above its ring: its copy of the CIB, controller, attribute manager, executor and fencer.
 ///
 /// A [`Node`](super::Node) drives these and a [`RingMember`](super::RingMember) as one. A driver that runs them apart
-/// passes the member's outputs to [`handle_ring`](Services::handle_ring), and the services'
-/// [wishes](crate::ServicesOutput::Ring) to the member.
+/// passes the member's outputs to [`handle_ring`](Services::handle_ring), and the services' [ring
+/// commands](crate::ServicesOutput::Ring) to the member.
 pub struct Services {
     pub(super) config: NodeConfig,
     pub(super) replica: Replica,
@@ -72,9 +72,9 @@ pub struct Services {
     pub(super) members: Vec<u32>,
     pub(super) quorate: bool,
     /// The ring that is being installed: set from the transitional configuration until quorum is decided.
-    pub(super) coming: Option<RingId>,
+    pub(super) pending_ring: Option<RingId>,
     pub(super) in_group: Vec<u32>,
-    /// The signs that the ring takes for the end of a member.
+    /// The failure detection signals that the ring uses.
     pub(super) signs: totem_core::member::Signs,
     /// Nodes that have left the ring since the services last synchronised, but not the group.
     pub(super) departed: BTreeSet<u32>,
@@ -82,13 +82,13 @@ pub struct Services {
     pub(super) writing: BTreeMap<u64, Writer>,
     pub(super) syncing: Option<u64>,
     pub(super) sent: u32,
-    /// Orders of the controller that wait for others, by their nodes.
+    /// Batched operation requests, by target node.
     pub(super) orders: BTreeMap<u32, Vec<controller::Message>>,
     /// Number of changes of the CIB so far.
     pub(super) cib_changes: u64,
     /// The last of them, if it came from a request and the node is [observed](NodeConfig::observed).
     pub(super) last_patch: Option<Patch>,
-    pub(super) runs: OwnRuns,
+    pub(super) runs: MetadataRuns,
     /// Remote nodes whose connection this node takes over from another one.
     pub(super) taking_over: BTreeSet<String>,
     /// Remote hosts that are connected.
@@ -98,24 +98,24 @@ pub struct Services {
     pub(super) ending: Option<u8>,
     /// When a node that has withdrawn its votes ends.
     pub(super) ends_at: Option<Duration>,
-    /// When the first timer is due, as found after the last turn.
+    /// The earliest deadline, as of the last iteration.
     pub(super) wake: Option<Duration>,
-    /// Number of those turns.
-    pub(super) turns: u64,
-    /// The user whose request is being carried out.
-    pub(super) asker: Asker,
+    /// The number of iterations.
+    pub(super) iterations: u64,
+    /// The user whose request is being executed.
+    pub(super) caller: Asker,
     pub(super) planning: Planning,
     /// The inputs of plans that wait for the driver, if they are kept.
     pub(super) inputs: Option<Inputs>,
     pub(super) saved: VecDeque<SavedInput>,
-    /// News about changes of the CIB, if the driver asks for them.
+    /// Events derived from CIB changes, if the driver has enabled them.
     pub(super) changes: Option<VecDeque<CibNews>>,
     pub(super) alert_sentences: crate::journal::AlertSentences,
-    pub(super) stays: fence::Stays,
+    pub(super) join_times: fence::JoinTimes,
     pub(super) watchdogs: watchdog::State,
     /// What may be active on this machine.
     pub(super) tracking: Tracking,
-    /// What guardians say may be active on theirs.
+    /// What supervisors say may be active on theirs.
     pub(super) notices: Notices,
     /// The releases of the members, and the message formats they understand.
     pub(super) releases: upgrade::Members,
@@ -124,16 +124,16 @@ pub struct Services {
     pub(super) neighbours: Neighbours,
     /// Results of fencing operations that administrators ordered.
     pub(super) fenced: VecDeque<(u64, FencingReply)>,
-    /// Questions between nodes about what they keep.
+    /// Remote reads of records.
     pub(super) records: Records,
     pub(super) outputs: VecDeque<Output>,
-    pub(super) wishes: VecDeque<Wish>,
+    pub(super) ring_commands: VecDeque<Wish>,
     /// Whether they are [held](super::Node::held) back.
     pub(super) held: bool,
     pub(super) durable: Durable,
-    pub(super) differing: Differing,
+    pub(super) mismatches: Mismatches,
     /// Whether the driver does long computations.
-    pub(super) lends: bool,
+    pub(super) offloads_work: bool,
     pub(super) work: VecDeque<Work>,
 }
 
@@ -163,7 +163,7 @@ impl Services {
         replica.protect_status();
         replica.identify(&config.cluster_name, config.seed);
         replica.set_nodes(config.whole_cluster().len());
-        if config.plays_pacemaker() {
+        if config.emulates_pacemaker() {
             replica.handle_copy(MemberId(config.id), None);
         }
         let epoch = config.epoch;
@@ -185,14 +185,14 @@ impl Services {
             compared: None,
             members: Vec::new(),
             quorate: false,
-            coming: None,
+            pending_ring: None,
             in_group: Vec::new(),
             signs: totem_core::member::Signs::default(),
             departed: BTreeSet::new(),
             next_request: 1,
             writing: BTreeMap::new(),
             syncing: None,
-            runs: OwnRuns::default(),
+            runs: MetadataRuns::default(),
             taking_over: BTreeSet::new(),
             remote_hosts: connections::RemoteHosts::default(),
             described_by: Vec::new(),
@@ -203,14 +203,14 @@ impl Services {
             ending: None,
             ends_at: None,
             wake: None,
-            turns: 0,
-            asker: Asker::default(),
+            iterations: 0,
+            caller: Asker::default(),
             planning: Planning::default(),
             inputs: None,
             saved: VecDeque::new(),
             changes: None,
             alert_sentences: Default::default(),
-            stays: fence::Stays::of(now),
+            join_times: fence::JoinTimes::of(now),
             watchdogs: watchdog::State::default(),
             tracking: Tracking::default(),
             notices: Notices::default(),
@@ -220,18 +220,18 @@ impl Services {
             fenced: VecDeque::new(),
             records: Records::default(),
             outputs: VecDeque::new(),
-            wishes: VecDeque::from_iter((!config.plays_pacemaker()).then_some(Wish::Join)),
+            ring_commands: VecDeque::from_iter((!config.emulates_pacemaker()).then_some(Wish::Join)),
             held: false,
             durable: Durable::default(),
-            differing: Differing::default(),
-            lends: false,
+            mismatches: Mismatches::default(),
+            offloads_work: false,
             work: VecDeque::new(),
             config,
         };
         services.begin_formats();
         match (services.is_beside_pacemaker(), services.releases.confirmed()) {
             (false, _) => {}
-            (true, 1) => services.speak_pacemaker(),
+            (true, 1) => services.join_pacemaker_groups(),
             (true, _) => services.replica.leave_pacemaker(),
         }
         services.remember_names(&BTreeMap::new());
@@ -240,12 +240,12 @@ impl Services {
         services.planning.unseen = services.config.whole_cluster();
         services.replica.set_voters(services.config.voters());
         for finding in findings {
-            services.tell(stored::event_of(&finding));
+            services.emit(stored::event_of(&finding));
         }
         if services.config.totem.quorum.provider.is_none() {
             let text = "corosync.conf has no 'quorum { provider: corosync_votequorum }': this node never has quorum, \
                 and starts no resources";
-            services.tell(Event::Warning(format!("{ATTENTION}{text}")));
+            services.emit(Event::Warning(format!("{ATTENTION}{text}")));
         }
         services.controller.handle_cib(now, services.replica.cib().document(), &[], None);
         services.configure_fencer(now);
@@ -254,7 +254,7 @@ impl Services {
 
     pub(super) fn take_exit(&mut self, now: Duration, run: RunId, exit: Exit) {
         // The fencer counts its runs from 2^63 + 1.
-        if OwnRuns::owns(run) {
+        if MetadataRuns::owns(run) {
             if let Some((agent, meta)) = self.runs.finish(run, &exit) {
                 self.controller.handle_agent(now, agent, meta);
             }
@@ -315,7 +315,6 @@ impl Services {
     }
 
     /// Lets a simulation call the controller directly.
-    #[doc(hidden)]
     pub fn with_controller(&mut self, now: Duration, tell: impl FnOnce(&mut Controller)) {
         tell(&mut self.controller);
         self.pump(now);
@@ -327,14 +326,15 @@ impl Services {
         self.outputs.pop_front()
     }
 
-    /// The next request to the ring member, in order.
+    /// The next ring command.
     #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Ring`")]
+    #[doc(alias = "poll_ring_command")]
     pub fn poll_wish(&mut self) -> Option<Wish> {
-        self.next_wish()
+        self.next_ring_command()
     }
 
-    pub(super) fn next_wish(&mut self) -> Option<Wish> {
-        if self.held { None } else { self.wishes.pop_front() }
+    pub(super) fn next_ring_command(&mut self) -> Option<Wish> {
+        if self.held { None } else { self.ring_commands.pop_front() }
     }
 
     /// Whether it was started [held](super::Node::held), and has not been released.
@@ -353,7 +353,7 @@ impl Services {
         self.wake
     }
 
-    /// When the first of the parts has a timer due.
+    /// When the first of the components has a timer due.
     pub(super) fn next_timeout(&self) -> Option<Duration> {
         [
             self.replica.poll_timeout(),
@@ -434,21 +434,21 @@ impl Services {
     }
 
     /// The last change of its copy, if a request has made it and the node is [observed](NodeConfig::observed).
-    #[doc(hidden)]
     pub fn last_patch(&self) -> Option<&Patch> {
         self.last_patch.as_ref()
     }
 
-    /// Number of inputs so far that concerned more than the ring. While it stays the same, so does everything that a
-    /// node shows, except timers of the ring.
+    /// Iteration count: the number of inputs so far that reached the services. While it is unchanged, so is all visible
+    /// state except the ring's timers.
+    #[doc(alias = "iterations")]
     pub fn turns(&self) -> u64 {
-        self.turns
+        self.iterations
     }
 
     /// Whether its copy is known to equal that of all members.
     pub fn cib_is_synchronized(&self) -> bool {
-        // Between a change of the ring and the group's new view, the copy still goes by the old view.
-        self.coming.is_none() && self.replica.phase() == replica::Phase::Synchronized
+        // Between a change of the ring and the group's new view, the copy still uses the old view.
+        self.pending_ring.is_none() && self.replica.phase() == replica::Phase::Synchronized
     }
 
     /// Digest of its copy.
@@ -466,7 +466,7 @@ impl Services {
         self.fencer.status()
     }
 
-    pub(super) fn tell(&mut self, event: Event) {
+    pub(super) fn emit(&mut self, event: Event) {
         self.outputs.push_back(Output::Event(event));
     }
 }

@@ -52,7 +52,6 @@ impl Stored {
     /// For a node that cannot store numbers of rings, because its disk is full or fails. No two rings may have one
     /// number ([TM-8.3]), so each start takes higher ones than the one before: milliseconds since 1970, and there are
     /// never as many rings.
-    #[doc(hidden)]
     pub fn counted_by_clock(self, since_1970: std::time::Duration) -> Stored {
         let clock = u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX / 2);
         Stored { ring_sequence: self.ring_sequence.max(clock), reserved: 1 << 20, ..self }
@@ -76,7 +75,7 @@ impl Stored {
     /// The files of the CIB. A node without any begins with `initial`.
     ///
     /// # Errors
-    /// `initial` is needed and is no valid CIB.
+    /// `initial` is needed and is not a valid CIB.
     pub(super) fn cib_files(&self, initial: Option<&str>) -> Result<Vec<CibFile>, NodeError> {
         match (self.files.is_empty(), initial) {
             (true, Some(text)) => first_files(text).map_err(|error| NodeError::InitialCib(error.to_string())),
@@ -119,7 +118,7 @@ pub(super) fn format_steps(format: u32) -> [Persist; 4] {
 }
 
 /// Whether a step writes the document, and not a number.
-pub(super) fn is_of_document(step: &Persist) -> bool {
+pub(super) fn writes_document(step: &Persist) -> bool {
     let (Persist::Remove(name)
     | Persist::Link { from: name, .. }
     | Persist::Write { name, .. }
@@ -140,8 +139,10 @@ fn number_steps(name: &str, number: u64) -> [Persist; 4] {
     let temporary = format!("{name}.new");
     [
         Persist::Write { name: temporary.clone(), content: format!("{number}\n") },
+        // Sync before the rename, or a crash could leave the final name on an empty file.
         Persist::Sync(temporary.clone()),
         Persist::Rename { from: temporary, to: name.to_owned() },
+        // The rename is durable only once the directory is synced (fsync(2)).
         Persist::SyncDirectory,
     ]
 }

@@ -1,4 +1,4 @@
-//! Events in words for administrators.
+//! Human-readable descriptions of events.
 
 use super::Event;
 use agents::transcript::{Level, Program, Transcript};
@@ -61,8 +61,8 @@ impl Kind {
 /// Warnings that begin with this need an administrator to act; the others are details.
 pub(crate) const ATTENTION: &str = "Attention: ";
 
-/// What an event is about, and the words for it. `is_dc` says whether it comes from the coordinator: what all nodes
-/// notice alike is reported by the coordinator only.
+/// The category and text of an event. `is_dc` says whether it comes from the coordinator: what all nodes notice alike
+/// is reported by the coordinator only.
 pub fn headline(event: &Event, is_dc: bool) -> (Kind, String) {
     match event {
         Event::Ring { id, members } => (Kind::Ring, format!("ring {id} formed: {}", members.join(" "))),
@@ -97,7 +97,7 @@ pub struct Line {
     pub node: Option<String>,
     /// What it is about.
     pub kind: Kind,
-    /// The words.
+    /// The text.
     pub text: String,
 }
 

@@ -163,7 +163,7 @@ mod tests {
 
     /// `agents` and `policy_core` may not import each other, so both have these texts. This test keeps them the same.
     #[test]
-    fn both_sides_say_the_same_of_a_result() {
+    fn both_crates_have_the_same_result_texts() {
         for code in [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 190, 191, 193] {
             assert_eq!(ExitStatus(code).text(), result_text(i32::from(code)), "exit status {code}");
         }

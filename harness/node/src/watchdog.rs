@@ -1,23 +1,21 @@
-//! Relying on watchdogs [CT-9.8].
+//! Watchdog fencing [CT-9.8].
 //!
 //! With `stonith-watchdog-timeout`, a lost node counts as reset by its own watchdog after that time. That is true only
 //! of nodes that feed a watchdog, know of the setting, and stop feeding when they have lost their cluster. So each such
-//! node promises it, by the attribute [`PROMISE`] in the configuration, and only nodes that have promised are taken for
-//! reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
+//! node promises it, by the attribute [`PROMISE`] in the configuration, and only nodes that have promised are assumed
+//! to be reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
 
 use super::guardian::Farewell;
 use super::services::Writer;
 use super::timeline::ATTENTION;
+use super::upgrade::STAY_DOWN;
 use super::{Event, Output, Services};
 use cib_core::rules::parse_milliseconds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The node attribute by which a node promises that it is reset within so many seconds of losing its cluster.
+/// The node attribute by which a node promises that it is reset within this many seconds of losing its cluster.
 pub(super) const PROMISE: &str = "watchdog";
-
-/// The exit code of a node that must not be started again.
-const STAY_DOWN: u8 = 100;
 
 /// The option's newer and older name.
 const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
@@ -25,7 +23,7 @@ const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout
 /// What was reported last, so as not to repeat it, and how the ring was seen last.
 #[derive(Debug, Default)]
 pub(super) struct State {
-    /// Since when the ring is being formed anew.
+    /// When the current membership change began.
     forming_since: Option<Duration>,
     /// That has taken so long that the others may have formed one without this node.
     quorum_expired: bool,
@@ -79,7 +77,7 @@ impl Services {
 
     /// How long after a ring was formed without it a node with this promise is surely reset. Forming that ring took a
     /// consensus timeout, and the node's lease began at most a token timeout into it.
-    fn surely_reset(&self, promise: Duration) -> Duration {
+    fn reset_bound(&self, promise: Duration) -> Duration {
         let timers = &self.config.totem.totem.timers;
         timers
             .token
@@ -92,6 +90,7 @@ impl Services {
     /// two apart calls this before [`handle_timeout`](Self::handle_timeout) and [`may_go_on`](Self::may_go_on).
     pub fn handle_ring_state(&mut self, now: Duration, settled: bool) {
         self.fencer.set_peers_settled(settled);
+        // Keep the earliest time: a ring that fails to form repeatedly must not renew the quorum lease.
         let since = (!settled).then(|| self.watchdogs.forming_since.unwrap_or(now));
         self.watchdogs.forming_since = since;
         self.watchdogs.quorum_expired =
@@ -134,7 +133,7 @@ impl Services {
             )
         });
         if self.watchdogs.refusal != refusal {
-            refusal.iter().for_each(|text| self.tell(Event::Warning(format!("{ATTENTION}{text}"))));
+            refusal.iter().for_each(|text| self.emit(Event::Warning(format!("{ATTENTION}{text}"))));
             self.watchdogs.refusal.clone_from(&refusal);
         }
         let promise = self.own_promise().filter(|_| setting != Setting::Off && refusal.is_none());
@@ -142,25 +141,29 @@ impl Services {
         let promised = self.promised();
         let wait = match setting {
             Setting::Off => None,
+            // Only a node without quorum stops feeding. If this side lacks quorum, or both sides can have it, the lost
+            // node may still be running.
             _ if alone || !self.quorate => None,
             Setting::Wait(wait) => Some(wait),
             Setting::Automatic => promised.iter().map(|(_, promise)| *promise).max(),
         };
+        // A node that needs longer than the configured wait could still be running when that ends.
         let within = |promise: Duration| wait.is_some_and(|wait| promise <= wait);
         let longest = promised.iter().map(|(_, promise)| *promise).filter(|promise| within(*promise)).max();
         let nodes: BTreeSet<String> =
             promised.into_iter().filter(|(_, promise)| within(*promise)).map(|(name, _)| name).collect();
         self.fencer.set_watchdog_nodes(nodes);
-        let wait = wait.max(longest.map(|promise| self.surely_reset(promise)));
+        // The configured wait is only a minimum: the lost node keeps feeding until its quorum lease expires.
+        let wait = wait.max(longest.map(|promise| self.reset_bound(promise)));
         self.fencer.set_watchdog(now, wait);
     }
 
-    /// Pacemaker's nodes take every lost node for reset, and promise nothing: one that cannot keep to the setting
-    /// leaves the cluster. So does this one.
+    /// Pacemaker assumes that every lost node is reset, and records no promises. A node that cannot honour the setting
+    /// leaves the cluster, and so does this one.
     fn rely_like_pacemaker(&mut self, now: Duration, setting: Setting, refusal: Option<String>) {
         // A stored copy may have a setting that the cluster has given up.
         if let Some(why) = refusal.as_ref().filter(|_| self.cib_is_synchronized() && self.watchdogs.refusal.is_none()) {
-            self.tell(Event::Warning(format!(
+            self.emit(Event::Warning(format!(
                 "{ATTENTION}stonith-watchdog-timeout is set, so Pacemaker's nodes would take this one for reset if it \
                  is lost, but {why}. It leaves the cluster"
             )));
@@ -206,23 +209,27 @@ impl Services {
         }
     }
 
-    /// Whether to feed the watchdog of this machine. Not if others may count it as reset while it still runs something
-    /// of the cluster.
+    /// Whether to feed this machine's watchdog. False if the others may assume a reset while resources may still be
+    /// active here.
+    #[doc(alias = "may_feed_watchdog")]
     pub fn may_go_on(&self) -> bool {
+        // `tracking` covers what the CIB and the executor can miss after a restart: a setting that never reached the
+        // disk, and resources that an earlier process started.
         (self.quorate && !self.watchdogs.quorum_expired)
             || !self.tracking.watchdog_fencing
             || (self.tracking.is_empty() && !self.executor.may_hold_something())
     }
 
     /// Whether a node that ends with this exit code may stop its watchdog.
-    #[doc(hidden)]
     pub fn may_disarm_watchdog(&self, code: u8) -> bool {
-        code == 0 && (!self.tracking.watchdog_fencing || (self.may_go_on() && self.farewell(code) == Farewell::Left))
+        // A clean exit is not enough: inherited resources that were never probed may still be active.
+        code == 0 && (!self.tracking.watchdog_fencing || (self.may_go_on() && self.exit_reason(code) == Farewell::Left))
     }
 
-    /// If the driver only ends the node, its guardian stops the resources, and its watchdog resets the machine.
+    /// If the driver only ends the node, its supervisor stops the resources, and its watchdog resets the machine.
     pub(super) fn reset_machine(&mut self) {
-        self.say_farewell(STAY_DOWN);
+        // Without this the supervisor would treat the exit as a crash, and restart the node.
+        self.report_exit(STAY_DOWN);
         self.outputs.push_back(Output::Reset);
     }
 }

@@ -4,13 +4,13 @@
 //!
 //! | format | defined by | a message is |
 //! | --- | --- | --- |
-//! | 1 | commit 4bdb6c3 | a [`Stamp`] and an [`Envelope`], as postcard writes them; `wire/format-1.txt` holds every kind of it, byte for byte |
-//! | 2 | the commit that adds this table | a [`Stamp`], the number 4, and a [`Frame`]: format, kind by its name, length, body |
+//! | 1 | commit 4bdb6c3 | a [`Stamp`] and an [`Envelope`] in postcard; `wire/format-1.txt` pins every kind |
+//! | 2 | commit fb5cf2f | a [`Stamp`], the number 4, and a [`Frame`]: format, kind by its name, length, body |
 //!
 //! A node that speaks format 1 ignores what it cannot read, and it knows no envelope with the number 4. So everything
 //! new begins with that number. A node sends format 2 when the cluster was confirmed for it
-//! ([`upgrade`](super::upgrade)) and every member of the group speaks it. Elections and joins stay in format 1 for
-//! ever, so that a node that is refused can read the refusal.
+//! ([`upgrade`](super::upgrade)) and every member of the group speaks it. Elections and joins stay in format 1 forever,
+//! so that a node that is refused can read the refusal.
 //!
 //! In a large group whose members all say in their [`Introduction`] that they read it, a long message of either format
 //! travels inside one of the kind `packed`.
@@ -30,13 +30,12 @@
 //! **To retire a kind**, stop sending it. Keep reading it until [`OLDEST`] is a format in which nobody sends it.
 //!
 //! **A new format** is needed only if known kinds are to be written differently. [`NEWEST`] grows by one, the table
-//! gets a row, and [`Message::encode`] writes as the format says that it is given. `wire/format-N.txt` pins the format
-//! before.
+//! gets a row, and [`Message::encode`] writes the format that it is given. `wire/format-N.txt` pins the format before.
 
 mod packed;
 
 use self::packed::Packed;
-use super::orders::Orders;
+use super::batching::Orders;
 use super::records::{Finding, Inquiry};
 use super::upgrade::{Confirmation, Introduction};
 use policy_core::coordinator::{attributes, controller};
@@ -58,25 +57,23 @@ const INVOKE: u32 = 11;
 /// One message of the cluster's group.
 #[derive(Clone, Debug, PartialEq)]
 #[expect(clippy::large_enum_variant, reason = "one at a time, and nearly all are of the largest kind")]
-#[doc(hidden)]
 pub enum Message {
-    /// A message that the first release knows, too.
+    /// A message that Metronome 0.1.0 knows, too.
     First(Envelope),
     /// Who the sender is.
     Introduction(Introduction),
     /// An upgrade was confirmed.
     Confirmation(Confirmation),
-    /// A node wants to read what another one keeps.
+    /// A request to read another node's records.
     Inquiry(Inquiry),
     /// The answer to an inquiry.
     Finding(Finding),
-    /// Several orders for one node.
+    /// A batch of operation requests for one node.
     Orders(Orders),
 }
 
 /// The kinds of format 1. This enum is closed: its numbers are on the wire.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum Envelope {
     /// Between controllers.
     Controller(controller::Receiver, controller::Message),
@@ -107,10 +104,9 @@ mod block {
 /// The number of a message among those of its sender, which tells messages of equal content apart. Every message of
 /// every format begins with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct Stamp {
-    /// The start of the sender.
-    pub(super) life: u32,
+    /// The incarnation of the sender.
+    pub(super) incarnation: u32,
     /// Counts its messages from 0.
     pub(super) count: u32,
     /// It was sent with [`Guarantee::Safe`](totem_core::ring::Guarantee::Safe).
@@ -150,13 +146,12 @@ impl<'a> Fields<'a> {
 
 /// Why a message was ignored.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub enum Unread {
     /// This release does not know its kind.
     Kind(String),
     /// It does not begin like any message.
     Format,
-    /// It was cut, or garbled.
+    /// It is truncated or corrupt.
     Cut(String),
     /// It came in one of Pacemaker's groups; with the reason.
     Pacemakers(String),
@@ -181,14 +176,14 @@ enum Layer {
 }
 
 /// Names of unknown kinds are shown up to this length.
-const LONGEST_NAME: usize = 40;
+const MAX_NAME_LEN: usize = 40;
 
 impl Message {
     /// Writes the message in a format that all members read.
-    #[doc(hidden)]
     pub fn encode(&self, stamp: Stamp, format: u32) -> Vec<u8> {
         match self {
-            Message::First(envelope) if format < 2 || envelope.is_of_joining() => encoded(&(stamp, envelope)),
+            // Elections and joins stay in format 1, so that a node that is too old can read its refusal.
+            Message::First(envelope) if format < 2 || envelope.is_election_or_join() => encoded(&(stamp, envelope)),
             Message::First(Envelope::Controller(to, message)) => framed(stamp, "controller", &(to, message)),
             Message::First(Envelope::Attributes(message)) => framed(stamp, "attributes", message),
             Message::First(Envelope::Fencer(to, message)) => framed(stamp, "fencer", &(to, message)),
@@ -212,7 +207,6 @@ impl Message {
 
     /// Reads a message, as a node does whose newest format is `newest`. Gives the stamp as well, unless not even that
     /// can be read.
-    #[doc(hidden)]
     pub fn decode(bytes: &[u8], newest: u32) -> (Option<Stamp>, Result<Message, Unread>) {
         Self::decode_layer(bytes, newest, Layer::Outer)
     }
@@ -251,13 +245,14 @@ impl Message {
     }
 
     fn decode_frame(bytes: &[u8], newest: u32, layer: Layer) -> Result<Message, Unread> {
-        let shown = |kind: &str| kind.escape_debug().take(LONGEST_NAME).collect::<String>();
+        let shown = |kind: &str| kind.escape_debug().take(MAX_NAME_LEN).collect::<String>();
         let Ok(Frame { format, kind, body }) = postcard::from_bytes(bytes) else {
             let begins = postcard::take_from_bytes::<(u32, &str)>(bytes);
             return Err(begins.map_or(Unread::Format, |((_, kind), _)| Unread::Cut(shown(kind))));
         };
         let mut fields = Fields(body);
         let message = match kind {
+            // Checked first: a known kind may have another layout in a newer format, and postcard would not notice.
             _ if format > newest => return Err(Unread::Kind(format!("{} in format {format}", shown(kind)))),
             "controller" => fields.first().map(|(to, m)| Message::First(Envelope::Controller(to, m))),
             "attributes" => fields.first().map(|m| Message::First(Envelope::Attributes(m))),
@@ -270,6 +265,7 @@ impl Message {
             "inquiry" => fields.first().map(Message::Inquiry),
             "finding" => fields.first().map(Message::Finding),
             "orders" => fields.first().map(Message::Orders),
+            // Only one level of compression, which bounds recursion and expansion.
             packed::KIND if layer == Layer::Outer => {
                 let inner = fields.first().ok().and_then(|packed: Packed<'_>| packed.unpack());
                 return Self::decode_layer(&inner.ok_or_else(|| Unread::Cut(kind.to_owned()))?, newest, Layer::Inner).1;
@@ -282,7 +278,7 @@ impl Message {
 
 impl Envelope {
     /// Whether it is part of an election or a join, which a node that speaks only format 1 has to understand, too.
-    fn is_of_joining(&self) -> bool {
+    fn is_election_or_join(&self) -> bool {
         use controller::Message::{
             Hello, JoinAnnounce, JoinConfirm, JoinOffer, JoinRequest, JoinResult, NoVote, Noop, Vote,
         };

@@ -1,6 +1,6 @@
-//! Long computations on a snapshot. A driver can run them in another thread while everything else goes on.
+//! Long computations on a snapshot. A driver can run them in another thread while everything else continues.
 
-use super::schedule::{Plan, plan};
+use super::schedule::{Plan, PlanError, plan};
 use super::services::Services;
 use super::{Output, Reply};
 use cib_core::cib::{Cib, Code, Request};
@@ -19,7 +19,7 @@ pub struct Work(Task);
 pub(super) enum Task {
     /// Run the scheduler.
     Schedule { request: Box<ScheduleRequest>, stored: Document, newcomers: Vec<u32>, options: Options },
-    /// A question about the CIB.
+    /// A CIB query.
     Query { number: u64, cib: Arc<Cib>, request: Box<Request> },
 }
 
@@ -30,13 +30,12 @@ pub struct Done(Outcome);
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "few at a time")]
 enum Outcome {
-    Schedule { request: Box<ScheduleRequest>, plan: Box<Result<Plan, String>> },
+    Schedule { request: Box<ScheduleRequest>, plan: Box<Result<Plan, PlanError>> },
     Query { number: u64, reply: Reply },
 }
 
 impl Done {
-    /// The plan that a scheduler run has made.
-    #[doc(hidden)]
+    /// The resulting plan of a scheduler run. A simulation may alter it to inject bugs.
     pub fn plan(&mut self) -> Option<&mut Plan> {
         match &mut self.0 {
             Outcome::Schedule { plan, .. } => plan.as_mut().as_mut().ok(),
@@ -47,12 +46,11 @@ impl Done {
 
 impl Work {
     /// The result to pass on if the computation panicked, so that the cluster, or the client that asked, is told
-    /// instead of waiting for ever.
+    /// instead of waiting forever.
     pub fn given_up(&self) -> Done {
         Done(match &self.0 {
             Task::Schedule { request, .. } => {
-                let why = "the scheduler has hit a bug in this program. Please report it".to_owned();
-                Outcome::Schedule { request: request.clone(), plan: Box::new(Err(why)) }
+                Outcome::Schedule { request: request.clone(), plan: Box::new(Err(PlanError::Panicked)) }
             }
             Task::Query { number, .. } => {
                 Outcome::Query { number: *number, reply: Reply::Cib { result: Err(Code::Error), output: None } }
@@ -60,8 +58,8 @@ impl Work {
         })
     }
 
-    /// The input of a scheduler run: the stored CIB, and the nodes that want to leave, each since when.
-    #[doc(hidden)]
+    /// The input of a scheduler run: the stored CIB, and the nodes that are shutting down, with their request times. A
+    /// simulation may alter it to inject bugs.
     pub fn scheduled(&mut self) -> Option<(&mut Document, &mut Vec<(u32, u64)>)> {
         match &mut self.0 {
             Task::Schedule { request, stored, .. } => Some((stored, &mut request.leaving)),
@@ -94,10 +92,9 @@ pub struct Snapshot {
 }
 
 impl Services {
-    /// From here on the driver does long computations, which it gets from [`Services::poll`].
-    #[doc(hidden)]
+    /// From now on the driver does long computations, which it gets from [`Services::poll`].
     pub fn lend_work(&mut self) {
-        self.lends = true;
+        self.offloads_work = true;
     }
 
     /// The next computation. They may be done in any order; each result goes to [`Services::handle_done`].
@@ -106,15 +103,15 @@ impl Services {
         self.work.pop_front()
     }
 
-    /// Takes the result of a computation.
+    /// Handles the result of a computation.
     pub fn handle_done(&mut self, now: Duration, done: Done) {
         self.take_done(now, done);
         self.pump(now);
     }
 
-    pub(super) fn lend(&mut self, now: Duration, task: Task) {
+    pub(super) fn offload(&mut self, now: Duration, task: Task) {
         let work = Work(task);
-        if self.lends {
+        if self.offloads_work {
             self.work.push_back(work);
         } else {
             self.take_done(now, work.perform());

@@ -1,4 +1,4 @@
-//! Which node wakes next. It is asked at every step, so it does not look at all of them.
+//! Finds the node with the earliest timer without a linear scan, since every step needs it.
 
 use super::NodeIx;
 use std::time::Duration;
@@ -6,7 +6,8 @@ use std::time::Duration;
 /// Later than every alarm.
 const NEVER: (Duration, NodeIx) = (Duration::MAX, NodeIx::MAX);
 
-/// A tournament: the second half holds the alarm of each node, and place `n` the earlier of places `2n` and `2n + 1`.
+/// A tournament tree: the second half holds the alarm of each node, and slot `n` the earlier of slots `2n` and
+/// `2n + 1`.
 #[derive(Debug)]
 pub(super) struct Alarms(Vec<(Duration, NodeIx)>);
 
@@ -35,16 +36,24 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 64, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig {
+            cases: 64,
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
 
         #[test]
-        fn the_first_is_the_one_that_a_search_finds(nodes in 1..12_usize, set in prop::collection::vec((0..12_usize, prop::option::of(0..5_u64)), 0..40)) {
+        fn the_first_is_the_one_that_a_search_finds(
+            nodes in 1..12_usize,
+            set in prop::collection::vec((0..12_usize, prop::option::of(0..5_u64)), 0..40),
+        ) {
             let (mut alarms, mut plain) = (Alarms::new(nodes), vec![None; nodes]);
             for (node, at) in set {
                 let (node, at) = (node % nodes, at.map(Duration::from_secs));
                 alarms.set(node, at);
                 plain[node] = at;
-                prop_assert_eq!(alarms.first(), plain.iter().enumerate().filter_map(|(node, at)| Some(((*at)?, node))).min());
+                let earliest = plain.iter().enumerate().filter_map(|(node, at)| Some(((*at)?, node))).min();
+                prop_assert_eq!(alarms.first(), earliest);
             }
         }
     }

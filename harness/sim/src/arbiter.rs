@@ -3,7 +3,7 @@
 //! The arbiter is on a network of its own: partitions of the ring do not affect it.
 
 use super::host::Power;
-use super::{Happening, Kind, NodeIx, Simulation};
+use super::{Kind, NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
 use rand::RngExt;
 use std::collections::{BTreeMap, VecDeque};
@@ -61,9 +61,9 @@ pub(super) enum Segment {
     ToNode(DeviceInput),
 }
 
-/// Something that will happen at the arbiter or on its network.
+/// A scheduled event of the arbiter or its network.
 #[derive(Debug)]
-pub(super) enum ArbiterHappening {
+pub(super) enum ArbiterEvent {
     Arrives(NodeIx, ClientId, Segment),
     Timer,
 }
@@ -98,7 +98,7 @@ pub(super) struct QuorumDevice {
     is_registered: bool,
     connection: Option<ClientId>,
     connect_timeout: Duration,
-    /// When the present attempt to connect fails.
+    /// When the current attempt to connect fails.
     connect_deadline: Option<Duration>,
     /// What the process has not read from its connection yet.
     unread: VecDeque<DeviceInput>,
@@ -124,7 +124,7 @@ impl QuorumDevice {
         self.client.poll_timeout().into_iter().chain(self.connect_deadline).min()
     }
 
-    /// Takes an output of the ring member.
+    /// Handles an output of the ring member.
     pub(super) fn note(&mut self, now: Duration, output: &Output) {
         let input = match output {
             Output::Votes(VoteOutput::NodeList { ring, members }) => {
@@ -160,7 +160,7 @@ impl QuorumDevice {
 }
 
 impl Simulation {
-    /// Carries out the next output of a node's quorum device; `false` if there is none.
+    /// Executes the next output of a node's quorum device; `false` if there is none.
     pub(super) fn serve_device(&mut self, at: NodeIx) -> bool {
         let host = &mut self.hosts[at];
         let (Some(device), Some(node)) = (&mut host.waiting.device, &mut host.node) else { return false };
@@ -210,13 +210,13 @@ impl Simulation {
         }
         let arrives = route.last.max(self.now + Duration::from_micros(self.rng.random_range(200..5_000)));
         route.last = arrives;
-        self.schedule(arrives, Happening::Arbiter(ArbiterHappening::Arrives(node, id, segment)));
+        self.schedule(arrives, SimEvent::Arbiter(ArbiterEvent::Arrives(node, id, segment)));
     }
 
-    pub(super) fn at_arbiter(&mut self, what: ArbiterHappening) {
+    pub(super) fn at_arbiter(&mut self, what: ArbiterEvent) {
         match what {
-            ArbiterHappening::Arrives(node, id, segment) => self.segment_arrives(node, id, segment),
-            ArbiterHappening::Timer => {
+            ArbiterEvent::Arrives(node, id, segment) => self.segment_arrives(node, id, segment),
+            ArbiterEvent::Timer => {
                 self.arbiter.timer.take_if(|at| *at <= self.now);
                 self.arbiter.server.handle_timeout(self.now);
             }
@@ -235,7 +235,7 @@ impl Simulation {
             && self.arbiter.timer.is_none_or(|at| due < at)
         {
             self.arbiter.timer = Some(due);
-            self.schedule(due, Happening::Arbiter(ArbiterHappening::Timer));
+            self.schedule(due, SimEvent::Arbiter(ArbiterEvent::Timer));
         }
     }
 
@@ -257,7 +257,7 @@ impl Simulation {
                 Some(device) if device.connection == Some(id) => {
                     device.unread.push_back(input);
                     if host.paused.is_none() {
-                        self.go_on(node);
+                        self.advance(node);
                     }
                 }
                 _ if matches!(host.power, Power::Off | Power::Booting) => {}

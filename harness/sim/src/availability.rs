@@ -1,6 +1,6 @@
-//! The two rules that most services have: back in time, and never twice.
+//! The two rules that most services need: bounded downtime, and at most one active instance.
 
-use super::{Builder, World};
+use super::{BuildError, Builder, World};
 use cib_core::Document;
 use cib_core::cib::Version;
 use cib_core::rules::is_true;
@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 impl Builder {
-    /// Adds the rule that a resource comes up, and from then on is never away for longer than `limit`.
+    /// Adds the rule that a resource comes up, and from then on is never down for longer than `limit`.
     ///
     /// A group is there when all its members run, a clone when one copy does, and a promotable clone when one is
     /// promoted. What runs on a node that the network has cut off from more than half of the nodes does not count.
@@ -38,21 +38,45 @@ impl Builder {
 #[derive(Default)]
 struct Watches(Mutex<BTreeMap<String, Watched>>);
 
-type Finding = Result<(), String>;
+/// How a resource breaks a rule. `state` is `running` or `promoted`.
+#[derive(Debug, thiserror::Error)]
+enum Breach {
+    #[error("is {state} on {nodes} at once")]
+    Duplicate { state: &'static str, nodes: String },
+    #[error("went away at {:.3}s, and was not {state} again within {limit:?}", .since.as_secs_f64())]
+    Outage { state: &'static str, since: Duration, limit: Duration },
+    #[error(
+        "was never {state} (nothing starts without a fence device, unless the configuration has \
+         `property fencing-enabled=false`)"
+    )]
+    NeverUp { state: &'static str },
+}
 
-fn watch(world: &World<'_>, resource: &str, rule: impl Fn(&mut Watched, &World<'_>) -> Finding) -> Finding {
+#[derive(Debug, thiserror::Error)]
+enum RuleError {
+    #[error(transparent)]
+    UnknownResource(#[from] BuildError),
+    #[error("{resource} {breach}")]
+    Broken { resource: String, breach: Breach },
+}
+
+fn watch(
+    world: &World<'_>,
+    resource: &str,
+    rule: impl Fn(&mut Watched, &World<'_>) -> Result<(), Breach>,
+) -> Result<(), RuleError> {
     let (simulation, watches) = (world.simulation(), world.shared::<Watches>());
     let mut watches = watches.0.lock().unwrap_or_else(PoisonError::into_inner);
     let watched = watches.entry(resource.to_owned()).or_default();
     // The configuration can change, which matters only when something starts or stops.
     if watched.read_at.replace(simulation.world_changes()) != Some(simulation.world_changes()) {
-        simulation.known.resource(resource).map_err(|error| error.to_string())?;
+        simulation.known.resource(resource)?;
         let nodes = simulation.names().filter_map(|name| simulation.node(name));
         if let Some(newest) = nodes.max_by_key(|node| Version::of(node.cib(), node.cib().root(), 0)) {
             watched.read(newest.cib(), resource);
         }
     }
-    rule(watched, world).map_err(|wrong| format!("{resource} {wrong}"))
+    rule(watched, world).map_err(|breach| RuleError::Broken { resource: resource.to_owned(), breach })
 }
 
 #[derive(Default)]
@@ -95,14 +119,14 @@ impl Watched {
         if self.promotable { "promoted" } else { "running" }
     }
 
-    fn never_twice(&mut self, world: &World<'_>) -> Finding {
+    fn never_twice(&mut self, world: &World<'_>) -> Result<(), Breach> {
         match self.places(world).find(|nodes| nodes.len() > 1) {
-            Some(nodes) => Err(format!("is {} on {} at once", self.state(), nodes.join(" and "))),
+            Some(nodes) => Err(Breach::Duplicate { state: self.state(), nodes: nodes.join(" and ") }),
             None => Ok(()),
         }
     }
 
-    fn back_within(&mut self, world: &World<'_>, limit: Duration) -> Finding {
+    fn back_within(&mut self, world: &World<'_>, limit: Duration) -> Result<(), Breach> {
         let is_up = !self.services.is_empty()
             && self.places(world).all(|nodes| nodes.iter().any(|node| is_in_reach(world, node)));
         self.came_up |= is_up;
@@ -112,19 +136,15 @@ impl Watched {
             _ => {}
         }
         match self.outage {
-            Some((since, end)) if end.unwrap_or(world.now()) - since > limit => Err(format!(
-                "went away at {:.3}s, and was not {} again within {limit:?}",
-                since.as_secs_f64(),
-                self.state()
-            )),
+            Some((since, end)) if end.unwrap_or(world.now()) - since > limit => {
+                Err(Breach::Outage { state: self.state(), since, limit })
+            }
             _ => Ok(()),
         }
     }
 
-    fn came_up(&mut self, _: &World<'_>) -> Finding {
-        let hint =
-            "nothing starts without a fence device, unless the configuration has `property fencing-enabled=false`";
-        if self.came_up { Ok(()) } else { Err(format!("was never {} ({hint})", self.state())) }
+    fn came_up(&mut self, _: &World<'_>) -> Result<(), Breach> {
+        if self.came_up { Ok(()) } else { Err(Breach::NeverUp { state: self.state() }) }
     }
 }
 

@@ -75,7 +75,7 @@ impl Bug {
         if bug == Some(Bug::InventFailures) && exit == Exit::code(8) { Exit::code(9) } else { exit }
     }
 
-    /// Whether a node of Metronome misses this output of its ring member.
+    /// Whether a Metronome node misses this output of its ring member.
     pub(super) fn hides(self, output: &member::Output) -> bool {
         let member::Output::Message { payload, .. } = output else { return false };
         self == Bug::IgnoreOffers && String::from_utf8_lossy(payload).contains("join_offer")

@@ -1,12 +1,12 @@
 //! Describing a simulation.
 
 use super::corosync::Corosync;
+use super::driver::Waiting;
+use super::gray_failures::Ordinary;
 use super::host::{Host, Power};
 use super::known::Known;
 use super::network::MAX_LINKS;
-use super::ordinary::Ordinary;
 use super::own::{Maker, OwnAgents, Place, Shared, SharedMaker};
-use super::parts::Waiting;
 #[cfg(feature = "programs")]
 use super::programs::{self, Program, Programs};
 use super::remote::RemoteHost;
@@ -14,7 +14,7 @@ use super::replicated::{Command, Copies, StateMaker};
 use super::rules::{Rule, Verdict, World};
 use super::scenario::{At, Event, NetworkSetting, Step};
 use super::tampering::Tampering;
-use super::{Clock, Disk, Faults, Happening, Network, NodeIx, Simulation, check, observe, pacemaker, releases};
+use super::{Clock, Disk, Faults, Network, NodeIx, SimEvent, Simulation, check, observe, pacemaker, releases};
 use agents::native::Agent;
 use bytes::Bytes;
 use cib_core::cib::Cib;
@@ -99,7 +99,7 @@ pub struct Builder {
     network: Vec<(NetworkSetting, Option<u8>)>,
     pub(super) events: Vec<At<Event>>,
     pub(super) faults: Option<Faults>,
-    pub(super) ordinary: Option<Ordinary>,
+    pub(super) gray_failures: Option<Ordinary>,
     spared: Option<(Duration, Vec<String>)>,
     pub(super) links: u8,
     interfaces: Vec<(u8, String, String)>,
@@ -145,7 +145,7 @@ impl Builder {
             network: Vec::new(),
             events: Vec::new(),
             faults: None,
-            ordinary: None,
+            gray_failures: None,
             spared: None,
             links: 0,
             interfaces: Vec::new(),
@@ -190,7 +190,7 @@ impl Builder {
         self
     }
 
-    /// Adds something outside the cluster that all nodes use, such as a database. It is made anew for each run.
+    /// Adds something outside the cluster that all nodes use, such as a database. It is made again for each run.
     /// [`Place::shared`] and [`World::shared`] find it by its type.
     #[must_use]
     pub fn shared<T: Any + Send + Sync>(mut self, make: impl Fn() -> T + Send + Sync + 'static) -> Self {
@@ -199,16 +199,16 @@ impl Builder {
     }
 
     /// Runs a program of your own in every node's process, as in one that has [joined](Fleet::join) the fleet of all
-    /// these processes. It begins whenever the process starts, and ends with it, wherever it stands then. Several
-    /// programs share the process and its [`Fleet`].
+    /// these processes. It begins whenever the process starts, and ends with it, at any await point. Several programs
+    /// share the process and its [`Fleet`].
     ///
     /// The program runs in a tokio runtime without sockets. Its timers follow the node's clock, and can be late by 10
     /// ms or a hundredth of their length. For runs that repeat, `select!` needs `biased`, and nothing may depend on the
     /// order of a `HashMap`, on threads, or on the real time. A program that panics fails the test.
     ///
-    /// If the test says nothing of a cluster (no configuration, agents or steps), the machines run only the programs,
-    /// which is many times faster. The timeline is then the fleet's log. Its members send plain datagrams, unless there
-    /// are [`links`](Self::links).
+    /// If the test describes no cluster (no configuration, agents or steps), the machines run only the programs, which
+    /// is many times faster. The timeline is then the fleet's log. Its members send plain datagrams, unless there are
+    /// [`links`](Self::links).
     #[cfg(feature = "programs")]
     #[must_use]
     pub fn program<F>(mut self, program: impl Fn(Fleet, &Place<'_>) -> F + Send + Sync + 'static) -> Self
@@ -223,10 +223,10 @@ impl Builder {
     #[must_use]
     pub fn state<S: State>(mut self, name: &str, make: impl Fn() -> S + Send + Sync + 'static) -> Self {
         let of = name.to_owned();
-        let equip = Arc::new(move |services: &mut totem_core::services::Services| {
+        let emulate = Arc::new(move |services: &mut totem_core::services::Services| {
             services.register(&of, make()).expect("there is no snapshot of it yet");
         });
-        self.states.push(StateMaker { name: name.to_owned(), equip });
+        self.states.push(StateMaker { name: name.to_owned(), emulate });
         self
     }
 
@@ -285,7 +285,7 @@ impl Builder {
         self
     }
 
-    /// Adds a remote host, which runs agents and is no member of the ring.
+    /// Adds a remote host, which runs agents and is not a member of the ring.
     #[must_use]
     pub fn remote(mut self, name: &str) -> Self {
         self.remotes.push((name.to_owned(), None));
@@ -370,7 +370,7 @@ impl Builder {
         self
     }
 
-    /// Sets the newest message format that one node speaks at first; 1 is that of the first release.
+    /// Sets the newest message format that one node speaks at first; 1 is that of Metronome 0.1.0.
     #[must_use]
     pub fn format(mut self, node: &str, newest: u32) -> Self {
         self.formats.push((node.to_owned(), newest));
@@ -419,14 +419,15 @@ impl Builder {
         self
     }
 
-    /// Adds an ordinary day, drawn from the seed.
+    /// Adds gray failures, drawn from the seed.
     #[must_use]
+    #[doc(alias = "gray_failures")]
     pub fn ordinary(mut self, kinds: &Ordinary) -> Self {
-        self.ordinary = Some(kinds.clone());
+        self.gray_failures = Some(kinds.clone());
         self
     }
 
-    /// Says that nothing happens to these nodes from this time on: they must keep their ring and their services.
+    /// Declares these nodes fault-free from this time on: they must keep their ring and their services.
     #[must_use]
     pub fn spared(mut self, from: Duration, nodes: &[String]) -> Self {
         self.spared = Some((from, nodes.to_vec()));
@@ -475,7 +476,7 @@ impl Builder {
         Self::configured(harness_node::empty_cib(), configuration)
     }
 
-    /// The same in a cluster of Pacemakers.
+    /// The same in a cluster of Pacemaker nodes.
     fn pacemakers_form(configuration: &str) -> Result<Document, BuildError> {
         let mut doc = Self::configured(Cib::empty_as_peer().into_document(), configuration)?;
         doc.set_attr(doc.root(), "epoch", "1");
@@ -496,7 +497,7 @@ impl Builder {
                 self.totem.len() + self.quorum.len() + self.votes.len() + self.formats.len() + self.steps.len();
             let of_services =
                 self.configuration.len() + self.stored.len() + self.own.len() + self.remotes.len() + self.states.len();
-            let of_checkers = self.ordinary.is_some()
+            let of_checkers = self.gray_failures.is_some()
                 || self.spared.is_some()
                 || self.mutation.is_some()
                 || self.marks_until.is_some();
@@ -616,10 +617,10 @@ impl Builder {
                     0
                 }),
                 calendar_off: 0,
-                supervisor: self.supervision.supervisor(name),
+                processes: self.supervision.processes(name),
                 power: Power::Booting,
                 boot: 0,
-                life: None,
+                incarnation: None,
                 installing: false,
                 reverted: false,
                 own: OwnAgents::default(),
@@ -639,7 +640,7 @@ impl Builder {
             check.spare(*from, &self.nodes, spared);
         }
         let mut simulation = Simulation {
-            past: super::snapshots::Past::of(self.clone()),
+            replay_log: super::snapshots::ReplayLog::of(self.clone()),
             now: Duration::ZERO,
             rng,
             alarms: super::alarms::Alarms::new(hosts.len()),
@@ -657,7 +658,7 @@ impl Builder {
             corosync,
             shared: Shared::of(&self.shared),
             own: self.own,
-            graves: Vec::new(),
+            dead_processes: Vec::new(),
             dead: Vec::new(),
             #[cfg(feature = "programs")]
             programs: Programs::new(self.programs, alone),
@@ -678,7 +679,7 @@ impl Builder {
         };
         for node in 0..simulation.hosts.len() {
             let at = Duration::from_millis(simulation.rng.random_range(0..1000));
-            simulation.schedule(at, Happening::Booted { node });
+            simulation.schedule(at, SimEvent::Booted { node });
         }
         for remote in 0..simulation.remotes.len() {
             if simulation.remotes[remote].container.is_none() {
@@ -686,28 +687,29 @@ impl Builder {
             }
         }
         let (mut events, mut steps) = (self.events, self.steps);
-        if let Some(kinds) = &self.ordinary {
-            let day = kinds.within(&self.totem).day(self.seed, &self.nodes, &check::primitives(&doc));
-            events.extend(day.events);
-            steps.extend(day.steps);
-            if !day.spared.is_empty() {
-                simulation.check.spare(kinds.from, &self.nodes, &day.spared);
+        if let Some(kinds) = &self.gray_failures {
+            let gray_schedule =
+                kinds.within(&self.totem).gray_schedule(self.seed, &self.nodes, &check::primitives(&doc));
+            events.extend(gray_schedule.events);
+            steps.extend(gray_schedule.steps);
+            if !gray_schedule.spared.is_empty() {
+                simulation.check.spare(kinds.from, &self.nodes, &gray_schedule.spared);
             }
         }
         events.extend(drawn);
         let marks = self.marks_until.map_or(0, |until| until.as_secs() / 10);
         for number in 3..marks {
-            simulation.schedule(Duration::from_secs(number * 10), Happening::Mark { number });
+            simulation.schedule(Duration::from_secs(number * 10), SimEvent::Mark { number });
         }
         for event in events {
-            simulation.schedule(event.time, Happening::Script(Box::new(event.what)));
+            simulation.schedule(event.time, SimEvent::Script(Box::new(event.what)));
         }
         for (number, command) in simulation.commands.iter().map(|command| command.time).enumerate().collect::<Vec<_>>()
         {
-            simulation.schedule(command, Happening::Command(number));
+            simulation.schedule(command, SimEvent::Command(number));
         }
         for step in steps {
-            simulation.schedule(step.time, Happening::Release(step.what));
+            simulation.schedule(step.time, SimEvent::Release(step.what));
         }
         Ok(simulation)
     }

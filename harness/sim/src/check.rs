@@ -2,12 +2,12 @@
 
 use super::NodeIx;
 use super::equal_copies::EqualCopies;
-use super::flight::Flights;
 use super::host::Host;
 use super::instances::{Active, Instances, activates};
 use super::joins::Joins;
 use super::marks::{self, Epoch, Marks};
-use super::pacemaker::Strictness;
+use super::pacemaker::ProtocolChecker;
+use super::pending_actions::PendingActions;
 use super::plans::Plans;
 use super::starts::Starts;
 use super::steady::Steady;
@@ -98,13 +98,13 @@ pub(super) struct Checker {
     pub(super) marks: Marks,
     copies: EqualCopies,
     pub(super) order: TotalOrder,
-    pub(super) flights: Flights,
+    pub(super) pending_actions: PendingActions,
     starts: Starts,
     joins: Joins,
     plans: Plans,
     steady: Steady,
-    pub(super) strictness: Strictness,
-    /// Whether the cluster began with Pacemakers.
+    pub(super) protocol_checker: ProtocolChecker,
+    /// Whether the cluster began with Pacemaker nodes.
     pub(super) mixed: bool,
     /// When a node last woke by a timer, and how many did at that instant.
     woken: (Duration, u32),
@@ -124,12 +124,12 @@ impl Checker {
             marks: Marks::default(),
             copies: EqualCopies::new(nodes.len(), history_size(cib, nodes.len())),
             order: TotalOrder::default(),
-            flights: Flights::default(),
+            pending_actions: PendingActions::default(),
             starts: Starts::new(nodes.len()),
             joins: Joins::new(nodes.len()),
             plans: Plans::new(nodes.len()),
             steady: Steady::default(),
-            strictness: Strictness::default(),
+            protocol_checker: ProtocolChecker::default(),
             mixed: false,
             woken: (Duration::ZERO, 0),
         }
@@ -170,13 +170,13 @@ impl Checker {
 
     pub(super) fn down(&mut self, now: Duration, node: NodeIx, name: &str) {
         self.copies.down(node);
-        self.strictness.down(node);
-        self.flights.down(now, node, name);
+        self.protocol_checker.down(node);
+        self.pending_actions.down(now, node, name);
         self.starts.down(node, name);
     }
 
     /// Checks the step invariants on an event of a controller.
-    pub(super) fn hear(&mut self, now: Duration, at: NodeIx, host: &Host, event: &Event) {
+    pub(super) fn on_event(&mut self, now: Duration, at: NodeIx, host: &Host, event: &Event) {
         if let (Event::Initiating { task, .. }, Some(node)) = (event, host.node())
             && activates(task)
             && self.limits_from.replace((at, marks::epoch(node))) != self.limits_from
@@ -184,32 +184,32 @@ impl Checker {
             self.instances.configure(node.cib(), calendar(now));
         }
         let name = &host.name;
-        if let Some(text) = self.starts.hear(at, name, event) {
+        if let Some(text) = self.starts.on_event(at, name, event) {
             self.broken(now, 6, text);
         }
-        if let Some(text) = self.flights.hear(now, at, name, event) {
+        if let Some(text) = self.pending_actions.on_event(now, at, name, event) {
             self.broken(now, 7, text);
         }
     }
 
     /// Checks the step invariants on a node's status, after every input to it.
-    pub(super) fn conduct(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
-        if let Some(text) = check.starts.look(hosts, at) {
+    pub(super) fn check_status(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
+        if let Some(text) = check.starts.inspect(hosts, at) {
             check.broken(now, 6, text);
         }
-        if let Some(text) = check.flights.overdue(now, at, &hosts[at].name) {
+        if let Some(text) = check.pending_actions.overdue(now, at, &hosts[at].name) {
             check.broken(now, 7, text);
         }
         let since = &check.ring_since;
-        if let Some(text) = check.joins.look(hosts, at, |i| now >= since[i] + SETTLING) {
+        if let Some(text) = check.joins.inspect(hosts, at, |i| now >= since[i] + SETTLING) {
             check.broken(now, 8, text);
         }
-        if let Some(text) = check.plans.look(now, &hosts[at], at) {
+        if let Some(text) = check.plans.inspect(now, &hosts[at], at) {
             check.broken(now, 9, text);
         }
     }
 
-    /// Nothing happens to these nodes from this time on.
+    /// Declares these nodes fault-free from this time on.
     pub(super) fn spare(&mut self, from: Duration, nodes: &[String], spared: &[String]) {
         let spared = nodes.iter().enumerate().filter(|(_, name)| spared.contains(name));
         self.steady = Steady::new(from, spared.map(|(at, name)| (name.clone(), at)).collect());
@@ -233,7 +233,7 @@ impl Checker {
     }
 
     /// Invariant 11: a timer that was served does not stay due. On a machine the node would spin, and here time would
-    /// stand still.
+    /// stop advancing.
     pub(super) fn wakes(&mut self, now: Duration, name: &str) {
         const AT_ONE_INSTANT: u32 = 10_000;
         self.woken = (now, if self.woken.0 == now { self.woken.1 + 1 } else { 0 });
@@ -242,24 +242,24 @@ impl Checker {
         }
     }
 
-    /// Invariant 12: the ring member of a Pacemaker tells it something.
-    pub(super) fn pacemaker_hears(&mut self, now: Duration, hosts: &[Host], at: NodeIx, output: &member::Output) {
+    /// Invariant 12: checks an output of an emulated Pacemaker's ring member.
+    pub(super) fn pacemaker_receives(&mut self, now: Duration, hosts: &[Host], at: NodeIx, output: &member::Output) {
         let names: Vec<(u32, &str)> = hosts.iter().map(|host| (host.config.id, host.name.as_str())).collect();
-        if let Some(text) = self.strictness.hear(now, at, &names, output) {
+        if let Some(text) = self.protocol_checker.on_event(now, at, &names, output) {
             self.broken(now, 12, text);
         }
     }
 
-    /// Invariant 12: a Pacemaker does not wait for ever.
+    /// Invariant 12: a Pacemaker does not wait forever.
     pub(super) fn pacemaker_waits(&mut self, now: Duration, hosts: &[Host], at: NodeIx) {
-        if let Some((question, id)) = self.strictness.overdue(now, at) {
+        if let Some((question, id)) = self.protocol_checker.overdue(now, at) {
             let silent = hosts.iter().find(|host| host.config.id == id).map_or("", |host| &host.name);
             self.broken(now, 12, format!("{silent} leaves a {question} of Pacemaker on {} unanswered", hosts[at].name));
         }
     }
 
-    /// Whether Metronome's promises about versions and acknowledged changes hold for a node. Pacemaker's protocol does
-    /// not make them.
+    /// Whether Metronome's guarantees about versions and acknowledged changes hold for a node. Pacemaker's protocol
+    /// does not make them.
     pub(super) fn keeps_copies(&self, node: &Node) -> bool {
         !self.mixed || node.upgrade().confirmed > 1
     }
@@ -298,9 +298,9 @@ impl Checker {
     /// Invariant 2: on a node that stays up, the version never goes back, and two copies of the same version are equal.
     pub(super) fn copies(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
         let Some(node) = hosts[at].node() else { return };
-        check.marks.look(hosts[at].config.id, node);
+        check.marks.inspect(hosts[at].config.id, node);
         if check.keeps_copies(node)
-            && let Some(text) = check.copies.look(hosts, at)
+            && let Some(text) = check.copies.inspect(hosts, at)
         {
             check.broken(now, 2, text);
         }

@@ -1,4 +1,4 @@
-//! Carries out a [`CibEdit`], with the requests that `cibadmin` sends.
+//! Executes a [`CibEdit`], with the requests that `cibadmin` sends.
 
 use super::scenario::CibEdit;
 use super::{Kind, NodeIx, Simulation};
@@ -6,7 +6,7 @@ use cib_core::cib::{CallOptions, Operation, Request, Version};
 use cib_core::xml::Document;
 use rand::seq::IndexedRandom;
 
-/// So many changes of the status may overtake a push.
+/// This many changes of the status may overtake a push.
 const UPDATES_AHEAD: i32 = 1000;
 
 impl Simulation {

@@ -21,7 +21,7 @@ impl Clock {
         self.ahead += span;
     }
 
-    /// The clock has stood still for this time, as that of a guest whose host was suspended.
+    /// Stops the clock for this time, as in a guest whose host was suspended.
     pub fn stand(&mut self, span: Duration) {
         self.behind += scale(span, 1_000_000 + self.ppm, 1_000_000);
     }
@@ -55,7 +55,11 @@ mod tests {
 
     proptest! {
         #[test]
-        fn waiting_until_a_local_time_reaches_it(ppm in -100_000i64..100_000, jump in 0u64..100_000, ms in 0u64..100_000_000) {
+        fn waiting_until_a_local_time_reaches_it(
+            ppm in -100_000i64..100_000,
+            jump in 0u64..100_000,
+            ms in 0u64..100_000_000,
+        ) {
             let mut clock = Clock::drifting(ppm);
             clock.jump(Duration::from_millis(jump));
             let local = Duration::from_millis(ms);
@@ -64,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_stood_still_goes_on_where_it_was() {
+    fn a_suspended_clock_resumes_where_it_stopped() {
         let seconds = Duration::from_secs;
         let mut clock = Clock::drifting(50);
         let before = clock.local(seconds(100));

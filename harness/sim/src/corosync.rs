@@ -12,7 +12,7 @@ use totem_core::link::{Guard, Protection, Secret};
 /// The content of the key file.
 const KEY: &[u8] = &[1; 128];
 
-/// What it is made of.
+/// The settings from which the file is generated.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Corosync {
     pub(super) nodes: Vec<String>,

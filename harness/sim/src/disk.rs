@@ -14,7 +14,7 @@ pub struct Disk {
     files: BTreeMap<String, (Arc<[u8]>, u64)>,
     /// The files as they are after a crash.
     durable: BTreeMap<String, Arc<[u8]>>,
-    /// Whether there is no room for documents. For numbers there is always some, because their files are reserved.
+    /// Whether there is no space for documents. For numbers there is always some, because their files are reserved.
     pub full: bool,
     /// How long a sync takes.
     pub slow: Duration,
@@ -24,12 +24,12 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// An empty disk. One that lies can lose synchronised files.
+    /// An empty disk. With `lies`, it can lose synchronised files.
     pub fn new(lies: bool) -> Self {
         Disk { lies, ..Disk::default() }
     }
 
-    /// Carries out one step; `false` if the disk is full.
+    /// Executes one step; `false` if the disk is full.
     pub fn apply(&mut self, step: &Persist) -> bool {
         self.moment += 1;
         match step {

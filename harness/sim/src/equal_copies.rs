@@ -13,8 +13,8 @@ use cib_core::xml::{Document, XmlNode};
 use rustc_hash::{FxHashMap, FxHasher};
 use std::hash::{Hash, Hasher};
 
-/// Whole documents are compared at every version of the configuration, and in a small cluster after so many changes of
-/// the status.
+/// Whole documents are compared at every version of the configuration, and in a small cluster after this many changes
+/// of the status.
 const COMPARE_EVERY: usize = 16;
 
 type Version = (i64, i64, i64);
@@ -51,8 +51,8 @@ impl EqualCopies {
         self.seen[at] = None;
     }
 
-    /// Call this after every input to a node. Returns what is wrong.
-    pub(super) fn look(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
+    /// Call this after every input to a node. Returns the violation, if any.
+    pub(super) fn inspect(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
         let (node, name) = (hosts[at].node()?, &hosts[at].name);
         if self.seen[at].is_some_and(|(changes, _)| changes == node.cib_changes()) {
             return None;

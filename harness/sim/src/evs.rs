@@ -1,7 +1,7 @@
 //! Checks extended virtual synchrony from submissions, deliveries and configuration changes alone [TM-15].
 //!
 //! Give it every event of every node, in the order in which the node saw them. [`Evs::observe`] finds violations that
-//! show at once, and [`Evs::finish`] those that can only be judged when the run has come to rest.
+//! show at once, and [`Evs::finish`] those that can only be judged when the run has settled.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use smallvec::SmallVec;
@@ -10,12 +10,13 @@ use std::ops::RangeInclusive;
 use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::{NodeId, RingId};
 
-/// Identifies a message of a run: the node that submitted it, in which of its lives, and the number of the message.
+/// Identifies a message of a run: the node that submitted it, its incarnation, and the number of the message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Token {
     /// The originator.
     pub node: NodeId,
-    /// The number of its restarts at that time.
+    /// Its incarnation: the number of its restarts at that time.
+    #[doc(alias = "incarnation")]
     pub life: u32,
     /// 0, 1, 2, … in submission order.
     pub count: u32,
@@ -76,7 +77,8 @@ type RingKey = (RingId, u32);
 /// Place of a message: its sequence number, and its number among the messages that this frame completes.
 type Place = (u32, u32);
 
-/// A set of messages: for each life of each sender the runs of their numbers, ascending. It grows only with the gaps.
+/// A set of messages: for each incarnation of each sender the ranges of their numbers, ascending. It grows only with
+/// the gaps.
 #[derive(Debug, Default)]
 struct Tokens(FxHashMap<(NodeId, u32), SmallVec<[RangeInclusive<u32>; 1]>>);
 
@@ -87,8 +89,8 @@ impl Tokens {
     }
 
     /// Adds a message. Returns the highest number of its sender before, or `Err` if it is not new.
-    fn insert(&mut self, Token { node, life, count }: Token) -> Result<Option<u32>, ()> {
-        let runs = self.0.entry((node, life)).or_default();
+    fn insert(&mut self, Token { node, life: incarnation, count }: Token) -> Result<Option<u32>, ()> {
+        let runs = self.0.entry((node, incarnation)).or_default();
         let (highest, at) = (runs.last().map(|run| *run.end()), runs.partition_point(|run| *run.end() < count));
         if runs.get(at).is_some_and(|run| run.contains(&count)) {
             return Err(());
@@ -103,7 +105,7 @@ impl Tokens {
 
 #[derive(Debug, Default)]
 struct Watched {
-    life: u32,
+    incarnation: u32,
     alive: bool,
     /// Members and key of the configuration in force.
     installed: Option<(RingKey, Vec<NodeId>)>,
@@ -117,13 +119,13 @@ struct Watched {
     in_configuration: Vec<Token>,
     before_transition: usize,
     submitted: u32,
-    /// Whether it joined in the middle of the present configuration.
+    /// Whether it joined in the middle of the current configuration.
     late: bool,
     /// Whether it has yet to join the group, and gets no message until then.
     unjoined: bool,
 }
 
-/// What a node delivered in a ring before it went on to the next one.
+/// What a node delivered in a ring before it continued to the next one.
 #[derive(Debug)]
 struct Passage {
     node: NodeId,
@@ -134,7 +136,7 @@ struct Passage {
 }
 
 impl Passage {
-    /// The messages that `other` must have delivered, too, if both went on together.
+    /// The messages that `other` must have delivered, too, if both continued together.
     fn shared<'p>(&'p self, other: &Passage) -> &'p [Token] {
         let skip = if other.late { self.messages.len().saturating_sub(other.messages.len()) } else { 0 };
         &self.messages[skip..]
@@ -189,12 +191,13 @@ impl Evs {
         self.configurations
     }
 
-    /// The number of a node's restarts, as in the [`Token`]s that it submits.
+    /// The incarnation of a node: the number of its restarts, as in the [`Token`]s that it submits.
+    #[doc(alias = "incarnation")]
     pub fn life(&self, node: NodeId) -> u32 {
-        self.nodes.get(&node).map_or(0, |w| w.life)
+        self.nodes.get(&node).map_or(0, |w| w.incarnation)
     }
 
-    /// Takes an event of `node`.
+    /// Handles an event of `node`.
     ///
     /// # Errors
     /// The invariant that the event breaks.
@@ -208,7 +211,7 @@ impl Evs {
                 let watched = self.nodes.entry(node).or_default();
                 (watched.late, watched.unjoined) = (true, false);
                 if let Some((key, _)) = &watched.installed {
-                    self.joined_late.insert((*key, node, watched.life));
+                    self.joined_late.insert((*key, node, watched.incarnation));
                 }
                 Ok(())
             }
@@ -216,12 +219,12 @@ impl Evs {
                 if forgot {
                     *self.forgot.entry(node).or_default() += 1;
                 }
-                let life = self.nodes.get(&node).map_or(0, |w| w.life) + 1;
+                let incarnation = self.nodes.get(&node).map_or(0, |w| w.incarnation) + 1;
                 let highest_seq = match forgot {
                     true => 0,
                     false => self.nodes.get(&node).map_or(0, |w| w.highest_seq),
                 };
-                let before = self.nodes.insert(node, Watched { life, highest_seq, ..Watched::default() });
+                let before = self.nodes.insert(node, Watched { incarnation, highest_seq, ..Watched::default() });
                 if let Some((key, _)) = before.and_then(|w| w.installed) {
                     self.crashed.insert((key, node));
                 }
@@ -293,13 +296,13 @@ impl Evs {
             return fail(10, format!("at {place:?} of ring {ring} is {token:?} here, {there:?} elsewhere"));
         }
         if watched.transitional.is_none() {
-            let life = watched.life;
-            self.regular.entry((key, node, life)).or_default().push(place);
+            let incarnation = watched.incarnation;
+            self.regular.entry((key, node, incarnation)).or_default().push(place);
             if safe && self.seen_stable.insert((key, token)) {
                 self.stable.push((key, token));
             }
         }
-        // An earlier life of the node may have delivered it.
+        // An earlier incarnation of the node may have delivered it.
         let _ = self.accounted.entry((key, node)).or_default().insert(token);
         Ok(())
     }
@@ -362,7 +365,7 @@ impl Evs {
             late: std::mem::take(&mut watched.late) || watched.unjoined,
         };
         if watched.unjoined {
-            self.joined_late.insert((key, node, watched.life));
+            self.joined_late.insert((key, node, watched.incarnation));
         }
         let old = watched.installed.replace((key, change.members.clone()));
         let members = self.members.entry(key).or_insert_with(|| change.members.clone());
@@ -378,7 +381,7 @@ impl Evs {
         }
     }
 
-    /// Invariants 6, 12 and 13: nodes that went on together from one ring to the next have seen the same.
+    /// Invariants 6, 12 and 13: nodes that continued together from one ring to the next have seen the same.
     fn passed(&mut self, old: RingKey, new: RingKey, passage: Passage) -> Result<(), Violation> {
         let node = passage.node;
         let fail = |invariant, what: String| Err(Violation { invariant, node, what });
@@ -410,10 +413,10 @@ impl Evs {
 
     /// Whether a message comes before everything that a node delivered, because it joined the group only after the ring
     /// had formed.
-    fn stands_before_joining(&self, key: RingKey, node: NodeId, token: &Token) -> bool {
-        let mut lives = self.joined_late.range((key, node, 0)..=(key, node, u32::MAX));
-        lives.any(|&(_, _, life)| {
-            let first = self.regular.get(&(key, node, life)).and_then(|places| places.first());
+    fn precedes_join(&self, key: RingKey, node: NodeId, token: &Token) -> bool {
+        let mut incarnations = self.joined_late.range((key, node, 0)..=(key, node, u32::MAX));
+        incarnations.any(|&(_, _, incarnation)| {
+            let first = self.regular.get(&(key, node, incarnation)).and_then(|places| places.first());
             let order = self.order.get(&key).into_iter().flatten();
             order.filter(|(place, _)| first.is_none_or(|first| *place < first)).any(|(_, other)| other == token)
         })
@@ -437,7 +440,7 @@ impl Evs {
                 !self.accounted.get(&(*key, **m)).is_some_and(|delivered| delivered.contains(token))
                     && !self.crashed.contains(&(*key, **m))
                     && !self.outside.contains(&(key.0, **m))
-                    && !self.stands_before_joining(*key, **m, token)
+                    && !self.precedes_join(*key, **m, token)
             };
             if let Some(&node) = self.members.get(key).into_iter().flatten().find(lacks) {
                 let what = format!("safe {token:?} of ring {} was delivered elsewhere, and never here", key.0);
@@ -447,15 +450,15 @@ impl Evs {
         Ok(())
     }
 
-    /// Call this when the run has come to rest. `alive` are the nodes that run.
+    /// Call this when the run has settled. `alive` are the nodes that run.
     ///
     /// # Errors
     /// A node has a gap in its deliveries, a sender never got its own message, or a member never got a safe message.
     pub fn finish(&self, alive: &[NodeId]) -> Result<(), Violation> {
         self.stable_everywhere()?;
-        for ((key, node, life), places) in &self.regular {
+        for ((key, node, incarnation), places) in &self.regular {
             let Some(last) = places.last() else { continue };
-            let late = self.joined_late.contains(&(*key, *node, *life));
+            let late = self.joined_late.contains(&(*key, *node, *incarnation));
             let first = if late { places.first().copied().unwrap_or(*last) } else { (0, 0) };
             for (place, token) in self.order[key].range(first..).take_while(|(place, _)| *place <= last) {
                 if places.binary_search(place).is_err() {
@@ -467,7 +470,7 @@ impl Evs {
         for &node in alive {
             let Some(watched) = self.nodes.get(&node) else { continue };
             for count in 0..watched.submitted {
-                let token = Token { node, life: watched.life, count };
+                let token = Token { node, life: watched.incarnation, count };
                 if !watched.delivered.contains(&token) {
                     return Err(Violation { invariant: 15, node, what: format!("{token:?} never came back") });
                 }
@@ -518,17 +521,22 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 64, rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig {
+            cases: 64,
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
 
         #[test]
         fn runs_hold_what_a_set_holds(added in prop::collection::vec((0..2_u32, 0..24_u32), 0..40)) {
-            let token = |(life, count)| Token { node: NodeId(1), life, count };
+            let token = |(incarnation, count)| Token { node: NodeId(1), life: incarnation, count };
             let (mut runs, mut set) = (Tokens::default(), BTreeSet::new());
-            for (life, count) in added {
-                let highest = set.range((life, 0)..(life + 1, 0)).next_back().map(|&(_, count)| count);
-                prop_assert_eq!(runs.insert(token((life, count))), set.insert((life, count)).then_some(highest).ok_or(()));
+            for (incarnation, count) in added {
+                let highest = set.range((incarnation, 0)..(incarnation + 1, 0)).next_back().map(|&(_, count)| count);
+                let expected = set.insert((incarnation, count)).then_some(highest).ok_or(());
+                prop_assert_eq!(runs.insert(token((incarnation, count))), expected);
             }
-            for any in (0..2).flat_map(|life| (0..25).map(move |count| (life, count))) {
+            for any in (0..2).flat_map(|incarnation| (0..25).map(move |count| (incarnation, count))) {
                 prop_assert_eq!(runs.contains(&token(any)), set.contains(&any));
             }
         }

@@ -14,7 +14,7 @@ pub struct Faults {
     pub from: Duration,
     /// When the last fault may begin.
     pub until: Duration,
-    /// The most faults that are drawn.
+    /// The maximum number of faults that are drawn.
     pub most: u32,
     /// A node loses power, and gets it back later.
     pub crash: u32,
@@ -36,7 +36,7 @@ pub struct Faults {
     pub restart: u32,
     /// Actions of operators: standby, moves, changes of options, maintenance.
     pub operator: u32,
-    /// The cluster software crashes, while the machine and its services go on.
+    /// The cluster software crashes, while the machine and its services continue.
     pub die: u32,
     /// One link that goes up and down.
     pub flap: u32,
@@ -46,7 +46,7 @@ pub struct Faults {
     pub clock: u32,
     /// Disks that are full or slow.
     pub disk: u32,
-    /// Power switches that fail.
+    /// Fence devices that fail.
     pub switch: u32,
     /// Highest loss that is drawn, in percent.
     pub loss_percent: u32,
@@ -209,7 +209,7 @@ impl<R: Rng> Plan<'_, R> {
             }
             2 => self.partition(at),
             3 => self.cut(at),
-            4 => self.weather(faults, at),
+            4 => self.degrade_network(faults, at),
             5 => self.agent(at),
             6 => {
                 let node = self.node();
@@ -391,7 +391,7 @@ impl<R: Rng> Plan<'_, R> {
         }
     }
 
-    fn weather(&mut self, faults: &Faults, at: Duration) {
+    fn degrade_network(&mut self, faults: &Faults, at: Duration) {
         let back = self.later(at, 5, 60);
         match self.rng.random_range(0..4) {
             3 => {

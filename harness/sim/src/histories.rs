@@ -97,7 +97,8 @@ mod tests {
     fn is_active(entries: &[&str]) -> Option<bool> {
         let entries: String = entries.iter().map(|e| format!("<lrm_rsc_op {e}/>")).collect();
         let text = format!(
-            r#"<cib><status><node_state id="1" uname="n1"><lrm id="1"><lrm_resources><lrm_resource id="r" class="ocf">{entries}</lrm_resource></lrm_resources></lrm></node_state></status></cib>"#
+            r#"<cib><status><node_state id="1" uname="n1"><lrm id="1"><lrm_resources><lrm_resource id="r"
+                class="ocf">{entries}</lrm_resource></lrm_resources></lrm></node_state></status></cib>"#
         );
         let cib = Document::parse(&text).expect("well-formed");
         active_by_history(&cib).get(&("r".to_owned(), "n1".to_owned())).copied()

@@ -1,16 +1,16 @@
 //! One machine: power, disk, clock, and the node that runs on it.
 
+use super::driver::Waiting;
 use super::own::OwnAgents;
-use super::parts::Waiting;
 use super::replicated::Copies;
-use super::supervision::Supervisor;
+use super::supervision::Processes;
 use super::tampering::Tampering;
 use super::{Clock, Disk, pacemaker};
 use harness_node::{Node, NodeConfig, Readings, Stored};
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// What keeps a host from working.
+/// The power state of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Power {
     /// No power.
@@ -30,49 +30,47 @@ pub(super) struct Host {
     /// Shared by all hosts.
     pub(super) readings: Readings,
     pub(super) disk: Disk,
-    /// Whether the software that was started last stands for Pacemaker.
+    /// Whether the software that was started last emulates Pacemaker.
     pub(super) is_pacemaker: bool,
     /// The files of Pacemaker while Metronome runs, and the reverse.
     pub(super) other_files: Disk,
-    /// What is on its way between the node's parts.
+    /// The queues between the node's ring member and its services.
     pub(super) waiting: Waiting,
     /// Changes the node's inputs and outputs, to break a rule on purpose.
     pub(super) tampering: Option<Tampering>,
-    /// Its guardian and its watchdog.
-    pub(super) supervisor: Supervisor,
+    /// Its supervisor and its watchdog.
+    pub(super) processes: Processes,
     pub(super) clock: Clock,
     pub(super) power: Power,
     /// Number of starts. Events for an earlier start are dropped.
     pub(super) boot: u32,
-    /// The number that the node used for its last start. An empty disk has none, and the number comes from the
-    /// calendar.
-    pub(super) life: Option<u32>,
+    /// The last incarnation number. With an empty disk there is none, and it is derived from the wall clock.
+    pub(super) incarnation: Option<u32>,
     /// How wrong the calendar is, in seconds.
     pub(super) calendar_off: i64,
     /// Whether it was stopped to install another release, and starts again.
     pub(super) installing: bool,
-    /// Whether its node runs with the memory of a snapshot. What it believes is not judged, only what it does to
-    /// others.
+    /// Whether its node runs with the memory of a snapshot. Its own state is not checked, only its effect on others.
     pub(super) reverted: bool,
     /// The test's own agents in its process.
     pub(super) own: OwnAgents,
     /// Its copies of replicated states.
     pub(super) copies: Copies,
-    /// The start and turn in which it was last checked, if it was not the coordinator.
+    /// The boot and iteration at which it was last checked, if it was not the coordinator.
     pub(super) observed: Option<(u32, u64)>,
     /// Inputs that wait while the process hangs.
-    pub(super) paused: Option<VecDeque<super::Happening>>,
+    pub(super) paused: Option<VecDeque<super::SimEvent>>,
 }
 
 impl Host {
-    /// Its node, if that runs and lives in the present.
+    /// Its node, if that runs and was not rolled back.
     pub(super) fn node(&self) -> Option<&Node> {
         self.node.as_deref().filter(|_| !self.reverted)
     }
 
     /// Virtual time of its next timer.
     pub(super) fn wakes_at(&self) -> Option<Duration> {
-        let feeding = self.supervisor.watchdog.as_ref().map(|watchdog| watchdog.due());
+        let feeding = self.processes.watchdog.as_ref().map(|watchdog| watchdog.due());
         let local = self.node.as_ref().and_then(|n| n.poll_timeout().into_iter().chain(feeding).min());
         let due = local.map(|local| self.clock.virtual_time(local)).into_iter().chain(self.waiting.due()).min();
         due.filter(|_| self.paused.is_none())
@@ -91,15 +89,15 @@ impl Host {
             self.disk.exchange(&mut self.other_files);
         }
         if self.is_pacemaker {
-            pacemaker::equip(&mut config);
+            pacemaker::emulate(&mut config);
         }
         config.seed = config.seed.wrapping_add(u64::from(self.boot) << 32);
         if let Some(links) = &mut config.links {
             links.seed[..8].copy_from_slice(&config.seed.to_le_bytes());
         }
         let by_calendar = u32::try_from((self.epoch() + now).as_secs()).unwrap_or(u32::MAX / 2);
-        config.life = self.life.map_or(by_calendar, |last| last + 1);
-        self.life = Some(config.life);
+        config.life = self.incarnation.map_or(by_calendar, |last| last + 1);
+        self.incarnation = Some(config.life);
         config.epoch = self.epoch();
         let stored = Stored::read(|name| self.disk.read(name).map(<[u8]>::to_vec), self.disk.names());
         let node = self.node.insert(Box::new(Node::new(config, stored, self.clock.local(now))?));

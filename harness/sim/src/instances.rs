@@ -93,7 +93,7 @@ impl Instances {
         }
     }
 
-    /// Checks the instances that have started or were promoted since `before`. Returns what is wrong.
+    /// Checks the instances that have started or were promoted since `before`. Returns the violation, if any.
     pub(super) fn check(&self, before: &Active, now: &Active) -> Option<String> {
         now.iter().find_map(|(place @ (instance, node), &role)| {
             let was = before.get(place).copied();

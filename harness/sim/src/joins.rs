@@ -17,7 +17,7 @@ impl Joins {
 
     /// Call this after every input to a coordinator. In a stable ring, reports a node of its group that its CIB wrongly
     /// calls a member. While a new join is being offered, the CIB still has the result of the one before.
-    pub(super) fn look(&mut self, hosts: &[Host], at: NodeIx, settled: impl Fn(NodeIx) -> bool) -> Option<String> {
+    pub(super) fn inspect(&mut self, hosts: &[Host], at: NodeIx, settled: impl Fn(NodeIx) -> bool) -> Option<String> {
         let dc = hosts[at].node().filter(|n| n.is_dc())?;
         if !matches!(dc.state(), State::PolicyEngine | State::TransitionEngine | State::Idle) || !settled(at) {
             return None;

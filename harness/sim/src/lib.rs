@@ -18,7 +18,7 @@
 //!
 //! # Step by step
 //!
-//! This test describes a cluster, lets things happen to it, and checks its state:
+//! This test describes a cluster, injects a fault, and checks its state:
 //!
 //! ```
 //! use harness::sim::scenario::{Condition, Event};
@@ -83,8 +83,6 @@
 //! Programs that join a [`Fleet`](harness_fleet::Fleet) run as they are, each in the process of its node:
 //!
 
-// What only other rooms need is public, but hidden, and its comments may name private items.
-#![allow(rustdoc::private_intra_doc_links)]
 #![cfg_attr(feature = "programs", doc = "```")]
 #![cfg_attr(not(feature = "programs"), doc = "```ignore")]
 //! use harness::fleet::{Fleet, Token};
@@ -115,22 +113,23 @@
 //!     .test();
 //! ```
 //!
-//! For a replicated [`State`](totem_core::services::State), [`Builder::state`] makes the copies, [`Builder::command`] sends commands, and
-//! rules read it with [`World::state`].
+//! For a replicated [`State`](totem_core::services::State), [`Builder::state`] makes the replicas, [`Builder::command`]
+//! sends commands, and rules read it with [`World::state`].
 //!
 //! # Scenarios
 //!
-//! [`Builder::faults`] draws random faults from the seed, and [`Builder::ordinary`] the small things that happen around a healthy cluster. [`scenario`] reads
-//! descriptions from text, [`run`] runs and judges them, [`shrink`] shortens the events of a failure, and [`story`] turns them into text again. This feature
-//! needs no tokio. [`Script::swarm`](scenario::Script::swarm) draws the whole cluster from the seed, and
-//! [`Script::minimize`](scenario::Script::minimize) shrinks it.
+//! [`Builder::faults`] draws random faults from the seed, and [`Builder::ordinary`] draws gray failures. [`scenario`]
+//! parses scenario files, [`run`] runs and checks them, [`shrink`] reduces the events of a failure, and [`story`] turns
+//! a run back into a scenario. This feature needs no tokio. [`Script::swarm`](scenario::Script::swarm) draws the whole
+//! cluster from the seed, and [`Script::minimize`](scenario::Script::minimize) shrinks it.
 //!
-//! Every run checks the safety invariants, from the public status of nodes only: the order of all messages ([`evs`]), equal copies of the CIB that keep
-//! acknowledged writes, no resource running twice, one coordinator, a stable cluster after repair ([`Simulation::unsettled`]), nothing started on nodes
-//! that leave or are in standby, exactly one end for each action, only members that have joined, and that nobody loses anything to whom nothing happens.
+//! Every run checks the safety invariants, from the public status of nodes only: the order of all messages ([`evs`]),
+//! equal copies of the CIB that keep acknowledged writes, no resource running twice, one coordinator, a stable cluster
+//! after repair ([`Simulation::unsettled`]), nothing started on nodes that leave or are in standby, exactly one end for
+//! each action, only members that have joined, and no disruption of fault-free nodes.
 //!
-//! Nodes run as on a machine: the ring member and the services are [two parts](harness_node::Node::into_parts) with queues between them, and what one tells the
-//! other takes a moment, which is drawn.
+//! Nodes run as on a real machine: the ring member and the services are [two parts](harness_node::Node::into_parts),
+//! connected by queues with random latency.
 
 #[cfg(all(doc, not(doctest)))]
 #[path = "../behaviour/rustdoc.rs"]
@@ -146,11 +145,12 @@ mod cibadmin;
 mod clock;
 mod corosync;
 mod disk;
+mod dispatch;
+mod driver;
 mod equal_copies;
 pub mod evs;
 mod faults;
-mod flight;
-mod happen;
+mod gray_failures;
 mod histories;
 mod host;
 mod instances;
@@ -161,10 +161,9 @@ mod marks;
 mod minimize;
 mod network;
 mod observe;
-mod ordinary;
 mod own;
 mod pacemaker;
-mod parts;
+mod pending_actions;
 mod plans;
 #[cfg(feature = "programs")]
 mod programs;
@@ -177,10 +176,10 @@ mod rules;
 mod run;
 pub mod scenario;
 mod settled;
+mod shrinking;
 mod snapshots;
 mod starts;
 mod steady;
-mod story;
 mod supervision;
 mod swarm;
 mod tampering;
@@ -195,16 +194,15 @@ pub use check::{Mutation, Violation};
 pub use clock::Clock;
 pub use disk::Disk;
 pub use faults::Faults;
-#[doc(hidden)]
+pub use gray_failures::Ordinary;
 pub use harness_node::Mutation as NodeMutation;
 pub use harness_node::timeline::{Kind, Line};
 pub use network::{Network, NodeIx};
-pub use ordinary::Ordinary;
 pub use own::Place;
 pub use replicated::Command;
 pub use rules::{Verdict, World};
 pub use run::{Broken, Outcome, RunOptions, run, run_with, story};
-pub use story::shrink;
+pub use shrinking::shrink;
 pub use trial::{Failure, TestError};
 
 use agents::standard::RunId;
@@ -220,47 +218,47 @@ use std::time::Duration;
 /// How long a machine takes from power on to the start of its cluster software.
 const BOOT: Duration = Duration::from_secs(10);
 
-/// Something that will happen.
+/// A scheduled event.
 #[derive(Debug)]
-enum Happening {
+enum SimEvent {
     /// A datagram arrives.
     Datagram { to: NodeIx, boot: u32, link: usize, from: NodeIx, datagram: Bytes },
     /// An agent's run ends.
     AgentEnds { node: NodeIx, boot: u32, run: RunId },
-    /// Something happens at the arbiter or on its network.
-    Arbiter(arbiter::ArbiterHappening),
+    /// An event of the arbiter or its network.
+    Arbiter(arbiter::ArbiterEvent),
     /// An event of the scenario.
     Script(Box<Event>),
     /// A node gets another release, or the upgrade is confirmed.
     Release(Step),
-    /// A paused process goes on.
+    /// A paused process resumes.
     Resume { node: NodeIx, boot: u32, noted: bool },
-    /// A guest that was suspended goes on, and its clock.
-    Wakes { node: NodeIx, boot: u32, stood: Duration },
-    /// Something happens to a machine's guardian or watchdog.
-    Supervised { node: NodeIx, what: supervision::Supervised },
+    /// A guest that was suspended resumes, with its clock.
+    Wakes { node: NodeIx, boot: u32, duration: Duration },
+    /// An event of a machine's supervisor or watchdog.
+    ProcessEvent { node: NodeIx, what: supervision::ProcessEvent },
     /// A machine has booted.
     Booted { node: NodeIx },
-    /// Something reaches a remote host.
-    AtRemote { remote: remote::RemoteIx, what: remote::RemoteHappening },
-    /// News of a connection to a remote host reaches a node.
+    /// An event of a remote host.
+    AtRemote { remote: remote::RemoteIx, what: remote::RemoteHostEvent },
+    /// An event on a connection to a remote host reaches a node.
     FromRemote { node: NodeIx, boot: u32, remote: String, connection: Option<ConnectionId>, event: RemoteEvent },
-    /// Something happens to the test's own agents.
+    /// An event of the test's own agents.
     Own { node: NodeIx, boot: u32, what: own::Own },
-    /// Something happens to a node's copies of replicated states.
+    /// An event of a node's copies of replicated states.
     Replicated { node: NodeIx, boot: u32, what: replicated::Replicated },
-    /// Something happens to the process of the test's own programs.
+    /// An event of the process of the test's own programs.
     #[cfg(feature = "programs")]
     Program { node: NodeIx, boot: u32, what: programs::Running },
     /// The command of this number is sent.
     Command(usize),
-    /// The administrator's command goes on.
+    /// The administrator's command resumes.
     Tool,
     /// An operator writes a number, to check later that it was kept.
     Mark { number: u64 },
 }
 
-/// What a step consists of: the first happening of the queue, or somebody's timers.
+/// What a step consists of: the first queued event, or the timers of one machine.
 #[derive(Clone, Copy)]
 enum Next {
     Queued,
@@ -275,7 +273,7 @@ struct Scheduled {
     at: Duration,
     order: u64,
     /// Boxed, because the queue moves its entries.
-    what: Box<Happening>,
+    what: Box<SimEvent>,
 }
 
 impl PartialEq for Scheduled {
@@ -300,6 +298,7 @@ impl Ord for Scheduled {
 
 /// An alert agent was called.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "AlertCall")]
 pub struct Told {
     /// When.
     pub time: Duration,
@@ -341,14 +340,14 @@ pub struct Simulation {
     own: Vec<own::Maker>,
     shared: own::Shared,
     /// Agents of processes that have ended.
-    graves: Vec<std::sync::Mutex<agents::native::Registry>>,
+    dead_processes: Vec<std::sync::Mutex<agents::native::Registry>>,
     dead: Vec<std::sync::Mutex<Box<dyn agents::native::Agent>>>,
     #[cfg(feature = "programs")]
     programs: programs::Programs,
     states: Vec<replicated::StateMaker>,
     commands: Vec<Command>,
     known: known::Known,
-    past: snapshots::Past,
+    replay_log: snapshots::ReplayLog,
     always: std::sync::Arc<[rules::Rule]>,
     broken_rule: Option<&'static std::panic::Location<'static>>,
     /// Number of changes of where resources are active.
@@ -404,7 +403,6 @@ impl Simulation {
     }
 
     /// The agents' world, to set it up before the first step. A node that is reverted does not see such changes.
-    #[doc(hidden)]
     pub fn world_mut(&mut self) -> &mut agents::model::World {
         &mut self.world
     }
@@ -419,7 +417,7 @@ impl Simulation {
         self.hosts.iter().map(|h| h.name.as_str())
     }
 
-    /// Lets an event of a scenario happen now.
+    /// Executes a scenario event now.
     ///
     /// # Panics
     /// It refers to a node or a resource that does not exist.
@@ -429,16 +427,15 @@ impl Simulation {
         self.try_event(event).unwrap_or_else(|error| panic!("{what}: {error}"));
     }
 
-    /// The same for an event that somebody has typed.
+    /// Like [`order_event`](Self::order_event), for an event from user input.
     ///
     /// # Errors
-    /// It speaks of a node or a resource that does not exist.
-    #[doc(hidden)]
+    /// It refers to a node or a resource that does not exist.
     pub fn try_event(&mut self, event: Event) -> Result<(), BuildError> {
         self.known.learn_from(&event);
         self.known.event(&event)?;
-        self.past.note(self.steps, self.now, snapshots::Ordered::Event(event.clone()));
-        self.happen(Happening::Script(Box::new(event)));
+        self.replay_log.note(self.steps, self.now, snapshots::Injected::Event(event.clone()));
+        self.dispatch(SimEvent::Script(Box::new(event)));
         Ok(())
     }
 
@@ -450,7 +447,7 @@ impl Simulation {
         }
     }
 
-    /// Lets the next thing happen that is due before `end`; `false` if there is none.
+    /// Executes the next event that is due before `end`; `false` if there is none.
     pub fn step(&mut self, end: Duration) -> bool {
         let Some((at, next)) = self.next() else { return false };
         if at > end {
@@ -462,7 +459,7 @@ impl Simulation {
         match next {
             Next::Queued => {
                 let Reverse(scheduled) = self.queue.pop().expect("it is the next");
-                self.happen(*scheduled.what);
+                self.dispatch(*scheduled.what);
             }
             Next::Node(node) => self.wakes(node),
             Next::Remote(remote) => {
@@ -473,12 +470,12 @@ impl Simulation {
             Next::Program(node) => self.programs_wake(node, end),
         }
         if !self.always.is_empty() {
-            self.look_at_rules();
+            self.check_rules();
         }
         true
     }
 
-    /// What happens next, and when. Of several things at one moment it is the first that is looked at here.
+    /// The next step and its time. Ties go to the first candidate below, so reordering them changes every run.
     fn next(&self) -> Option<(Duration, Next)> {
         let mut first = self.queue.peek().map(|scheduled| (scheduled.0.at, Next::Queued));
         let mut consider = |at, next| {
@@ -502,7 +499,7 @@ impl Simulation {
         first
     }
 
-    fn schedule(&mut self, at: Duration, what: Happening) {
+    fn schedule(&mut self, at: Duration, what: SimEvent) {
         self.order += 1;
         self.queue.push(Reverse(Scheduled { at, order: self.order, what: Box::new(what) }));
     }
@@ -527,10 +524,10 @@ mod tests {
 
     /// As since the first release, programs can share simulations between threads, and catch panics in them.
     #[test]
-    fn simulations_go_anywhere() {
-        fn goes<T: Send + Sync + UnwindSafe + RefUnwindSafe>() {}
-        goes::<Simulation>();
-        goes::<Builder>();
-        goes::<Outcome>();
+    fn simulations_are_send_sync_and_unwind_safe() {
+        fn assert_traits<T: Send + Sync + UnwindSafe + RefUnwindSafe>() {}
+        assert_traits::<Simulation>();
+        assert_traits::<Builder>();
+        assert_traits::<Outcome>();
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// The least time that a cluster gets to start, to do without a machine, and to take it back.
 const PAUSE: Duration = Duration::from_secs(40);
-/// How much longer than any allowed outage a machine stays away, so that its return saves nothing.
+/// How much longer than any allowed outage a machine stays away, so that its return cannot mask a failed recovery.
 const MARGIN: Duration = Duration::from_secs(10);
 /// A loss comes up to this much later, so that it meets the timers of the cluster in any phase.
 const SPREAD_MS: u64 = 20_000;
@@ -35,7 +35,7 @@ impl Builder {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let pause = PAUSE.max(self.allowed_outage + MARGIN);
         let (mut losses, mut back) = (Vec::new(), Duration::ZERO);
-        // A round for each kind: wherever a service goes, each kind meets it.
+        // One round for each kind of loss, so that each kind hits a service wherever it has moved.
         for loses_power in [true, false] {
             let mut nodes = self.nodes.clone();
             nodes.shuffle(&mut rng);

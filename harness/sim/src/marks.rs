@@ -53,7 +53,7 @@ impl Marks {
     }
 
     /// Call this after every input to a node.
-    pub(super) fn look(&mut self, id: u32, node: &Node) {
+    pub(super) fn inspect(&mut self, id: u32, node: &Node) {
         let epoch = epoch(node);
         if self.last.get(&id).is_some_and(|(known, group)| *known == epoch && group == node.group()) {
             return;

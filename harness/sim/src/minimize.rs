@@ -17,7 +17,7 @@ impl Broken {
 
 impl Script {
     /// The smallest scenario found in `runs` runs that fails as this one does with `seed`. One that holds is returned
-    /// as it is. Random faults must be among its events, as in a [story](Self::story).
+    /// as it is. Random faults must be among its events, as in a [recorded trace](Self::story).
     #[must_use]
     pub fn minimize(&self, seed: u64, runs: usize) -> Script {
         let outcome = self.run(seed, &RunOptions::default());
@@ -154,7 +154,7 @@ fn damage(script: &Script, outcome: &Outcome) -> BTreeSet<String> {
     damage
 }
 
-/// What an event changes for good, and whether it breaks or repairs it.
+/// What an event changes permanently, and whether it breaks or repairs it.
 fn effect_of_event(event: &Event) -> Option<(String, bool)> {
     Some(match event {
         Event::Cut(_) | Event::Partition(_) | Event::Heal => ("cuts".to_owned(), *event != Event::Heal),

@@ -8,12 +8,12 @@ use std::time::Duration;
 /// Index of a node in a simulation.
 pub type NodeIx = usize;
 
-/// The most links between two nodes [LK-2].
+/// The maximum number of links between two nodes [LK-2].
 pub(super) const MAX_LINKS: usize = 8;
 
-/// How one link carries datagrams.
+/// The loss, delay and duplication of one link.
 #[derive(Clone, Copy, Debug)]
-struct Weather {
+struct LinkProfile {
     loss: f64,
     duplicate: f64,
     delay: (Duration, Duration),
@@ -21,9 +21,9 @@ struct Weather {
     spikes: (f64, Duration),
 }
 
-impl Default for Weather {
+impl Default for LinkProfile {
     fn default() -> Self {
-        Weather {
+        LinkProfile {
             loss: 0.0,
             duplicate: 0.0,
             delay: (Duration::from_micros(100), Duration::from_micros(400)),
@@ -38,8 +38,8 @@ type Links = u8;
 /// The network between the nodes of a simulation. Each link is a separate network, with its own cuts, loss and delay.
 #[derive(Clone, Debug)]
 pub struct Network {
-    /// How each link carries datagrams.
-    weather: Vec<Weather>,
+    /// The profile of each link.
+    profiles: Vec<LinkProfile>,
     /// The links on which datagrams of one node do not reach another; never an empty set.
     cuts: BTreeMap<(NodeIx, NodeIx), Links>,
     /// Datagrams handed over.
@@ -58,12 +58,12 @@ impl Network {
     /// A network with this number of links, from 1 to 8, on which all nodes reach each other.
     pub fn new(links: usize) -> Self {
         assert!((1..=MAX_LINKS).contains(&links), "{links} links");
-        Network { weather: vec![Weather::default(); links], cuts: BTreeMap::new(), sent: 0, lost: 0 }
+        Network { profiles: vec![LinkProfile::default(); links], cuts: BTreeMap::new(), sent: 0, lost: 0 }
     }
 
     /// How many links there are.
     pub fn links(&self) -> usize {
-        self.weather.len()
+        self.profiles.len()
     }
 
     /// One link, or all.
@@ -74,15 +74,15 @@ impl Network {
 
     /// Changes one property of a link, or of all.
     pub fn set(&mut self, setting: NetworkSetting, link: Option<u8>) {
-        for (i, weather) in self.weather.iter_mut().enumerate() {
+        for (i, profiles) in self.profiles.iter_mut().enumerate() {
             if link.is_some_and(|link| usize::from(link) != i) {
                 continue;
             }
             match setting {
-                NetworkSetting::Loss(share) => weather.loss = share,
-                NetworkSetting::Duplicate(share) => weather.duplicate = share,
-                NetworkSetting::Delay(from, to) => weather.delay = (from, to),
-                NetworkSetting::Spikes(share, most) => weather.spikes = (share, most),
+                NetworkSetting::Loss(share) => profiles.loss = share,
+                NetworkSetting::Duplicate(share) => profiles.duplicate = share,
+                NetworkSetting::Delay(from, to) => profiles.delay = (from, to),
+                NetworkSetting::Spikes(share, most) => profiles.spikes = (share, most),
             }
         }
     }
@@ -139,18 +139,18 @@ impl Network {
     pub fn route(&mut self, from: NodeIx, to: NodeIx, link: usize, rng: &mut impl Rng) -> [Option<Duration>; 2] {
         self.sent += 1;
         let cut = self.cuts.get(&(from, to)).is_some_and(|cut| cut >> link & 1 == 1);
-        let weather = self.weather.get(link).filter(|_| !cut);
-        let Some(weather) = weather.filter(|w| !(w.loss > 0.0 && rng.random_bool(w.loss))) else {
+        let profiles = self.profiles.get(link).filter(|_| !cut);
+        let Some(profiles) = profiles.filter(|w| !(w.loss > 0.0 && rng.random_bool(w.loss))) else {
             self.lost += 1;
             return [None, None];
         };
-        let twice = weather.duplicate > 0.0 && rng.random_bool(weather.duplicate);
-        let first = Some(weather.delay(rng));
-        [first, if twice { Some(weather.delay(rng)) } else { None }]
+        let twice = profiles.duplicate > 0.0 && rng.random_bool(profiles.duplicate);
+        let first = Some(profiles.delay(rng));
+        [first, if twice { Some(profiles.delay(rng)) } else { None }]
     }
 }
 
-impl Weather {
+impl LinkProfile {
     fn delay(&self, rng: &mut impl Rng) -> Duration {
         let between = |(from, to): (Duration, Duration), rng: &mut dyn Rng| {
             let (from, to) = (from.as_nanos() as u64, to.as_nanos() as u64);

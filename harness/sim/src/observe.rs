@@ -30,8 +30,7 @@ pub(super) struct Observer {
     planners: BTreeSet<NodeIx>,
 }
 
-/// Whether it is one of the details that each operation has. They are most of all events, and are not put into words
-/// unless somebody reads them.
+/// Whether it is a routine per-operation event. Most events are, so they are formatted only on demand.
 fn is_routine(event: &Event) -> bool {
     use ControllerEvent::{ActionEnded, Executing, Initiating, Result};
     match event {
@@ -52,10 +51,10 @@ impl Simulation {
             self.check.ring_changed(at, self.now);
         }
         if let Event::Controller(event) = event {
-            self.check.hear(self.now, at, &self.hosts[at], event);
+            self.check.on_event(self.now, at, &self.hosts[at], event);
         }
         match event {
-            // The order is checked in Metronome's own group, of which Pacemakers are no members.
+            // The order is checked in Metronome's own group, of which Pacemaker nodes are not members.
             Event::Order(order) if self.hosts[at].is_pacemaker => return self.check.order.observe_outsider(at, order),
             Event::Order(order) => return self.check.ordered(self.now, at, order),
             Event::Acknowledged { number, ok: true } => self.acknowledged(at, *number),
@@ -90,7 +89,7 @@ impl Simulation {
         self.check.marks.acknowledged(number, Mark { epoch: marks::epoch(node), stored_by, in_every_quorum });
     }
 
-    /// Whether the cluster is configured to go on with fewer than half of its nodes.
+    /// Whether the cluster is configured to continue with fewer than half of its nodes.
     fn minority_may_write(&self, cib: &Document) -> bool {
         let by_quorum = self.corosync.quorum.iter().any(|(key, value)| {
             matches!(
@@ -116,21 +115,21 @@ impl Simulation {
         let host = &mut self.hosts[at];
         // Most inputs are tokens, which change nothing above the ring. Checks that depend only on time concern
         // coordinators.
-        let turn = host.node.as_ref().filter(|node| !node.is_dc()).map(|node| (host.boot, node.turns()));
-        if std::mem::replace(&mut host.observed, turn) == turn && turn.is_some() {
+        let iteration = host.node.as_ref().filter(|node| !node.is_dc()).map(|node| (host.boot, node.turns()));
+        if std::mem::replace(&mut host.observed, iteration) == iteration && iteration.is_some() {
             return;
         }
         self.watch_coordinator(at);
         let now = self.now;
         Checker::coordinators(&mut self.check, now, &self.hosts, at);
         Checker::copies(&mut self.check, now, &self.hosts, at);
-        Checker::conduct(&mut self.check, now, &self.hosts, at);
+        Checker::check_status(&mut self.check, now, &self.hosts, at);
         if self.hosts[at].node.as_ref().is_some_and(|node| node.plan().is_some()) {
             self.observer.planners.insert(at);
         }
     }
 
-    /// Lets go of the plans of the last step. They were checked, and whoever goes step by step has seen them.
+    /// Drops the plans of the last step. The checkers, and callers that single-step, have seen them.
     pub(super) fn forget_plans(&mut self) {
         while let Some(at) = self.observer.planners.pop_first() {
             if let Some(node) = &mut self.hosts[at].node {
@@ -148,7 +147,7 @@ impl Simulation {
         if is_dc {
             self.observer.coordinators.insert(at);
         } else if self.observer.coordinators.remove(&at) {
-            self.check.flights.forget(at);
+            self.check.pending_actions.forget(at);
             self.note(Some(at), Kind::Controller, "no longer coordinates");
         }
     }

@@ -3,8 +3,8 @@
 //! They live as long as that process. A crash, a power cut or the end of the cluster software ends them without any
 //! call. The agent faults of scenarios (`fails`, `hangs`, `lies`, `takes`) apply to them, too.
 
-use super::parts::Input;
-use super::{Happening, NodeIx, Simulation};
+use super::driver::Input;
+use super::{NodeIx, SimEvent, Simulation};
 use agents::model::{Fault, Role};
 use agents::native::{Agent, Registry};
 use agents::standard::{Call, Exit, ExitStatus, RunId};
@@ -16,7 +16,7 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// The place of one of your own agents or programs.
+/// The context of one of your own agents or programs.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Place<'a> {
@@ -28,7 +28,7 @@ pub struct Place<'a> {
 }
 
 impl<'a> Place<'a> {
-    /// That of a program.
+    /// The context of a program.
     #[cfg(feature = "programs")]
     pub(super) fn of_program(node: &'a str, shared: &'a Shared) -> Self {
         Place { node, resource: "", shared }
@@ -36,7 +36,7 @@ impl<'a> Place<'a> {
 }
 
 impl Place<'_> {
-    /// The thing of this type that [`Builder::shared`](super::Builder::shared) has made for this run.
+    /// The value of this type that [`Builder::shared`](super::Builder::shared) has made for this run.
     ///
     /// # Panics
     /// If there is nothing of this type.
@@ -66,7 +66,7 @@ impl fmt::Debug for Shared {
     }
 }
 
-/// Makes a shared thing for a run.
+/// Makes a shared value for a run.
 #[derive(Clone)]
 pub(super) struct SharedMaker(pub(super) Arc<dyn Fn() -> Arc<dyn Any + Send + Sync> + Send + Sync>);
 
@@ -92,7 +92,7 @@ impl fmt::Debug for Maker {
     }
 }
 
-// After the test's code has panicked, the simulation does not go on, so nothing sees its half-finished state.
+// After the test's code has panicked, the simulation does not continue, so nothing sees its half-finished state.
 impl UnwindSafe for Shared {}
 impl RefUnwindSafe for Shared {}
 impl UnwindSafe for SharedMaker {}
@@ -100,14 +100,14 @@ impl RefUnwindSafe for SharedMaker {}
 impl UnwindSafe for Maker {}
 impl RefUnwindSafe for Maker {}
 
-/// Something that happens to a run of such an agent.
+/// A scheduled event of such an agent.
 #[derive(Debug)]
 pub(super) enum Own {
     /// The agent is called.
     Begins(RunId),
     /// The run ends without the agent having been called.
     Ends(RunId, Exit),
-    /// Some runs may go on.
+    /// Some runs may continue.
     Wakes,
 }
 
@@ -141,10 +141,10 @@ impl OwnAgents {
     }
 
     pub(super) fn has(&self, call: &Call) -> bool {
-        self.look().has(&call.agent)
+        self.inspect().has(&call.agent)
     }
 
-    fn look(&self) -> MutexGuard<'_, Registry> {
+    fn inspect(&self) -> MutexGuard<'_, Registry> {
         self.registry.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -171,7 +171,7 @@ impl Simulation {
         for call in gone.active.values() {
             self.world.note(&self.hosts[at].name, call, None);
         }
-        self.graves.push(gone.registry);
+        self.dead_processes.push(gone.registry);
         self.watch_resources();
     }
 
@@ -187,7 +187,7 @@ impl Simulation {
 
     fn own_schedule(&mut self, at: NodeIx, after: Duration, what: Own) {
         let boot = self.hosts[at].boot;
-        self.schedule(self.now + after, Happening::Own { node: at, boot, what });
+        self.schedule(self.now + after, SimEvent::Own { node: at, boot, what });
     }
 
     /// Starts a run of an agent, unless a fault replaces it.
@@ -212,7 +212,7 @@ impl Simulation {
             Some(Fault::Flood { .. }) | None => Some((soon, Own::Begins(run))),
         };
         let ends = what.as_ref().map(|(after, _)| self.now + *after);
-        self.check.flights.run_begins(self.now, &name, run, &call.resource, ends);
+        self.check.pending_actions.run_begins(self.now, &name, run, &call.resource, ends);
         self.hosts[at].own.runs.insert(run, Run { call, lie });
         if let Some((after, what)) = what {
             self.own_schedule(at, after, what);
@@ -232,8 +232,8 @@ impl Simulation {
         true
     }
 
-    /// Lets something happen to these agents.
-    pub(super) fn own_happens(&mut self, at: NodeIx, what: Own) {
+    /// Handles an event of these agents.
+    pub(super) fn handle_agent_event(&mut self, at: NodeIx, what: Own) {
         let local = self.hosts[at].clock.local(self.now);
         match what {
             Own::Begins(run) => {
@@ -249,7 +249,7 @@ impl Simulation {
             self.own_ended(at, run, exit);
         }
         let host = &self.hosts[at];
-        let next = host.own.look().poll_timeout();
+        let next = host.own.inspect().poll_timeout();
         if let Some(next) = next {
             let next = host.clock.virtual_time(next).saturating_sub(self.now).max(Duration::from_micros(1));
             self.own_schedule(at, next, Own::Wakes);
@@ -259,7 +259,7 @@ impl Simulation {
     fn own_ended(&mut self, at: NodeIx, run: RunId, exit: Exit) {
         let Some(Run { call, lie }) = self.hosts[at].own.runs.remove(&run) else { return };
         let name = self.hosts[at].name.clone();
-        self.check.flights.run_ends(self.now, &name, run);
+        self.check.pending_actions.run_ends(self.now, &name, run);
         if let Exit::Answered(answer) = &exit
             && let Some(role) = role_after(&call.action, answer.rc)
         {

@@ -1,8 +1,8 @@
-//! Nodes that stand for Pacemaker 2.1.5.
+//! Nodes that emulate Pacemaker 2.1.5.
 //!
 //! Such a node has Metronome's state machines, but speaks only Pacemaker's protocol, from its start and with that
-//! release's feature set. Where a real one would not understand a message, or wait for ever, [`Strictness`] ends the
-//! run. It reads the messages by itself, not with the nodes' codec.
+//! release's feature set. Where a real one would not understand a message, or wait forever, [`ProtocolChecker`] ends
+//! the run. It reads the messages by itself, not with the nodes' codec.
 
 use super::NodeIx;
 use cib_core::cib::peer::{self, FEATURE_SET, HIGHEST_SCHEMA};
@@ -18,7 +18,7 @@ use totem_core::member::Output;
 pub(super) const FORMAT: u32 = 0;
 
 /// How long a question may stay unanswered while the ring and its groups stay as they are.
-const PATIENCE: Duration = Duration::from_secs(30);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The tasks of controllers, attribute managers and fencers that Pacemaker 2.1.5 knows.
 const CONTROLLERS: &str = "vote no-vote hello noop join_announce join_offer join_request join_ack_nack join_confirm \
@@ -27,21 +27,21 @@ const CONTROLLERS: &str = "vote no-vote hello noop join_announce join_offer join
 const ATTRIBUTES: &str = "vote no-vote update update-both update-delay clear-failure peer-remove sync sync-response";
 const FENCERS: &str = "poke st_query st_fence st_notify st_relay st_timeout_update st_fence_history rm_node_cache";
 
-/// Whether a node with this configuration stands for Pacemaker.
+/// Whether a node with this configuration emulates Pacemaker.
 pub(super) fn is_installed(config: &NodeConfig) -> bool {
     *config.formats.end() == FORMAT
 }
 
 /// Gives a node that starts Pacemaker's feature set, and its empty document if it has no other.
-pub(super) fn equip(config: &mut NodeConfig) {
+pub(super) fn emulate(config: &mut NodeConfig) {
     config.feature_set = FEATURE_SET.parse().expect("infallible");
     config.initial_cib.get_or_insert_with(|| Cib::empty_as_peer().write());
 }
 
-/// Invariant 12: a Pacemaker understands all that it hears, and gets an answer to its offers, pings and requests for a
+/// Invariant 12: a Pacemaker understands every message, and gets an answer to its offers, pings and requests for a
 /// copy.
 #[derive(Debug, Default)]
-pub(super) struct Strictness {
+pub(super) struct ProtocolChecker {
     listeners: BTreeMap<NodeIx, Listener>,
 }
 
@@ -64,9 +64,9 @@ enum Question {
 /// The ids and names of all nodes.
 pub(super) type Names<'a> = &'a [(u32, &'a str)];
 
-impl Strictness {
-    /// The ring member of the Pacemaker `at` tells it something. Returns what is wrong.
-    pub(super) fn hear(&mut self, now: Duration, at: NodeIx, names: Names<'_>, output: &Output) -> Option<String> {
+impl ProtocolChecker {
+    /// Checks an output of the ring member of the Pacemaker node `at`. Returns the violation, if any.
+    pub(super) fn on_event(&mut self, now: Duration, at: NodeIx, names: Names<'_>, output: &Output) -> Option<String> {
         let listener = self.listeners.entry(at).or_default();
         match output {
             Output::Configuration(_) => listener.open.clear(),
@@ -78,13 +78,13 @@ impl Strictness {
             }
             Output::Message { group, from, payload, .. } => {
                 let sender = names.iter().find(|(id, _)| *id == from.0).map_or("", |(_, name)| name);
-                let heard = read(payload, sender).and_then(|message| {
+                let checked = read(payload, sender).and_then(|message| {
                     let Some((to, doc)) = message else { return Ok(()) };
                     let to = names.iter().find(|(_, name)| *name == to).map(|(id, _)| *id);
                     listener.follow(now, names[at].0, (from.0, to), group.as_bytes(), &doc);
-                    understand(group.as_bytes(), &doc)
+                    validate(group.as_bytes(), &doc)
                 });
-                return heard
+                return checked
                     .err()
                     .map(|why| format!("Pacemaker on {} does not understand {sender}: {why}", names[at].1));
             }
@@ -95,7 +95,8 @@ impl Strictness {
 
     /// A question that has waited too long, and the id of the node that owes the answer.
     pub(super) fn overdue(&self, now: Duration, at: NodeIx) -> Option<(&'static str, u32)> {
-        let (&(question, of), _) = self.listeners.get(&at)?.open.iter().find(|(_, since)| now > **since + PATIENCE)?;
+        let (&(question, of), _) =
+            self.listeners.get(&at)?.open.iter().find(|(_, since)| now > **since + REPLY_TIMEOUT)?;
         let question = match question {
             Question::Offer => "join_offer",
             Question::Ping => "ping",
@@ -104,8 +105,8 @@ impl Strictness {
         Some((question, of))
     }
 
-    /// A machine has stood still, so that time does not count.
-    pub(super) fn wait_anew(&mut self, now: Duration) {
+    /// Restarts the timeouts after a machine was paused.
+    pub(super) fn restart_timeouts(&mut self, now: Duration) {
         self.listeners.values_mut().flat_map(|listener| listener.open.values_mut()).for_each(|since| *since = now);
     }
 
@@ -123,7 +124,9 @@ impl Listener {
             // An election, and a node that leaves, end the offers of the coordinator before. Old offers stay open:
             // a node that ignores them calls an election itself after `dc-deadtime`.
             (Some("vote" | "req_shutdown"), b"crmd\0") => {
-                return self.open.retain(|(open, _), since| *open != Question::Offer || now > *since + PATIENCE / 2);
+                return self
+                    .open
+                    .retain(|(open, _), since| *open != Question::Offer || now > *since + REPLY_TIMEOUT / 2);
             }
             (Some("join_offer"), _) => (Question::Offer, false),
             (Some("join_request"), _) => (Question::Offer, true),
@@ -143,65 +146,92 @@ impl Listener {
     }
 }
 
-/// The name of the receiver, and the element of a frame [PP-2]; `None` if it is packed.
-fn read<'b>(frame: &'b [u8], sender: &str) -> Result<Option<(&'b str, Document)>, String> {
-    let (head, text) = frame.split_at_checked(592).ok_or("a frame is cut")?;
+/// Why Pacemaker 2.1.5 would not understand a message.
+#[derive(Debug, PartialEq, thiserror::Error)]
+enum ProtocolError {
+    #[error("a frame is cut")]
+    Truncated,
+    #[error("a frame has a wrong length or sender")]
+    Header,
+    #[error("a text has a wrong length")]
+    TextLength,
+    #[error("a newer protocol for attributes")]
+    AttributeProtocol,
+    #[error("an offer with a newer feature set")]
+    FeatureSet,
+    #[error("a copy with a wrong digest")]
+    Digest,
+    #[error("the task '{0}'")]
+    Task(String),
+    #[error("the operation '{0}'")]
+    Operation(String),
+    #[error("cib_update in {0}")]
+    UnexpectedUpdate(String),
+    #[error("<{element} {name}=\"{value}\">")]
+    Attribute { element: String, name: String, value: String },
+    #[error(transparent)]
+    Xml(#[from] cib_core::xml::XmlError),
+}
+
+/// The name of the receiver, and the element of a frame [PP-2]; `None` if it is compressed.
+fn read<'b>(frame: &'b [u8], sender: &str) -> Result<Option<(&'b str, Document)>, ProtocolError> {
+    let (head, text) = frame.split_at_checked(592).ok_or(ProtocolError::Truncated)?;
     let number = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]) as usize;
     let name = |at: usize| head.get(at + 20..at + 20 + number(at + 16)).and_then(|name| str::from_utf8(name).ok());
     if number(8) != frame.len() || name(308) != Some(sender) {
-        return Err("a frame has a wrong length or sender".to_owned());
+        return Err(ProtocolError::Header);
     }
     if number(28) != 0 {
         return Ok(None);
     }
-    let text = text.strip_suffix(&[0]).filter(|_| number(584) == text.len()).ok_or("a text has a wrong length")?;
-    let doc = Document::parse(&String::from_utf8_lossy(text)).map_err(|error| error.to_string())?;
+    let text = text.strip_suffix(&[0]).filter(|_| number(584) == text.len()).ok_or(ProtocolError::TextLength)?;
+    let doc = Document::parse(&String::from_utf8_lossy(text))?;
     Ok(Some((name(32).unwrap_or_default(), doc)))
 }
 
 /// # Errors
 /// What in a message is beyond release 2.1.5.
-fn understand(group: &[u8], doc: &Document) -> Result<(), String> {
+fn validate(group: &[u8], doc: &Document) -> Result<(), ProtocolError> {
     let field = |name| doc.attr(doc.root(), name);
     let among = |known: &str, task: Option<&str>| match task.unwrap_or_default() {
         task if known.split_whitespace().any(|word| word == task) => Ok(()),
-        task => Err(format!("the task '{task}'")),
+        task => Err(ProtocolError::Task(task.to_owned())),
     };
     match group {
-        b"cib\0" => understand_manager(doc)?,
+        b"cib\0" => validate_manager(doc)?,
         b"crmd\0" => among(CONTROLLERS, field("crm_task"))?,
         b"attrd\0" if field("attr_version").is_some_and(|version| version != "4") => {
-            return Err("a newer protocol for attributes".into());
+            return Err(ProtocolError::AttributeProtocol);
         }
         b"attrd\0" => among(ATTRIBUTES, field("task").or(field("crm_task")))?,
         _ => among(FENCERS, field("st_op"))?,
     }
     // It could not join such a coordinator [PP-10.1].
     if field("crm_task") == Some("join_offer") && field("crm_feature_set").is_some_and(is_newer) {
-        return Err("an offer with a newer feature set".to_owned());
+        return Err(ProtocolError::FeatureSet);
     }
-    doc.descendants(doc.root()).try_for_each(|n| understand_element(doc, n))
+    doc.descendants(doc.root()).try_for_each(|n| validate_element(doc, n))
 }
 
-fn understand_manager(doc: &Document) -> Result<(), String> {
+fn validate_manager(doc: &Document) -> Result<(), ProtocolError> {
     let field = |name| doc.attr(doc.root(), name);
     let name = field("cib_op").unwrap_or_default();
     let input = doc.child(doc.root(), "cib_calldata").and_then(|data| doc.children(data).next());
     match Operation::from_wire_name(name) {
-        None | Some(Operation::Commit | Operation::Schemas) => Err(format!("the operation '{name}'")),
+        None | Some(Operation::Commit | Operation::Schemas) => Err(ProtocolError::Operation(name.to_owned())),
         Some(Operation::Replace)
             if field("digest").zip(input).is_some_and(|(claimed, n)| claimed != peer::digest(doc, n)) =>
         {
-            Err("a copy with a wrong digest".to_owned())
+            Err(ProtocolError::Digest)
         }
         Some(operation) if operation != Operation::Replace && field("cib_update").is_some() => {
-            Err(format!("cib_update in {name}"))
+            Err(ProtocolError::UnexpectedUpdate(name.to_owned()))
         }
         Some(_) => Ok(()),
     }
 }
 
-fn understand_element(doc: &Document, n: XmlNode) -> Result<(), String> {
+fn validate_element(doc: &Document, n: XmlNode) -> Result<(), ProtocolError> {
     let is_time = |value: &str| value.parse::<u64>().is_ok_and(|number| number > 1);
     let is_beyond = |&(name, value): &(&str, &str)| match (doc.name(n), name) {
         ("cib", "crm_feature_set") => is_newer(value),
@@ -209,7 +239,8 @@ fn understand_element(doc: &Document, n: XmlNode) -> Result<(), String> {
         ("node_state", "in_ccm" | "crmd") => is_time(value),
         _ => false,
     };
-    doc.attrs(n).find(is_beyond).map_or(Ok(()), |(name, value)| Err(format!("<{} {name}=\"{value}\">", doc.name(n))))
+    let Some((name, value)) = doc.attrs(n).find(is_beyond) else { return Ok(()) };
+    Err(ProtocolError::Attribute { element: doc.name(n).to_owned(), name: name.to_owned(), value: value.to_owned() })
 }
 
 fn is_newer(feature_set: &str) -> bool {
@@ -229,7 +260,7 @@ mod tests {
     fn what_came_after_its_release_is_not_understood() {
         let manager = |fields: &str, input: &str| format!("<c {fields}><cib_calldata>{input}</cib_calldata></c>");
         let merge = |input| manager("cib_op='cib_modify'", input);
-        assert_eq!(understand(b"cib\0", &doc(&merge("<node_state in_ccm='true' crmd='online'/>"))), Ok(()));
+        assert_eq!(validate(b"cib\0", &doc(&merge("<node_state in_ccm='true' crmd='online'/>"))), Ok(()));
         for (group, message) in [
             ("cib\0", manager("cib_op='cib_commit_transact'", "")),
             ("cib\0", manager("cib_op='cib_modify' cib_update='true'", "")),
@@ -241,7 +272,7 @@ mod tests {
             ("attrd\0", "<a task='update' attr_version='7'/>".into()),
             ("stonith-ng\0", "<s st_op='st_other'/>".into()),
         ] {
-            assert!(understand(group.as_bytes(), &doc(&message)).is_err(), "{message}");
+            assert!(validate(group.as_bytes(), &doc(&message)).is_err(), "{message}");
         }
     }
 
@@ -262,17 +293,17 @@ mod tests {
 
     #[test]
     fn a_question_is_open_until_each_member_has_answered() {
-        let mut strictness = Strictness::default();
-        let mut hear = |from, text: &str| {
-            let listener = strictness.listeners.entry(0).or_default();
+        let mut protocol_checker = ProtocolChecker::default();
+        let mut on_event = |from, text: &str| {
+            let listener = protocol_checker.listeners.entry(0).or_default();
             listener.groups.insert(b"cib\0".to_vec(), [1, 2, 3].into());
             listener.follow(Duration::ZERO, 1, (from, None), b"cib\0", &doc(text));
-            assert_eq!(strictness.overdue(PATIENCE, 0), None);
-            strictness.overdue(PATIENCE * 2, 0)
+            assert_eq!(protocol_checker.overdue(REPLY_TIMEOUT, 0), None);
+            protocol_checker.overdue(REPLY_TIMEOUT * 2, 0)
         };
         let answer = "<r cib_op='ping' cib_isreplyto='a'/>";
-        assert_eq!(hear(1, "<ping cib_op='ping'/>"), Some(("ping", 2)));
-        assert_eq!(hear(2, answer), Some(("ping", 3)));
-        assert_eq!(hear(3, answer), None);
+        assert_eq!(on_event(1, "<ping cib_op='ping'/>"), Some(("ping", 2)));
+        assert_eq!(on_event(2, answer), Some(("ping", 3)));
+        assert_eq!(on_event(3, answer), None);
     }
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 /// The first plan of each coordinator is compared, and then one in so many, because a comparison costs as much as a
 /// plan.
 const COMPARE_EVERY: u32 = 16;
-/// So many equal plans may be made from equal input ...
+/// This many equal plans may be made from equal input ...
 const REPEATS: usize = 20;
 /// ... within this time.
 const WITHIN: Duration = Duration::from_secs(60);
@@ -32,8 +32,8 @@ impl Plans {
         Plans { seen: vec![None; nodes], repeats: Repeats::default() }
     }
 
-    /// Call this after every input to a node. Returns what is wrong.
-    pub(super) fn look(&mut self, now: Duration, host: &Host, at: NodeIx) -> Option<String> {
+    /// Call this after every input to a node. Returns the violation, if any.
+    pub(super) fn inspect(&mut self, now: Duration, host: &Host, at: NodeIx) -> Option<String> {
         let plan = host.node()?.plan()?;
         let name = (host.boot, plan.number);
         if self.seen[at].replace(name) == Some(name) {
@@ -117,22 +117,22 @@ fn fingerprint(input: &Document, actions: &str) -> u64 {
 /// The first line in which a graph differs from the one that a tool computes from the same input, after that was
 /// written to a file and read again.
 fn difference(input: &Document, planned: &CompactGraph, utc_offset: i32) -> Option<String> {
-    let foreseen = || -> Result<CompactGraph, String> {
-        let stored = Document::parse_with(&input.write(), &Limits::file()).map_err(|e| e.to_string())?;
-        let cib = prepare(stored).map_err(|e| e.to_string())?;
+    let expected = || -> Result<CompactGraph, Box<dyn std::error::Error>> {
+        let stored = Document::parse_with(&input.write(), &Limits::file())?;
+        let cib = prepare(stored)?;
         let options = Options { utc_offset, ..Options::default() };
-        Ok(Model::read(&cib, &options).map_err(|e| e.to_string())?.decide_compact())
+        Ok(Model::read(&cib, &options)?.decide_compact())
     };
-    let mut foreseen = match foreseen() {
+    let mut expected = match expected() {
         Ok(graph) => graph,
-        Err(error) => return Some(error),
+        Err(error) => return Some(error.to_string()),
     };
-    foreseen.header.transition_id = planned.header.transition_id;
-    if foreseen == *planned {
+    expected.header.transition_id = planned.header.transition_id;
+    if expected == *planned {
         return None;
     }
-    let (planned, foreseen) = (planned.write(), foreseen.write());
-    let mut lines = planned.lines().zip(foreseen.lines()).filter(|(a, b)| a != b);
+    let (planned, expected) = (planned.write(), expected.write());
+    let mut lines = planned.lines().zip(expected.lines()).filter(|(a, b)| a != b);
     let (a, b) = lines.next().unwrap_or(("one has more actions", "than the other"));
     Some(format!("{} / {}", a.trim(), b.trim()))
 }
@@ -144,12 +144,16 @@ mod tests {
     #[test]
     fn a_plan_for_a_document_that_was_not_prepared_is_found() {
         let stored = Document::parse(
-            r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1" execution-date="1700000000">
-                 <configuration><crm_config><cluster_property_set id="o"><nvpair id="o1" name="stonith-enabled" value="false"/>
+            r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1"
+                execution-date="1700000000">
+                 <configuration><crm_config><cluster_property_set id="o"><nvpair id="o1" name="stonith-enabled"
+                     value="false"/>
                    </cluster_property_set></crm_config><nodes><node id="1" uname="n1"/></nodes><resources>
-                   <master id="ms"><primitive id="db" class="ocf" provider="pacemaker" type="Stateful"/></master></resources><constraints/>
+                   <master id="ms"><primitive id="db" class="ocf" provider="pacemaker"
+                       type="Stateful"/></master></resources><constraints/>
                  </configuration>
-                 <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"/></status></cib>"#,
+                 <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member"
+                     expected="member"/></status></cib>"#,
         )
         .unwrap();
         let graph_of = |cib: &Document| Model::read(cib, &Options::at(1_700_000_000)).unwrap().decide_compact();

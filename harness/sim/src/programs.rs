@@ -10,7 +10,7 @@ pub(super) use alone::concerns_programs;
 use super::build::EPOCH;
 use super::host::Power;
 use super::own::Place;
-use super::{BuildError, Builder, Happening, Kind, NodeIx, Simulation};
+use super::{BuildError, Builder, Kind, NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
 use directory::Directory;
 use harness_fleet::{Config, Effect, Fleet, Start, Stepped};
@@ -26,8 +26,8 @@ use totem_core::services::Services;
 
 /// The runtime's own timers have whole milliseconds.
 const TIMER: Duration = Duration::from_millis(1);
-/// How often a program and its fleet take turns at one moment. One that goes on asking gets its next answer a little
-/// later, and each time later still.
+/// How often a program and its fleet alternate within one instant. A program that keeps sending requests then gets its
+/// answers with a growing delay.
 const ROUNDS: usize = 100;
 const LATER: Duration = Duration::from_micros(100);
 /// How soon a process that could not start is started again.
@@ -54,7 +54,7 @@ impl RefUnwindSafe for Program {}
 impl UnwindSafe for Process {}
 impl RefUnwindSafe for Process {}
 
-/// Something that happens to a process.
+/// A scheduled event of a process.
 #[derive(Debug)]
 pub(super) enum Running {
     /// A datagram arrives.
@@ -110,7 +110,7 @@ pub(super) struct Programs {
     pub(super) alone: bool,
     nodes: Vec<OfNode>,
     /// Processes that were killed. They are dropped with the simulation, because a process that dies cleans up nothing.
-    graves: Vec<Process>,
+    dead_processes: Vec<Process>,
 }
 
 #[derive(Default)]
@@ -124,43 +124,43 @@ struct OfNode {
 }
 
 struct Process {
-    /// `None` while it ends in order.
+    /// `None` while it shuts down cleanly.
     tasks: Option<Tasks>,
     member: Stepped,
     /// When its programs must notice that the lease is over.
-    lapses: Duration,
+    lease_expiry: Duration,
     /// How long a program has to wait that never stops asking.
     delay: Duration,
 }
 
 impl Process {
-    /// Lets the member and the programs take turns. `news`: the member was told something. Returns when the member
-    /// wants to go on.
-    fn go_on(&mut self, now: Duration, news: bool) -> Duration {
+    /// Runs the member and the programs alternately. `had_input`: the member has received an input. Returns the
+    /// member's next deadline.
+    fn advance(&mut self, now: Duration, had_input: bool) -> Duration {
         let due = |member: &Stepped| member.poll_timeout().unwrap_or(now + RESTART);
         let Some(tasks) = &mut self.tasks else {
             self.member.settle(now);
             return due(&self.member);
         };
-        if self.lapses <= now {
+        if self.lease_expiry <= now {
             tasks.due = now;
         }
         self.member.set(now);
-        let mut heard = (news || due(&self.member) <= now) && self.member.settle(now);
+        let mut notified = (had_input || due(&self.member) <= now) && self.member.settle(now);
         let mut rounds = 0;
-        while rounds < ROUNDS && tasks.run(now, heard) {
-            (heard, rounds) = (self.member.settle(now), rounds + 1);
+        while rounds < ROUNDS && tasks.run(now, notified) {
+            (notified, rounds) = (self.member.settle(now), rounds + 1);
         }
         if rounds == ROUNDS {
             (tasks.due, self.delay) = (now + self.delay, TICK.min(self.delay * 2));
         } else if rounds > 0 {
             self.delay = LATER;
         }
-        self.lapses = match self.member.services().and_then(Services::lease) {
+        self.lease_expiry = match self.member.services().and_then(Services::lease) {
             Some(until) if until + TIMER > now => until + TIMER,
             _ => Duration::MAX,
         };
-        due(&self.member).min(self.lapses)
+        due(&self.member).min(self.lease_expiry)
     }
 }
 
@@ -232,13 +232,13 @@ impl Simulation {
                     now,
                 );
                 self.programs.nodes[at].process =
-                    Some(Process { tasks: Some(tasks), member, lapses: Duration::MAX, delay: LATER });
-                self.programs_go_on(at, true);
+                    Some(Process { tasks: Some(tasks), member, lease_expiry: Duration::MAX, delay: LATER });
+                self.advance_programs(at, true);
             }
             Err(error) if host.disk.full => {
                 self.schedule(
                     self.now + RESTART,
-                    Happening::Program { node: at, boot: host.boot, what: Running::Restarts },
+                    SimEvent::Program { node: at, boot: host.boot, what: Running::Restarts },
                 );
                 self.note(Some(at), Kind::Fault, format!("cannot join: {error}"));
             }
@@ -270,25 +270,25 @@ impl Simulation {
         if let Some(node) = self.programs.nodes.get_mut(at) {
             node.wakes = None;
             node.directory.interrupt(&self.hosts[at].disk, &mut self.rng);
-            self.programs.graves.extend(node.process.take());
+            self.programs.dead_processes.extend(node.process.take());
         }
     }
 
     /// The clock of a node has jumped, so any timer may be due.
-    pub(super) fn programs_look_again(&mut self, at: NodeIx) {
+    pub(super) fn reschedule_programs(&mut self, at: NodeIx) {
         if let Some(node) = self.programs.nodes.get_mut(at).filter(|node| node.wakes.is_some()) {
             (node.works, node.wakes) = (self.now, Some(self.now));
         }
     }
 
-    /// Something happens to the process of this start.
-    pub(super) fn programs_happen(&mut self, at: NodeIx, boot: u32, what: Running) {
+    /// Handles an event for the process of this boot.
+    pub(super) fn handle_program_event(&mut self, at: NodeIx, boot: u32, what: Running) {
         let host = &self.hosts[at];
         if host.boot != boot || host.power != Power::On {
             return;
         }
         if host.paused.is_some() {
-            return self.postpone(at, Happening::Program { node: at, boot, what });
+            return self.postpone(at, SimEvent::Program { node: at, boot, what });
         }
         let now = host.clock.local(self.now);
         let node = &mut self.programs.nodes[at];
@@ -307,7 +307,7 @@ impl Simulation {
                 process.member.leave();
             }
         }
-        self.programs_go_on(at, true);
+        self.advance_programs(at, true);
     }
 
     /// The first process whose timers come due, and when.
@@ -336,7 +336,7 @@ impl Simulation {
             let tasks = node.process.as_mut().and_then(|process| process.tasks.as_mut());
             if let Some(tasks) = tasks.filter(|tasks| tasks.are_asleep()) {
                 let end = others.into_iter().flatten().fold(end.min(node.works), Duration::min);
-                let tried = tasks.doze(clock.local(self.now), clock.local(end));
+                let tried = tasks.poll_timers(clock.local(self.now), clock.local(end));
                 self.now = self.now.max(clock.virtual_time(tried));
                 if tasks.are_asleep() {
                     node.wakes = Some(clock.virtual_time(tasks.due).min(node.works));
@@ -344,20 +344,20 @@ impl Simulation {
                 }
             }
         }
-        self.programs_go_on(at, false);
+        self.advance_programs(at, false);
     }
 
-    fn programs_go_on(&mut self, at: NodeIx, news: bool) {
+    fn advance_programs(&mut self, at: NodeIx, had_input: bool) {
         let clock = self.hosts[at].clock;
         let now = clock.local(self.now);
         let stored = self.programs.nodes[at].directory.poll(self.now, &self.hosts[at].disk);
         let stored = stored.map(|done| done.map_err(|_| self.programs.no_space().unwrap_or_default()));
         let Some(process) = &mut self.programs.nodes[at].process else { return };
-        let news = news || stored.is_some();
+        let had_input = had_input || stored.is_some();
         if let Some(done) = stored {
             process.member.handle_stored(now, done);
         }
-        let due = process.go_on(now, news);
+        let due = process.advance(now, had_input);
         let tasks_due = process.tasks.as_ref().map(|tasks| tasks.due).filter(|tasks| *tasks < due);
         let ended = process.tasks.is_none() && process.member.services().is_none();
         if let Some(text) = process.tasks.as_mut().and_then(|tasks| tasks.panic.take()) {
@@ -393,7 +393,7 @@ impl Simulation {
                 let boot = self.hosts[to].boot;
                 for delay in self.network.route(at, to, 0, &mut self.rng).into_iter().flatten() {
                     let what = Running::Datagram(at, datagram.clone());
-                    self.schedule(self.now + delay, Happening::Program { node: to, boot, what });
+                    self.schedule(self.now + delay, SimEvent::Program { node: to, boot, what });
                 }
             }
         }
@@ -430,14 +430,14 @@ mod tests {
 
     async fn bill(fleet: Fleet, ledger: Arc<Ledger>) {
         let mut billing = fleet.exactly_one("billing");
-        while let Some(turn) = billing.turn().await {
+        while let Some(term) = billing.turn().await {
             let work = async {
                 for _ in 0..20 {
-                    ledger.write(fleet.name(), turn.token());
+                    ledger.write(fleet.name(), term.token());
                     tokio::time::sleep(Duration::from_millis(50)).await;
                 }
             };
-            turn.run(work).await;
+            term.run(work).await;
         }
     }
 
@@ -476,16 +476,16 @@ mod tests {
         assert!(written[0].len() > 500 && written[0] == written[1]);
     }
 
-    /// The rule finds a program that works on although its turn is over.
+    /// The rule finds a program that keeps working after its lease has expired.
     #[test]
     fn a_careless_program_is_found() {
         let careless = |fleet: Fleet, place: &Place<'_>| {
             let ledger: Arc<Ledger> = place.shared();
             async move {
                 let mut billing = fleet.exactly_one("billing");
-                while let Some(turn) = billing.turn().await {
+                while let Some(term) = billing.turn().await {
                     for _ in 0..100 {
-                        ledger.write(fleet.name(), turn.token());
+                        ledger.write(fleet.name(), term.token());
                         tokio::time::sleep(Duration::from_millis(50)).await;
                     }
                 }
@@ -546,7 +546,7 @@ mod tests {
 
     async fn number(fleet: Fleet, printed: Arc<Numbers>) {
         let (mut billing, map) = (fleet.exactly_one("billing"), fleet.map("numbers"));
-        while let Some(turn) = billing.turn().await {
+        while let Some(term) = billing.turn().await {
             let work = async {
                 let last =
                     map.get("last").await.map_or(0, |last| String::from_utf8_lossy(&last.value).parse().unwrap());
@@ -555,7 +555,7 @@ mod tests {
                 }
                 tokio::time::sleep(Duration::from_millis(500)).await;
             };
-            turn.run(work).await;
+            term.run(work).await;
         }
     }
 

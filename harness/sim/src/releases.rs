@@ -1,10 +1,10 @@
 //! Upgrades of nodes in a simulation.
 
+use super::driver::Input;
 use super::host::Power;
-use super::parts::Input;
 use super::scenario::{Event, Step};
-use super::snapshots::Ordered;
-use super::{Happening, Kind, NodeIx, Simulation, pacemaker};
+use super::snapshots::Injected;
+use super::{Kind, NodeIx, SimEvent, Simulation, pacemaker};
 use harness_node::NodeConfig;
 use std::time::Duration;
 
@@ -22,15 +22,15 @@ pub(super) fn install(config: &mut NodeConfig, newest: u32) {
 }
 
 impl Simulation {
-    /// Lets something happen now: another release on a node, or something ordinary.
+    /// Executes a step now, such as an upgrade or a gray failure.
     ///
     /// # Panics
     /// It refers to a node that does not exist.
     #[track_caller]
     pub fn order_step(&mut self, step: Step) {
         self.known.step(&step).unwrap_or_else(|error| panic!("{step}: {error}"));
-        self.past.note(self.steps, self.now, Ordered::Step(step.clone()));
-        self.happen(Happening::Release(step));
+        self.replay_log.note(self.steps, self.now, Injected::Step(step.clone()));
+        self.dispatch(SimEvent::Release(step));
     }
 
     /// Whether every node that is up knows that the cluster was confirmed for a message format.
@@ -46,7 +46,7 @@ impl Simulation {
             Step::Downgrade(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, 1)),
             Step::Pacemaker(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, pacemaker::FORMAT)),
             Step::Confirm(without) => {
-                // The first release does not know how to confirm.
+                // Metronome 0.1.0 does not know how to confirm.
                 let knows = |at: &NodeIx| *self.hosts[*at].config.formats.end() > 1;
                 let up = (0..self.hosts.len())
                     .filter(|&at| self.hosts[at].paused.is_none() && self.hosts[at].node.is_some());
@@ -94,7 +94,7 @@ impl Simulation {
     pub(super) fn installed(&mut self, at: NodeIx) {
         if std::mem::take(&mut self.hosts[at].installing) && self.hosts[at].power == Power::Ended {
             let again = Event::Boot(self.hosts[at].name.clone());
-            self.schedule(self.now + INSTALL, Happening::Script(Box::new(again)));
+            self.schedule(self.now + INSTALL, SimEvent::Script(Box::new(again)));
         }
     }
 }

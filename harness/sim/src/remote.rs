@@ -1,8 +1,8 @@
-//! Remote hosts and guests: machines with an executor that are no members of the ring, and the connections to them.
+//! Remote hosts and guests: machines with an executor that are not members of the ring, and the connections to them.
 
+use super::driver::Input;
 use super::host::Power;
-use super::parts::Input;
-use super::{BOOT, Happening, Kind, NodeIx, Simulation};
+use super::{BOOT, Kind, NodeIx, SimEvent, Simulation};
 use agents::standard::RunId;
 use bytes::Bytes;
 use harness_node::{ConnectionId, RemoteEvent, RemoteExecutor, RemoteHostOutput, RemoteOutput};
@@ -40,8 +40,8 @@ pub(super) struct RemoteHost {
     pub(super) power: Power,
     pub(super) boot: u32,
     /// Messages that wait while it hangs.
-    frozen: Option<Vec<Happening>>,
-    /// Open connections to it, with the node at the other end and that node's start.
+    frozen: Option<Vec<SimEvent>>,
+    /// Open connections to it, with the node at the other end and that node's boot number.
     open: BTreeMap<ConnectionId, (NodeIx, u32)>,
     /// When its next timer is due.
     wakes_at: Option<Duration>,
@@ -79,9 +79,9 @@ impl RemoteHost {
     }
 }
 
-/// Something that happens between cluster nodes and remote hosts.
+/// A scheduled event of a remote host.
 #[derive(Debug)]
-pub(super) enum RemoteHappening {
+pub(super) enum RemoteHostEvent {
     /// A node wants to connect.
     Open { from: NodeIx, boot: u32, connection: ConnectionId },
     /// A message of a node.
@@ -92,7 +92,7 @@ pub(super) enum RemoteHappening {
     AgentEnds { boot: u32, run: RunId },
     /// The host has booted.
     Booted { boot: u32 },
-    /// An executor that hung goes on.
+    /// A hung executor resumes.
     Thaw { boot: u32 },
 }
 
@@ -129,7 +129,7 @@ impl Simulation {
         }
     }
 
-    /// Carries out what a node wants for a connection.
+    /// Executes a node's output for a connection.
     pub(super) fn remote_output(&mut self, node: NodeIx, remote: &str, output: RemoteOutput) {
         let Some(at) = self.remote_index(remote).or_else(|| self.add_replica(remote)) else {
             if matches!(output, RemoteOutput::Connect { .. }) {
@@ -144,33 +144,33 @@ impl Simulation {
                 let connection = self.next_connection;
                 self.links.insert(key, connection);
                 let boot = self.hosts[node].boot;
-                self.reach_remote(at, RemoteHappening::Open { from: node, boot, connection });
+                self.reach_remote(at, RemoteHostEvent::Open { from: node, boot, connection });
             }
             RemoteOutput::Send(message) => {
                 if let Some(&connection) = self.links.get(&key) {
-                    self.reach_remote(at, RemoteHappening::Message { connection, message });
+                    self.reach_remote(at, RemoteHostEvent::Message { connection, message });
                 }
             }
             RemoteOutput::Disconnect => {
                 if let Some(connection) = self.links.remove(&key) {
-                    self.reach_remote(at, RemoteHappening::Close { connection });
+                    self.reach_remote(at, RemoteHostEvent::Close { connection });
                 }
             }
         }
     }
 
-    fn reach_remote(&mut self, remote: RemoteIx, what: RemoteHappening) {
-        self.schedule(self.now + DELAY, Happening::AtRemote { remote, what });
+    fn reach_remote(&mut self, remote: RemoteIx, what: RemoteHostEvent) {
+        self.schedule(self.now + DELAY, SimEvent::AtRemote { remote, what });
     }
 
     fn reach_node(&mut self, node: NodeIx, remote: &str, connection: Option<ConnectionId>, event: RemoteEvent) {
         let boot = self.hosts[node].boot;
-        let what = Happening::FromRemote { node, boot, remote: remote.to_owned(), connection, event };
+        let what = SimEvent::FromRemote { node, boot, remote: remote.to_owned(), connection, event };
         self.schedule(self.now + DELAY, what);
     }
 
-    /// News of a connection reaches a node. News of an older connection is dropped.
-    pub(super) fn heard_of_remote(
+    /// Delivers a connection event to a node. Events of an older connection are dropped.
+    pub(super) fn deliver_remote_event(
         &mut self,
         node: NodeIx,
         remote: &str,
@@ -187,43 +187,43 @@ impl Simulation {
         self.reach(node, Input::Remote(remote.to_owned(), event));
     }
 
-    /// Lets something happen at a remote host.
-    pub(super) fn at_remote(&mut self, at: RemoteIx, what: RemoteHappening) {
+    /// Handles an event at a remote host.
+    pub(super) fn at_remote(&mut self, at: RemoteIx, what: RemoteHostEvent) {
         match what {
-            RemoteHappening::Booted { boot } | RemoteHappening::Thaw { boot } if self.remotes[at].boot != boot => {}
-            RemoteHappening::Booted { .. } => self.remote_booted(at),
-            RemoteHappening::Thaw { .. } => {
+            RemoteHostEvent::Booted { boot } | RemoteHostEvent::Thaw { boot } if self.remotes[at].boot != boot => {}
+            RemoteHostEvent::Booted { .. } => self.remote_booted(at),
+            RemoteHostEvent::Thaw { .. } => {
                 let waiting = self.remotes[at].frozen.take().unwrap_or_default();
                 self.refresh_remote(at);
                 let name = self.remotes[at].name.clone();
-                self.check.flights.stands_still(self.now, &name, false);
+                self.check.pending_actions.set_paused(self.now, &name, false);
                 self.note(None, Kind::Fault, format!("{name} goes on"));
-                for happening in waiting {
-                    self.happen(happening);
+                for sim_event in waiting {
+                    self.dispatch(sim_event);
                 }
             }
             what if self.remotes[at].frozen.is_some() => {
                 let waiting = self.remotes[at].frozen.as_mut().expect("just looked at");
-                waiting.push(Happening::AtRemote { remote: at, what });
+                waiting.push(SimEvent::AtRemote { remote: at, what });
             }
-            RemoteHappening::Open { from, boot, connection } => self.opened(at, from, boot, connection),
-            RemoteHappening::Message { connection, .. } if !self.remotes[at].open.contains_key(&connection) => {
+            RemoteHostEvent::Open { from, boot, connection } => self.opened(at, from, boot, connection),
+            RemoteHostEvent::Message { connection, .. } if !self.remotes[at].open.contains_key(&connection) => {
                 self.reset_connection(at, connection);
             }
-            RemoteHappening::Message { connection, message } => {
+            RemoteHostEvent::Message { connection, message } => {
                 self.with_remote(at, |r, now| r.handle_message(now, connection, &message));
             }
-            RemoteHappening::Close { connection } => {
+            RemoteHostEvent::Close { connection } => {
                 self.remotes[at].open.remove(&connection);
                 self.with_remote(at, |r, _| r.handle_closed(connection));
             }
-            RemoteHappening::AgentEnds { boot, run } => {
+            RemoteHostEvent::AgentEnds { boot, run } => {
                 let name = self.remotes[at].name.clone();
                 if self.remotes[at].boot != boot {
                     return;
                 }
                 let Some(ended) = self.world.finish(self.now, &name, run) else { return };
-                self.check.flights.run_ends(self.now, &name, run);
+                self.check.pending_actions.run_ends(self.now, &name, run);
                 self.watch_resources();
                 self.with_remote(at, |r, now| r.handle_exit(now, run, ended.exit));
                 // Its tools reach the cluster through the node that serves it.
@@ -260,7 +260,7 @@ impl Simulation {
         self.reach_node(from, &name, Some(connection), event);
     }
 
-    /// Gives a remote executor an input and carries out all its outputs.
+    /// Gives a remote executor an input and executes all its outputs.
     pub(super) fn with_remote(&mut self, at: RemoteIx, input: impl FnOnce(&mut RemoteExecutor, Duration)) {
         let now = self.now;
         let Some(executor) = self.remotes[at].executor.as_mut() else { return };
@@ -286,14 +286,14 @@ impl Simulation {
             }
             RemoteHostOutput::Run(call) => {
                 let plan = self.world.start(self.now, &name, &call, &mut self.rng);
-                self.check.flights.run_begins(self.now, &name, call.run, &call.resource, plan.ends);
+                self.check.pending_actions.run_begins(self.now, &name, call.run, &call.resource, plan.ends);
                 if let Some(ends) = plan.ends {
-                    let what = RemoteHappening::AgentEnds { boot, run: call.run };
-                    self.schedule(ends, Happening::AtRemote { remote: at, what });
+                    let what = RemoteHostEvent::AgentEnds { boot, run: call.run };
+                    self.schedule(ends, SimEvent::AtRemote { remote: at, what });
                 }
             }
             RemoteHostOutput::Kill { run, scope } => {
-                self.check.flights.run_ends(self.now, &name, run);
+                self.check.pending_actions.run_ends(self.now, &name, run);
                 if let Some(exit) = self.world.kill(self.now, &name, run, scope) {
                     self.with_remote(at, |r, now| r.handle_exit(now, run, exit));
                 }
@@ -310,9 +310,9 @@ impl Simulation {
             self.start_executor(at);
         } else if host.power == Power::Off && host.container.as_ref().is_none_or(|id| self.container_runs(id)) {
             let booted = self.now + if host.is_replica() { CONTAINER_BOOT } else { BOOT };
-            let what = RemoteHappening::Booted { boot: host.boot };
+            let what = RemoteHostEvent::Booted { boot: host.boot };
             self.remotes[at].power = Power::Booting;
-            self.schedule(booted, Happening::AtRemote { remote: at, what });
+            self.schedule(booted, SimEvent::AtRemote { remote: at, what });
         }
     }
 
@@ -326,7 +326,7 @@ impl Simulation {
 
     fn start_executor(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
-        self.check.flights.stands_still(self.now, &name, false);
+        self.check.pending_actions.set_paused(self.now, &name, false);
         let epoch = Duration::from_secs(super::build::EPOCH);
         self.remotes[at].executor = Some(Box::new(RemoteExecutor::new(epoch, self.now)));
         self.remotes[at].power = Power::On;
@@ -340,7 +340,7 @@ impl Simulation {
         (host.executor, host.power, host.frozen) = (None, Power::Off, None);
         host.boot += 1;
         host.open.clear();
-        self.check.flights.executor_down(self.now, &name);
+        self.check.pending_actions.executor_down(self.now, &name);
         self.refresh_remote(at);
         self.world.node_down(self.now, &name);
         self.watch_resources();
@@ -355,7 +355,7 @@ impl Simulation {
         }
         host.frozen = None;
         host.boot += 1;
-        self.check.flights.executor_down(self.now, &name);
+        self.check.pending_actions.executor_down(self.now, &name);
         self.refresh_remote(at);
         for (connection, (node, _)) in std::mem::take(&mut self.remotes[at].open) {
             self.reach_node(node, &name, Some(connection), RemoteEvent::Closed);
@@ -366,9 +366,9 @@ impl Simulation {
         if self.remotes[at].executor.is_some() && self.remotes[at].frozen.is_none() {
             self.remotes[at].frozen = Some(Vec::new());
             self.refresh_remote(at);
-            self.check.flights.stands_still(self.now, &self.remotes[at].name, true);
-            let what = RemoteHappening::Thaw { boot: self.remotes[at].boot };
-            self.schedule(self.now + span, Happening::AtRemote { remote: at, what });
+            self.check.pending_actions.set_paused(self.now, &self.remotes[at].name, true);
+            let what = RemoteHostEvent::Thaw { boot: self.remotes[at].boot };
+            self.schedule(self.now + span, SimEvent::AtRemote { remote: at, what });
         }
     }
 
@@ -384,7 +384,7 @@ impl Simulation {
         }
     }
 
-    /// Call this when the executor of a remote host has had an input, has ended, hangs or goes on.
+    /// Call this when the executor of a remote host has had an input, has ended, hangs or continues.
     fn refresh_remote(&mut self, at: RemoteIx) {
         let host = &mut self.remotes[at];
         let wakes_at = host.executor.as_ref().filter(|_| host.frozen.is_none()).and_then(|e| e.poll_timeout());

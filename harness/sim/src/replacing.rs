@@ -7,7 +7,7 @@ impl Simulation {
     /// All other nodes take a node out of their lists. Its own list stays as it is.
     pub(super) fn remove_machine(&mut self, at: NodeIx) {
         self.corosync.removed.insert(at);
-        self.spread_list();
+        self.distribute_node_list();
     }
 
     /// A new machine boots in place of this one: with its name and address, an empty disk, and an id that no node has
@@ -21,12 +21,12 @@ impl Simulation {
         self.corosync.removed.remove(&at);
         self.hosts[at].config.id = id;
         self.check.order.renumber(at, id);
-        self.spread_list();
+        self.distribute_node_list();
         self.boot(at);
     }
 
-    /// Gives all listed nodes the present list. Those that run reload it.
-    fn spread_list(&mut self) {
+    /// Gives all listed nodes the current list. Those that run reload it.
+    fn distribute_node_list(&mut self) {
         let listed: Vec<NodeIx> = (0..self.hosts.len()).filter(|at| !self.corosync.removed.contains(at)).collect();
         let names: Vec<String> = listed.iter().map(|&at| self.hosts[at].name.clone()).collect();
         for at in listed {

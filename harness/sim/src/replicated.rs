@@ -1,7 +1,7 @@
 //! The test's own replicated states. Each node's process has a copy. They use a separate ring over the same faulty
 //! network.
 
-use super::{Happening, NodeIx, Simulation};
+use super::{NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -18,7 +18,7 @@ use totem_core::wire::NodeId;
 #[derive(Clone)]
 pub(super) struct StateMaker {
     pub(super) name: String,
-    pub(super) equip: Arc<dyn Fn(&mut Services) + Send + Sync>,
+    pub(super) emulate: Arc<dyn Fn(&mut Services) + Send + Sync>,
 }
 
 impl fmt::Debug for StateMaker {
@@ -55,7 +55,7 @@ impl Command {
     }
 }
 
-/// Something that happens to the copies of a node.
+/// A scheduled event of a node's replicas.
 #[derive(Debug)]
 pub(super) enum Replicated {
     /// A datagram arrives.
@@ -114,7 +114,7 @@ impl Simulation {
         let run = Identity::new(id(at), u64::from(host.boot));
         let mut ensemble = Ensemble::new(member, Config::new(nodes), run, now).expect("these voters work");
         let states = &self.states;
-        ensemble.with_services(now, |services| states.iter().for_each(|state| (state.equip)(services)));
+        ensemble.with_services(now, |services| states.iter().for_each(|state| (state.emulate)(services)));
         let ring_sequence = host.copies.ring_sequence;
         host.copies = Copies { ensemble: Some(Box::new(ensemble)), ring_sequence, ..Copies::default() };
         self.copies_drain(at);
@@ -126,7 +126,7 @@ impl Simulation {
         self.hosts[at].copies = Copies { ring_sequence, ..Copies::default() };
     }
 
-    pub(super) fn copies_happen(&mut self, at: NodeIx, what: Replicated) {
+    pub(super) fn handle_replica_event(&mut self, at: NodeIx, what: Replicated) {
         let host = &mut self.hosts[at];
         let now = host.clock.local(self.now);
         let Some(ensemble) = &mut host.copies.ensemble else { return };
@@ -166,7 +166,7 @@ impl Simulation {
                     let boot = self.hosts[to].boot;
                     for delay in self.network.route(at, to, 0, &mut self.rng).into_iter().flatten() {
                         let what = Replicated::Datagram(at, datagram.clone());
-                        self.schedule(self.now + delay, Happening::Replicated { node: to, boot, what });
+                        self.schedule(self.now + delay, SimEvent::Replicated { node: to, boot, what });
                     }
                 }
                 Told::Member(member::Output::PersistRingSequence(sequence)) => {
@@ -189,7 +189,7 @@ impl Simulation {
         if host.copies.wakes.filter(|at| *at > self.now).is_none_or(|at| due < at) {
             let boot = host.boot;
             self.hosts[at].copies.wakes = Some(due);
-            self.schedule(due, Happening::Replicated { node: at, boot, what: Replicated::Wakes });
+            self.schedule(due, SimEvent::Replicated { node: at, boot, what: Replicated::Wakes });
         }
     }
 }

@@ -74,7 +74,7 @@ impl<'a> World<'a> {
         self.0.hosts.iter().filter(|h| h.node().is_some_and(|n| n.is_dc())).map(|h| h.name.as_str()).collect()
     }
 
-    /// The thing of this type that [`Builder::shared`](super::Builder::shared) has made for this run.
+    /// The value of this type that [`Builder::shared`](super::Builder::shared) has made for this run.
     ///
     /// # Panics
     /// There is nothing of this type.
@@ -138,13 +138,13 @@ impl<E: fmt::Display> Verdict for Result<(), E> {
 #[derive(Clone)]
 pub(super) struct Rule {
     pub(super) place: &'static Location<'static>,
-    look: Arc<Look>,
+    inspect: Arc<Check>,
 }
 
-/// Checks the world, and returns what is wrong.
-type Look = dyn Fn(&World<'_>) -> Option<String> + Send + Sync;
+/// Checks the world. Returns the violation, if any.
+type Check = dyn Fn(&World<'_>) -> Option<String> + Send + Sync;
 
-// As for the agents of one's own.
+// As for the test's own agents.
 impl std::panic::UnwindSafe for Rule {}
 impl std::panic::RefUnwindSafe for Rule {}
 
@@ -159,13 +159,13 @@ impl Rule {
         place: &'static Location<'static>,
         rule: impl Fn(&World<'_>) -> V + Send + Sync + 'static,
     ) -> Self {
-        Rule { place, look: Arc::new(move |world: &World<'_>| rule(world).wrong()) }
+        Rule { place, inspect: Arc::new(move |world: &World<'_>| rule(world).wrong()) }
     }
 
-    /// Checks the rule now. Returns what is wrong.
-    pub(super) fn look(&self, simulation: &Simulation) -> Option<String> {
+    /// Checks the rule now. Returns the violation, if any.
+    pub(super) fn inspect(&self, simulation: &Simulation) -> Option<String> {
         // A failed assertion counts as a result, too.
-        let answer = catch_unwind(AssertUnwindSafe(|| (self.look)(&World(simulation))));
+        let answer = catch_unwind(AssertUnwindSafe(|| (self.inspect)(&World(simulation))));
         let wrong = answer.unwrap_or_else(|panic| {
             let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
             Some(text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "it panicked".to_owned()))
@@ -176,11 +176,11 @@ impl Rule {
 
 impl Simulation {
     /// Checks the rules that must always hold. Called after every event.
-    pub(super) fn look_at_rules(&mut self) {
+    pub(super) fn check_rules(&mut self) {
         if !self.check.violations.is_empty() {
             return;
         }
-        if let Some((rule, text)) = self.always.iter().find_map(|rule| Some((rule.place, rule.look(self)?))) {
+        if let Some((rule, text)) = self.always.iter().find_map(|rule| Some((rule.place, rule.inspect(self)?))) {
             self.broken_rule = Some(rule);
             self.check.own_rule(self.now, text);
         }

@@ -1,4 +1,4 @@
-//! Running a scenario to its end and judging it.
+//! Runs a scenario to its end and checks the result.
 
 use super::scenario::{At, Condition, Event, Invariant, Recovery, Scenario, Script};
 use super::{BuildError, Builder, Faults, Line, Mutation, Simulation};
@@ -49,7 +49,8 @@ impl Outcome {
     }
 }
 
-/// The run as a scenario of its own, with the same seed and with everything that happened as events in the file.
+/// The trace of a run, as a scenario with the same seed and all faults as explicit events.
+#[doc(alias = "trace")]
 pub fn story(scenario: &Scenario, outcome: &Outcome, options: &RunOptions, extra: &[At<Event>]) -> Scenario {
     Script::from(scenario.clone()).story(outcome, options, extra).scenario
 }
@@ -115,11 +116,11 @@ impl Script {
         Ok(Outcome { simulation, broken, seed, extra })
     }
 
-    /// Builds a simulation that nobody judges, and tells when it ends, for callers that look at it on the way.
+    /// Builds a simulation without checking its expectations, and returns it with its end time, for callers that step
+    /// through it.
     ///
     /// # Errors
     /// The configuration or the nodes are wrong.
-    #[doc(hidden)]
     pub fn begin(&self, seed: u64) -> Result<(Simulation, Duration), BuildError> {
         let mut builder = builder(self, seed, &RunOptions::default(), &[]);
         if self.scenario.settles {
@@ -138,22 +139,23 @@ impl Script {
         recoveries.iter().try_for_each(|rule| simulation.known.resource(&rule.resource).map_err(|e| e.on(rule.line)))
     }
 
-    /// A run as a script of its own, with the same seed and with everything that happened as events in the file.
+    /// The trace of a run, as a script with the same seed and all faults as explicit events.
     #[must_use]
+    #[doc(alias = "trace")]
     pub fn story(&self, outcome: &Outcome, options: &RunOptions, extra: &[At<Event>]) -> Script {
-        let mut story = self.clone();
-        let scenario = &mut story.scenario;
+        let mut trace = self.clone();
+        let scenario = &mut trace.scenario;
         scenario.seed = Some(outcome.seed);
         scenario.events.extend(extra.iter().cloned());
         scenario.settles |= options.stable_at_end;
         scenario.mutation = options.mutation.or(scenario.mutation);
         scenario.until = Some(options.until.unwrap_or_else(|| end_of(self, &outcome.extra)));
-        story
+        trace
     }
 }
 
 /// Why a cluster that should be settled is not.
-fn restless(simulation: &Simulation) -> Option<Broken> {
+fn settle_failure(simulation: &Simulation) -> Option<Broken> {
     let (invariant, what) = simulation.unsettled()?;
     let what = format!("safety invariant {invariant} is broken: {what}");
     Some(Broken { time: simulation.now(), line: 0, invariant: Some(invariant), what })
@@ -242,7 +244,8 @@ fn play(script: &Script, simulation: &mut Simulation, end: Duration, settles: bo
         let due = expectations.peek().map_or(end, |(time, ..)| (*time).min(end)).min(rest.unwrap_or(end));
         while simulation.step(due) {
             let changed = std::mem::replace(&mut seen, simulation.world_changes()) != simulation.world_changes();
-            let broken = violated(scenario, simulation, changed, before).or_else(|| watches.look(simulation, changed));
+            let broken =
+                violated(scenario, simulation, changed, before).or_else(|| watches.inspect(simulation, changed));
             before = simulation.now();
             if broken.is_some() {
                 return broken;
@@ -251,7 +254,7 @@ fn play(script: &Script, simulation: &mut Simulation, end: Duration, settles: bo
         simulation.run_until(due);
         if rest == Some(due) {
             rest = None;
-            if let Some(broken) = restless(simulation) {
+            if let Some(broken) = settle_failure(simulation) {
                 return Some(broken);
             }
             continue;
@@ -269,7 +272,7 @@ fn play(script: &Script, simulation: &mut Simulation, end: Duration, settles: bo
                     return Some(Broken { time, line, invariant: None, what });
                 }
             }
-            _ => return if settles { restless(simulation) } else { None },
+            _ => return if settles { settle_failure(simulation) } else { None },
         }
     }
 }
@@ -284,7 +287,7 @@ fn violated(scenario: &Scenario, simulation: &Simulation, world_changed: bool, b
     let due = |i: &&Invariant| match i.during {
         Some((from, to)) if now < from || now > to => false,
         Some((from, _)) if before < from => true,
-        _ => world_changed || !i.condition.is_of_world(),
+        _ => world_changed || !i.condition.is_about_placement(),
     };
     let broken = scenario.invariants.iter().filter(due).find(|i| simulation.sees(&i.condition) == i.never)?;
     let word = if broken.never { "never" } else { "always" };
@@ -302,7 +305,7 @@ impl<'s> Watches<'s> {
         Watches { all: scenario.recoveries.iter().map(|r| (r, None, false)).collect() }
     }
 
-    fn look(&mut self, simulation: &Simulation, world_changed: bool) -> Option<Broken> {
+    fn inspect(&mut self, simulation: &Simulation, world_changed: bool) -> Option<Broken> {
         let now = simulation.now();
         for (recovery, since, was_up) in &mut self.all {
             if world_changed && simulation.sees(&Condition::Started(recovery.resource.clone(), None)) {

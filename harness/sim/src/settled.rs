@@ -25,7 +25,7 @@ struct Up<'s> {
 impl Simulation {
     /// Whether all nodes that are up have one coordinator, which is idle and has nothing left to do.
     pub fn is_stable(&self) -> bool {
-        self.unrest(&self.up()).is_none()
+        self.instability(&self.up()).is_none()
     }
 
     /// Why the cluster is not settled, with the number of the safety invariant: it is not stable, the status in the CIB
@@ -34,7 +34,7 @@ impl Simulation {
     pub fn unsettled(&self) -> Option<(u8, String)> {
         #[cfg(feature = "programs")]
         if self.programs.alone {
-            return self.fleet_unrest().map(|text| (5, text));
+            return self.fleet_instability().map(|text| (5, text));
         }
         let sides = self.sides();
         if let Some(finding) = sides.iter().find_map(|side| self.unsettled_side(side, sides.len() > 1)) {
@@ -64,8 +64,8 @@ impl Simulation {
     }
 
     fn unsettled_side(&self, side: &[Up<'_>], is_split: bool) -> Option<(u8, String)> {
-        if let Some(unrest) = self.unrest(side) {
-            return Some((5, format!("the cluster is not stable at the end: {unrest}")));
+        if let Some(instability) = self.instability(side) {
+            return Some((5, format!("the cluster is not stable at the end: {instability}")));
         }
         let dc = side.iter().find(|up| up.node.is_dc())?.node;
         // A minority cannot know what the others have written since the split, or have done on remote hosts.
@@ -81,12 +81,12 @@ impl Simulation {
         // Without fencing, nobody knows what runs on a lost node.
         let is_known =
             |node: &str| side.iter().any(|up| up.host.name == node) || (!is_behind && self.remote_runs(node));
-        let untrue = self.untrue_status(dc.cib(), &is_known).or_else(|| self.unnoticed_instance(dc.cib(), &is_known));
+        let untrue = self.status_mismatch(dc.cib(), &is_known).or_else(|| self.unnoticed_instance(dc.cib(), &is_known));
         untrue.map(|text| (5, text))
     }
 
     /// What keeps these nodes from being a stable cluster.
-    fn unrest(&self, up: &[Up<'_>]) -> Option<String> {
+    fn instability(&self, up: &[Up<'_>]) -> Option<String> {
         let dcs: Vec<_> = up.iter().filter(|up| up.node.is_dc()).collect();
         let [Up { host, node: dc, .. }] = dcs.as_slice() else {
             return Some(format!("{} nodes coordinate", dcs.len()));
@@ -107,7 +107,7 @@ impl Simulation {
     }
 
     /// A monitored resource whose state in the CIB is not its real one.
-    fn untrue_status(&self, cib: &Document, is_known: &dyn Fn(&str) -> bool) -> Option<String> {
+    fn status_mismatch(&self, cib: &Document, is_known: &dyn Fn(&str) -> bool) -> Option<String> {
         for ((resource, node), active) in active_by_history(cib).iter().filter(|((_, node), _)| is_known(node)) {
             let connected = self.index(node).is_some_and(|at| self.links.contains_key(&(at, resource.clone())));
             let truly = connected || self.world.instances().any(|i| i.resource == resource && i.node == node);

@@ -1,4 +1,4 @@
-//! Guests that are set back to a snapshot, with their memory [LK-25.2].
+//! Guests that are rolled back to a snapshot, with their memory [LK-25.2].
 //!
 //! Nobody takes the snapshot. The same seed gives the same run, so the simulation is run once more up to that moment,
 //! and the machine is taken from there.
@@ -7,27 +7,27 @@ use super::scenario::{Event, Step};
 use super::{Builder, Kind, NodeIx, Simulation};
 use std::time::Duration;
 
-/// What a test has made happen while the simulation ran.
+/// An event that a test injected while the simulation ran.
 #[derive(Clone, Debug)]
-pub(super) enum Ordered {
+pub(super) enum Injected {
     Event(Event),
     Step(Step),
 }
 
-/// All that it takes to run a simulation again.
+/// Everything needed to replay a simulation.
 #[derive(Debug)]
-pub(super) struct Past {
+pub(super) struct ReplayLog {
     begin: Builder,
     /// Each with the number of steps before it, and its time.
-    ordered: Vec<(u64, Duration, Ordered)>,
+    ordered: Vec<(u64, Duration, Injected)>,
 }
 
-impl Past {
+impl ReplayLog {
     pub(super) fn of(begin: Builder) -> Self {
-        Past { begin, ordered: Vec::new() }
+        ReplayLog { begin, ordered: Vec::new() }
     }
 
-    pub(super) fn note(&mut self, steps: u64, now: Duration, what: Ordered) {
+    pub(super) fn note(&mut self, steps: u64, now: Duration, what: Injected) {
         self.ordered.push((steps, now, what));
     }
 
@@ -38,8 +38,8 @@ impl Past {
             while again.steps < *steps && again.step(*at) {}
             again.now = *at;
             match what.clone() {
-                Ordered::Event(event) => again.order_event(event),
-                Ordered::Step(step) => again.order_step(step),
+                Injected::Event(event) => again.order_event(event),
+                Injected::Step(step) => again.order_step(step),
             }
         }
         again.run_until(time);
@@ -48,16 +48,16 @@ impl Past {
 }
 
 impl Simulation {
-    /// Sets a guest back to what it was `age` ago.
+    /// Rolls a guest back to its state `age` ago.
     pub(super) fn revert(&mut self, at: NodeIx, age: Duration) {
         let runs = |host: &super::Host| host.node().is_some() && host.paused.is_none();
         let time = self.now.checked_sub(age).filter(|_| !age.is_zero() && runs(&self.hosts[at]));
-        let Some(then) = time.map(|time| self.past.at(time).hosts.swap_remove(at)).filter(runs) else {
+        let Some(then) = time.map(|time| self.replay_log.at(time).hosts.swap_remove(at)).filter(runs) else {
             return self.note(Some(at), Kind::Fault, "is not set back: its node does not run, or did not run then");
         };
         let host = &mut self.hosts[at];
         let lost = std::mem::replace(&mut host.node, then.node);
-        // The room on a disk and its speed are the host's.
+        // Free space and disk speed belong to the host, and are not rolled back.
         let (full, slow) = (host.disk.full, host.disk.slow);
         (host.disk, host.waiting, host.clock) = (then.disk, then.waiting, then.clock);
         (host.disk.full, host.disk.slow) = (full, slow);
@@ -66,6 +66,6 @@ impl Simulation {
         self.check.down(self.now, at, &host.name);
         let sequence = lost.map_or(0, |node| node.member().status().ring.ring.seq);
         self.check.order.gone(at, self.has_forgotten(at, sequence));
-        self.go_on(at);
+        self.advance(at);
     }
 }

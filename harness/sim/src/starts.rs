@@ -19,10 +19,10 @@ pub(super) struct Starts {
 struct Seen {
     /// Nodes that have asked it to shut down.
     leaving: BTreeSet<String>,
-    /// Nodes in standby in its copy of the CIB, as that was before the present input.
+    /// Nodes in standby in its copy of the CIB, as that was before the current input.
     standby: BTreeSet<String>,
     changes: u64,
-    /// Starts ordered on nodes in standby, which are wrong unless the present input ended the standby.
+    /// Starts ordered on nodes in standby, which are wrong unless the current input ended the standby.
     asked: Vec<(String, String)>,
 }
 
@@ -39,8 +39,8 @@ impl Starts {
         }
     }
 
-    /// Checks an event of a controller. Returns what is wrong.
-    pub(super) fn hear(&mut self, at: NodeIx, me: &str, event: &Event) -> Option<String> {
+    /// Checks an event of a controller. Returns the violation, if any.
+    pub(super) fn on_event(&mut self, at: NodeIx, me: &str, event: &Event) -> Option<String> {
         match event {
             Event::ShutdownAsked { node } => {
                 self.seen[at].leaving.insert(node.clone());
@@ -59,7 +59,7 @@ impl Starts {
     }
 
     /// Call this after every input to a node. Returns what is wrong with the starts that it ordered.
-    pub(super) fn look(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
+    pub(super) fn inspect(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
         let node = hosts[at].node().filter(|n| n.is_dc())?;
         let seen = &mut self.seen[at];
         if std::mem::replace(&mut seen.changes, node.cib_changes()) != node.cib_changes() {

@@ -1,5 +1,4 @@
-//! Invariant 10: a healthy majority that nobody cuts keeps its ring and its services, whatever kind of day the others
-//! have.
+//! Invariant 10: a healthy, connected majority keeps its ring and its services despite gray failures of the others.
 
 use super::NodeIx;
 use agents::model::Role;
@@ -21,7 +20,7 @@ impl Steady {
         Steady { from, nodes, had: BTreeMap::new() }
     }
 
-    /// A node has entered a ring with these members. Returns what is wrong.
+    /// A node has entered a ring with these members. Returns the violation, if any.
     pub(super) fn ring(&self, now: Duration, at: NodeIx, members: &[String]) -> Option<String> {
         if now < self.from || !self.nodes.values().any(|node| *node == at) {
             return None;
@@ -32,7 +31,7 @@ impl Steady {
         Some(format!("{me} has lost {missed} from its ring, and both are well"))
     }
 
-    /// Resources have started or stopped. Returns what is wrong.
+    /// Resources have started or stopped. Returns the violation, if any.
     pub(super) fn instances(&mut self, now: Duration, seen: &BTreeMap<(String, String), Role>) -> Option<String> {
         let here = seen.iter().filter(|((_, node), _)| self.nodes.contains_key(node));
         let has: BTreeMap<(String, String), Role> = here.map(|(place, role)| (place.clone(), *role)).collect();
@@ -50,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_healthy_lose_is_found() {
+    fn losses_of_healthy_nodes_are_detected() {
         let nodes = [("a", 0), ("b", 1)].map(|(name, at)| (name.to_owned(), at));
         let mut steady = Steady::new(Duration::from_secs(60), nodes.into());
         let ring = |steady: &Steady, at, members: &[&str]| {
@@ -65,7 +64,7 @@ mod tests {
             steady.instances(Duration::from_secs(seconds), &active.collect())
         };
         assert_eq!(run(10, &[("a", Role::Started)]), None);
-        assert_eq!(run(20, &[("b", Role::Promoted), ("c", Role::Started)]), None, "the day has not begun");
+        assert_eq!(run(20, &[("b", Role::Promoted), ("c", Role::Started)]), None, "the check has not begun");
         assert_eq!(run(70, &[("b", Role::Promoted)]), None, "c is not one of them");
         assert!(run(80, &[("b", Role::Started)]).is_some());
         assert!(run(90, &[("a", Role::Started)]).is_some());

@@ -26,7 +26,7 @@ pub(super) struct Tampering {
     names: BTreeMap<u32, String>,
     /// Number of messages that could have been changed.
     seen: u64,
-    /// Sequence and members of the present ring.
+    /// Sequence and members of the current ring.
     ring: (u64, Vec<u32>),
     /// A message that is held back until another one has passed it.
     late: Option<member::Output>,
@@ -56,13 +56,13 @@ impl Tampering {
         if self.rule == Mutation::StartAnywhere
             && let Some((stored, leaving)) = work.scheduled()
         {
-            twist_wishes(stored);
+            invert_standby_and_shutdown(stored);
             leaving.clear();
         }
     }
 
     /// Passes an output of the ring member to the services.
-    pub(super) fn tell(&mut self, services: &mut Services, now: Duration, output: member::Output) {
+    pub(super) fn deliver(&mut self, services: &mut Services, now: Duration, output: member::Output) {
         let member::Output::Message { from, payload, .. } = &output else {
             let is_view = matches!(output, member::Output::Synchronized(_) | member::Output::Quorum(_));
             if let member::Output::Configuration(change) = &output {
@@ -93,7 +93,7 @@ impl Tampering {
                 let changed = Message::First(Envelope::Cib(text.into_bytes()));
                 services.handle_ring(now, instead(output, changed.encode(stamp, 1)));
             }
-            (Mutation::Deaf, Envelope::Controller(..)) if !self.hears(from) => {
+            (Mutation::Deaf, Envelope::Controller(..)) if !self.receives_from(from) => {
                 services.handle_ring(now, instead(output, withheld().encode(stamp, 1)));
             }
             (
@@ -111,11 +111,11 @@ impl Tampering {
         }
     }
 
-    /// Makes the controller take nodes for lost that it does not get messages from. `is_view`: it may just have been
-    /// told all members.
+    /// Makes the controller treat nodes whose messages it does not get as lost. `is_view`: it may just have received
+    /// the full membership.
     fn hide_others(&self, services: &mut Services, now: Duration, is_view: bool) {
-        let hidden: Vec<u32> = self.names.keys().copied().filter(|&id| !self.hears(id)).collect();
-        let members = self.ring.1.iter().filter(|&&id| self.hears(id)).map(|&id| (id, self.names[&id].clone()));
+        let hidden: Vec<u32> = self.names.keys().copied().filter(|&id| !self.receives_from(id)).collect();
+        let members = self.ring.1.iter().filter(|&&id| self.receives_from(id)).map(|&id| (id, self.names[&id].clone()));
         let view = View { sequence: self.ring.0, members: members.collect(), quorate: services.status().quorate };
         services.with_controller(now, |controller| {
             controller.handle_group(now, &[], &hidden);
@@ -126,7 +126,7 @@ impl Tampering {
     }
 
     /// Whether the controller of this node gets messages from that of another one.
-    fn hears(&self, other: u32) -> bool {
+    fn receives_from(&self, other: u32) -> bool {
         self.is_highest(other) == self.is_highest(self.id)
     }
 
@@ -176,10 +176,10 @@ fn instead(mut message: member::Output, content: Vec<u8>) -> member::Output {
 }
 
 /// Reverses standby and requests to shut down in the CIB.
-fn twist_wishes(doc: &mut Document) {
+fn invert_standby_and_shutdown(doc: &mut Document) {
     let pairs = doc.descendants(doc.root()).filter(|&n| doc.name(n) == "nvpair");
-    let wishes = pairs.filter(|&n| matches!(doc.attr(n, "name"), Some("standby" | "shutdown")));
-    for pair in wishes.collect::<Vec<_>>() {
+    let requests = pairs.filter(|&n| matches!(doc.attr(n, "name"), Some("standby" | "shutdown")));
+    for pair in requests.collect::<Vec<_>>() {
         let works = doc.attr(pair, "name") == Some("standby") && !is_true(doc.attr(pair, "value"));
         doc.set_attr(pair, "value", if works { "1" } else { "0" });
     }

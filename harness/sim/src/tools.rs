@@ -2,7 +2,7 @@
 //!
 //! The simulator does no I/O, so the commands themselves come from a [`Launcher`]. `metronome simulate` has one.
 
-use super::{Happening, Kind, NodeIx, Simulation};
+use super::{Kind, NodeIx, SimEvent, Simulation};
 use harness_node::{Services, ServicesOutput};
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -24,10 +24,10 @@ pub const NAMES: [&str; 11] = [
 ];
 /// How many lines of a command's output the timeline shows.
 const SHOWN: usize = 20;
-/// How often a tool looks whether its paused node goes on.
+/// How often a tool checks whether its paused node has resumed.
 const RETRY: Duration = Duration::from_millis(100);
 
-/// A client of one node. Virtual time stands still while it computes.
+/// A client of one node. Virtual time does not advance while it computes.
 pub trait Tool: Send {
     /// Runs until it has to wait. There is no `node` once the process that it began with has ended. `now` is the
     /// machine's monotonic clock, and `calendar` its time since 1970.
@@ -66,7 +66,7 @@ impl PartialEq for Launcher {
 
 struct Queued {
     node: NodeIx,
-    /// The start of the node at the tool's first turn.
+    /// The node's boot number when the tool first ran.
     boot: Option<u32>,
     /// The mutex is never locked: it keeps a simulation `Sync`.
     tool: Mutex<Box<dyn Tool>>,
@@ -115,7 +115,7 @@ impl Simulation {
     fn queue_tool(&mut self, node: NodeIx, tool: Box<dyn Tool>) {
         self.tools.queue.push_back(Queued { node, boot: None, tool: Mutex::new(tool) });
         if self.tools.queue.len() == 1 {
-            self.schedule(self.now, Happening::Tool);
+            self.schedule(self.now, SimEvent::Tool);
         }
     }
 
@@ -123,7 +123,7 @@ impl Simulation {
         let Some(running) = self.tools.queue.front_mut() else { return };
         let (at, host) = (running.node, &mut self.hosts[running.node]);
         if host.paused.is_some() {
-            return self.schedule(self.now + RETRY, Happening::Tool);
+            return self.schedule(self.now + RETRY, SimEvent::Tool);
         }
         let now = host.clock.local(self.now);
         let (calendar, is_same) = (host.epoch() + now, *running.boot.get_or_insert(host.boot) == host.boot);
@@ -138,8 +138,8 @@ impl Simulation {
             }
         };
         if !self.tools.queue.is_empty() {
-            self.schedule(self.now + pause, Happening::Tool);
+            self.schedule(self.now + pause, SimEvent::Tool);
         }
-        self.go_on(at);
+        self.advance(at);
     }
 }

@@ -8,11 +8,11 @@ use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use totem_core::wire::NodeId;
 
-/// The checker, and how it numbers the starts of each node.
+/// The checker, and how it numbers the incarnations of each node.
 #[derive(Debug, Default)]
 pub(super) struct TotalOrder {
     evs: Evs,
-    lives: FxHashMap<(u32, u32), u32>,
+    incarnations: FxHashMap<(u32, u32), u32>,
     /// The ids of new machines. The others count from 1.
     ids: BTreeMap<NodeIx, u32>,
     /// Where each ring begins to count. The checker gets the distance from there, which does not wrap around.
@@ -29,10 +29,10 @@ impl TotalOrder {
         self.ids.insert(node, id);
     }
 
-    /// A node starts. `life` is its own number for this start.
-    pub(super) fn started(&mut self, node: NodeIx, life: u32) {
-        let as_told = self.evs.life(NodeId(self.id(node)));
-        self.lives.insert((self.id(node), life), as_told);
+    /// A node starts with this incarnation number.
+    pub(super) fn started(&mut self, node: NodeIx, incarnation: u32) {
+        let restarts = self.evs.life(NodeId(self.id(node)));
+        self.incarnations.insert((self.id(node), incarnation), restarts);
         self.evs.starts_outside(NodeId(self.id(node)));
     }
 
@@ -54,21 +54,21 @@ impl TotalOrder {
         }
     }
 
-    fn token(&self, node: u32, life: u32, count: u32) -> Token {
-        let life = self.lives.get(&(node, life)).copied().unwrap_or(u32::MAX);
-        Token { node: NodeId(node), life, count }
+    fn token(&self, node: u32, incarnation: u32, count: u32) -> Token {
+        let incarnation = self.incarnations.get(&(node, incarnation)).copied().unwrap_or(u32::MAX);
+        Token { node: NodeId(node), life: incarnation, count }
     }
 
     /// Takes what a node has submitted or seen.
     pub(super) fn observe(&mut self, node: NodeIx, order: &Order) -> Result<(), Violation> {
         let at = NodeId(self.id(node));
         match *order {
-            Order::Submitted { life, count } => {
-                let token = self.token(at.0, life, count);
+            Order::Submitted { life: incarnation, count } => {
+                let token = self.token(at.0, incarnation, count);
                 self.evs.observe(at, Event::Submitted(token))
             }
-            Order::Delivered { from, life, count, ring, seq, safe } => {
-                let token = self.token(from, life, count);
+            Order::Delivered { from, life: incarnation, count, ring, seq, safe } => {
+                let token = self.token(from, incarnation, count);
                 let seq = seq.wrapping_sub(self.first_sequence);
                 self.evs.observe(at, Event::Delivered { token, from: NodeId(from), ring, seq, safe })
             }
@@ -76,7 +76,7 @@ impl TotalOrder {
         }
     }
 
-    /// Call this when the cluster is at rest. Finds gaps, and messages that never came back. `alive` are the nodes that
+    /// Call this when the cluster is settled. Finds gaps, and messages that never came back. `alive` are the nodes that
     /// run.
     pub(super) fn finish(&self, alive: impl Iterator<Item = NodeIx>) -> Result<(), Violation> {
         let alive: Vec<NodeId> = alive.map(|node| NodeId(self.id(node))).collect();

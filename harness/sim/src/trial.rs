@@ -1,7 +1,7 @@
 //! Runs a test with many seeds. The first failure is shortened, and reported with the command that repeats it.
 
 use super::scenario::{At, Event, at};
-use super::story::shorten;
+use super::shrinking::shorten;
 use super::{BuildError, Builder, Ordinary, Simulation, check};
 use std::ops::RangeInclusive;
 use std::panic::{self, AssertUnwindSafe, Location};
@@ -11,14 +11,14 @@ use std::{fmt, iter, thread};
 
 /// The environment variable that selects a single seed.
 const SEED: &str = "METRONOME_SEED";
-/// How long a cluster has to come to rest after the last event.
-const QUIET: Duration = Duration::from_secs(180);
+/// How long a cluster has to settle after the last event.
+const SETTLE_TIME: Duration = Duration::from_secs(180);
 /// The same for programs alone: a machine boots, and the members find each other.
-const FLEET_QUIET: Duration = Duration::from_secs(20);
+const FLEET_SETTLE_TIME: Duration = Duration::from_secs(20);
 /// How many shorter lists of events are tried.
 const TRIES: usize = 60;
 /// How many of the last lines of the timeline are reported.
-const MOMENTS: usize = 15;
+const TIMELINE_LINES: usize = 15;
 
 /// A failed test.
 #[non_exhaustive]
@@ -29,11 +29,12 @@ pub struct Failure {
     pub time: Duration,
     /// What is wrong.
     pub what: String,
-    /// The events that lead to it, in addition to those of the test: the shortest list that was found.
+    /// The fault schedule that leads to it, in addition to the test's own events: the shortest that was found.
+    #[doc(alias = "fault_schedule")]
     pub story: Vec<At<Event>>,
     /// How many events were drawn.
     drawn: usize,
-    /// When everything was repaired, if the story leaves that out.
+    /// When everything was repaired, if the shrunk schedule leaves that out.
     repaired: Option<Duration>,
     moments: Vec<String>,
     test: Option<String>,
@@ -77,7 +78,7 @@ pub enum TestError {
     /// A rule was broken.
     #[error(transparent)]
     Failure(Box<Failure>),
-    /// `METRONOME_SEED` is no number.
+    /// `METRONOME_SEED` is not a number.
     #[error("METRONOME_SEED is '{0}', expected a number")]
     Seed(String),
 }
@@ -98,12 +99,12 @@ struct Broken {
     at_end: bool,
 }
 
-/// What is found at the lowest seed at which something is, by so many threads.
+/// Searches the seeds in parallel, and returns the finding with the lowest seed.
 fn first<T: Send>(mut seeds: RangeInclusive<u64>, threads: usize, find: impl Fn(u64) -> Option<T> + Sync) -> Option<T> {
     if threads <= 1 {
         return seeds.find_map(find);
     }
-    // They are handed out in order, so all below one that has failed are under way or done.
+    // They are handed out in order, so all below one that has failed are in progress or done.
     let left = Mutex::new(Some(seeds));
     let left = || left.lock().unwrap_or_else(PoisonError::into_inner);
     let work = || {
@@ -124,7 +125,7 @@ fn first<T: Send>(mut seeds: RangeInclusive<u64>, threads: usize, find: impl Fn(
 impl Builder {
     /// Runs the test with its seeds until one fails. Then the events that led there are shortened, and [`TestError`]
     /// has them together with the command that repeats the failure. `Ok` means that all rules and the engine's own
-    /// safety invariants held, and that the cluster came to rest after random faults.
+    /// safety invariants held, and that the cluster settled after random faults.
     ///
     /// With the environment variable `METRONOME_SEED` only that seed runs.
     ///
@@ -177,13 +178,13 @@ impl Builder {
 
     fn end(&self, drawn: &[At<Event>]) -> Duration {
         if let Some(repair) = self.repair(drawn) {
-            let own = self.events.iter().map(|event| event.time + QUIET);
-            return self.until.unwrap_or(own.fold(repair + FLEET_QUIET, Duration::max));
+            let own = self.events.iter().map(|event| event.time + SETTLE_TIME);
+            return self.until.unwrap_or(own.fold(repair + FLEET_SETTLE_TIME, Duration::max));
         }
         let events = self.events.iter().chain(drawn).map(|event| event.time);
         let last = events.chain(self.steps.iter().map(|step| step.time)).max().unwrap_or_default();
-        let last = self.ordinary.iter().map(Ordinary::end).fold(last, Duration::max);
-        self.until.unwrap_or(last + QUIET)
+        let last = self.gray_failures.iter().map(Ordinary::end).fold(last, Duration::max);
+        self.until.unwrap_or(last + SETTLE_TIME)
     }
 
     fn once(&self, seed: u64, drawn: &[At<Event>], end: Duration) -> Result<(Simulation, Option<Broken>), BuildError> {
@@ -196,13 +197,13 @@ impl Builder {
             let rule = (v.invariant, simulation.broken_rule);
             return Ok((simulation, Some(Broken { time: now, what, rule, at_end: false })));
         }
-        let rests = self.faults.is_some() || self.ordinary.is_some();
-        let restless = simulation.unsettled().filter(|_| rests).map(|(n, what)| ((n, None), what));
+        let keep_repairs = self.faults.is_some() || self.gray_failures.is_some();
+        let settle_failure = simulation.unsettled().filter(|_| keep_repairs).map(|(n, what)| ((n, None), what));
         let lasting = || {
-            let looks = self.finally.iter().find_map(|rule| Some((rule.place, rule.look(&simulation)?)));
+            let looks = self.finally.iter().find_map(|rule| Some((rule.place, rule.inspect(&simulation)?)));
             looks.map(|(place, what)| ((check::OWN_RULE, Some(place)), what))
         };
-        let broken = restless.or_else(lasting).map(|(rule, what)| Broken { time: now, what, rule, at_end: true });
+        let broken = settle_failure.or_else(lasting).map(|(rule, what)| Broken { time: now, what, rule, at_end: true });
         Ok((simulation, broken))
     }
 
@@ -210,7 +211,7 @@ impl Builder {
         let fails = |events: &[At<Event>]| {
             self.once(seed, events, end).is_ok_and(|(_, again)| again.is_some_and(|again| again.rule == broken.rule))
         };
-        let mut story = if self.single_losses && self.faults.is_none() {
+        let mut events = if self.single_losses && self.faults.is_none() {
             // Only whole losses are left out: without its return, a node would be missing during the next loss.
             let mut losses = self.losses(seed);
             losses.retain(|loss| loss[0].time <= broken.time);
@@ -219,15 +220,15 @@ impl Builder {
         } else {
             shorten(&drawn, broken.at_end, TRIES, fails)
         };
-        let (simulation, again) = self.once(seed, &story, end)?;
+        let (simulation, again) = self.once(seed, &events, end)?;
         let Broken { time, what, .. } = again.unwrap_or(broken);
         let repair = self.repair(&drawn);
-        let repaired = story.extract_if(.., |event| Some(event.time) == repair).last().map(|event| event.time);
+        let repaired = events.extract_if(.., |event| Some(event.time) == repair).last().map(|event| event.time);
         let lines: Vec<_> = simulation.timeline().iter().filter(|line| Some(line.time) != repair).collect();
-        let moments = lines[lines.len().saturating_sub(MOMENTS)..].iter().map(ToString::to_string).collect();
+        let moments = lines[lines.len().saturating_sub(TIMELINE_LINES)..].iter().map(ToString::to_string).collect();
         // The test harness names the thread after the test.
         let test = std::thread::current().name().filter(|name| *name != "main").map(str::to_owned);
-        Ok(Failure { seed, time, what, story, drawn: drawn.len(), repaired, moments, test })
+        Ok(Failure { seed, time, what, story: events, drawn: drawn.len(), repaired, moments, test })
     }
 }
 
@@ -297,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn agents_of_ones_own_come_through_crashes_and_deaths() {
+    fn custom_agents_survive_node_and_service_crashes() {
         let seconds = Duration::from_secs;
         cluster(1)
             .at(seconds(40), Event::Kill("web".to_owned(), "n1".to_owned()))
@@ -312,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_rule_is_told_with_what_repeats_it() {
+    fn a_broken_rule_is_reported_with_its_replay_command() {
         let test = cluster(5).faults(&Faults::standard()).always(|world| {
             let times = started(world);
             if times < 2 { Ok(()) } else { Err(format!("started {times} times")) }
@@ -415,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistyped_agent_is_told() {
+    fn a_mistyped_agent_is_reported() {
         let made = |provider: &str, of: &str| {
             let counter = std::sync::Arc::new(Counter::default());
             let test = Simulation::builder(1).nodes(&["n1"]).configure("primitive web ocf:my:Service\n");

@@ -1,8 +1,8 @@
-//! The watchdog device of a machine. Opening and closing it start its timer anew, which is the worst case.
+//! The watchdog device of a machine. Opening and closing it restart its timer, which is the worst case.
 //!
 //! It counts virtual time, whatever the machine's clock does, and also while the machine is suspended.
 
-use super::supervision::Supervised;
+use super::supervision::ProcessEvent;
 use super::{Kind, NodeIx, Simulation};
 use harness_node::feeder::{Action, Feeder};
 use std::time::Duration;
@@ -34,7 +34,7 @@ impl Watchdog {
 impl Simulation {
     /// A node starts. It opens the device unless the timer runs already.
     pub(super) fn open_watchdog(&mut self, at: NodeIx) {
-        let Some(watchdog) = &mut self.hosts[at].supervisor.watchdog else { return };
+        let Some(watchdog) = &mut self.hosts[at].processes.watchdog else { return };
         watchdog.feeder = Feeder::new(watchdog.timeout);
         if watchdog.deadline.is_none() {
             self.use_watchdog(at, Action::Feed);
@@ -43,7 +43,7 @@ impl Simulation {
 
     pub(super) fn feed_watchdog(&mut self, at: NodeIx) {
         let host = &mut self.hosts[at];
-        let (Some(watchdog), Some(node)) = (&mut host.supervisor.watchdog, &host.node) else { return };
+        let (Some(watchdog), Some(node)) = (&mut host.processes.watchdog, &host.node) else { return };
         let now = host.clock.local(self.now);
         // The two loops of a simulated node hang only together.
         if watchdog.due() <= now
@@ -54,16 +54,16 @@ impl Simulation {
     }
 
     pub(super) fn use_watchdog(&mut self, at: NodeIx, action: Action) {
-        let Some(watchdog) = &mut self.hosts[at].supervisor.watchdog else { return };
+        let Some(watchdog) = &mut self.hosts[at].processes.watchdog else { return };
         let was_open = std::mem::replace(&mut watchdog.open, action == Action::Feed);
         if was_open || watchdog.open {
             let deadline = *watchdog.deadline.insert(self.now + watchdog.timeout);
-            self.schedule_supervised(deadline, at, Supervised::WatchdogDue);
+            self.schedule_process_event(deadline, at, ProcessEvent::WatchdogDue);
         }
     }
 
     pub(super) fn watchdog_due(&mut self, at: NodeIx) {
-        let deadline = self.hosts[at].supervisor.watchdog.as_ref().and_then(|watchdog| watchdog.deadline);
+        let deadline = self.hosts[at].processes.watchdog.as_ref().and_then(|watchdog| watchdog.deadline);
         if deadline.is_some_and(|deadline| deadline <= self.now) {
             self.note(Some(at), Kind::Fencing, "resets itself: its watchdog was not fed");
             self.check.fenced(at);

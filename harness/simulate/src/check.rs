@@ -2,15 +2,15 @@
 
 use cib_core::xml::Document;
 use harness_node::empty_cib;
-use harness_sim::scenario::{Condition, Event, Scenario, Script, Step};
+use harness_sim::scenario::{Condition, Event, Scenario, ScenarioError, Script, Step};
 use std::collections::BTreeSet;
 
 /// Checks the configuration, later changes of it, and that all resources in the scenario exist. After a command that
 /// may change anything, that is left to the run.
 ///
 /// # Errors
-/// The first mistake as `LINE:COLUMN: what was expected`.
-pub(super) fn check(text: &str, script: &Script) -> Result<(), String> {
+/// The first error and its position.
+pub(super) fn check(text: &str, script: &Script) -> Result<(), ScenarioError> {
     let scenario = &script.scenario;
     let mut doc = empty_cib();
     configure(&mut doc, &scenario.configuration, scenario.configuration_line)?;
@@ -20,7 +20,7 @@ pub(super) fn check(text: &str, script: &Script) -> Result<(), String> {
     for event in &scenario.events {
         match &event.what {
             Event::Configure(more, line) => configure(&mut doc, more, *line)?,
-            // What these leave shows only in the run, which checks names, too.
+            // The effect of these commands is known only in the run, which checks names, too.
             Event::Crm(line)
                 if matches!(line.split_whitespace().nth(1), Some("rename" | "modgroup" | "set" | "rm")) =>
             {
@@ -30,15 +30,13 @@ pub(super) fn check(text: &str, script: &Script) -> Result<(), String> {
                 if let Some(ids) = line.strip_prefix("configure delete ") {
                     let unknown = ids.split_whitespace().find(|id| doc.find_id(doc.root(), id).is_none());
                     if let Some(id) = unknown {
-                        return Err(format!(
-                            "{}:{}: there is no object with the id '{id}'",
-                            event.line,
-                            column(text, event.line, id)
-                        ));
+                        let what = format!("there is no object with the id '{id}'");
+                        return Err(ScenarioError { line: event.line, column: column(text, event.line, id), what });
                     }
                 } else if let Some(more) = line.strip_prefix("configure ") {
                     let column = column(text, event.line, more);
-                    configure(&mut doc, more, event.line).map_err(|error| shifted(&error, column))?;
+                    configure(&mut doc, more, event.line)
+                        .map_err(|error| ScenarioError { column: error.column + column - 1, ..error })?;
                 }
             }
             _ => {}
@@ -48,17 +46,17 @@ pub(super) fn check(text: &str, script: &Script) -> Result<(), String> {
 }
 
 /// Applies configuration text that begins on `line` of the file.
-fn configure(doc: &mut Document, text: &str, line: usize) -> Result<(), String> {
+fn configure(doc: &mut Document, text: &str, line: usize) -> Result<(), ScenarioError> {
     let text = format!("{text}\n");
     if let Err(error) = cib_core::crmsh::parse(&text) {
-        let place = format!("{}:{}: {error}", line + error.line.saturating_sub(1), error.column);
         let expected = error.expected.join(", ");
-        return Err(if expected.is_empty() { place } else { format!("{place}\n  expected: {expected}") });
+        let what = if expected.is_empty() { error.to_string() } else { format!("{error}\n  expected: {expected}") };
+        return Err(ScenarioError { line: line + error.line.saturating_sub(1), column: error.column, what });
     }
     cib_core::crmsh::configure(doc, &text).map(|_| ()).map_err(|error| {
         let error = error.to_string();
         let (below, column) = best_place(&text, &error);
-        format!("{}:{column}: {error}", line + below)
+        ScenarioError { line: line + below, column, what: error }
     })
 }
 
@@ -80,17 +78,8 @@ fn column(text: &str, line: usize, part: &str) -> usize {
     line.find(part).map_or(1, |byte| line[..byte].chars().count() + 1)
 }
 
-/// The message with its column moved to where its text begins.
-fn shifted(error: &str, by: usize) -> String {
-    let mut parts = error.splitn(3, ':');
-    match (parts.next(), parts.next().and_then(|c| c.parse::<usize>().ok()), parts.next()) {
-        (Some(line), Some(column), Some(what)) => format!("{line}:{}:{what}", column + by - 1),
-        _ => error.to_owned(),
-    }
-}
-
 /// Checks that every resource in the scenario is configured.
-fn resources(text: &str, scenario: &Scenario, doc: &Document) -> Result<(), String> {
+fn resources(text: &str, scenario: &Scenario, doc: &Document) -> Result<(), ScenarioError> {
     let top = doc.path(doc.root(), &["configuration", "resources"]);
     let known: BTreeSet<&str> = top.into_iter().flat_map(|t| doc.descendants(t)).filter_map(|n| doc.id(n)).collect();
     let primitive = |n| matches!(doc.name(n), "primitive" | "group" | "clone" | "master");
@@ -106,7 +95,8 @@ fn resources(text: &str, scenario: &Scenario, doc: &Document) -> Result<(), Stri
         None => Ok(()),
         Some((line, name)) => {
             let column = column(text, line, &name);
-            Err(format!("{line}:{column}: expected a resource ({}), found '{name}'", names.join(", ")))
+            let what = format!("expected a resource ({}), found '{name}'", names.join(", "));
+            Err(ScenarioError { line, column, what })
         }
     }
 }
@@ -139,8 +129,8 @@ mod tests {
     use harness_sim::scenario::parse;
 
     #[test]
-    fn mistakes_are_told_with_their_place() {
-        let wrong = |text: &str| check(text, &parse(text).unwrap().into()).unwrap_err();
+    fn errors_have_line_and_column() {
+        let wrong = |text: &str| check(text, &parse(text).unwrap().into()).unwrap_err().to_string();
         let head = "nodes a b\nconfigure {\n primitive ip ocf:heartbeat:IPaddr2\n}\n";
         assert_eq!(wrong(&format!("{head}by 5s web started\n")), "5:7: expected a resource (ip), found 'web'");
         assert!(wrong("nodes a\nconfigure {\n\n primitiv ip Dummy\n}\n").starts_with("4:2: "));

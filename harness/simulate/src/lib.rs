@@ -2,36 +2,33 @@
 //!
 //! ```sh
 //! cargo run -p simulate -- harness/scenarios/web.scenario
-//! cargo run --release -p simulate -- sweep --scenario harness/scenarios/web-faults.scenario --faults standard --seeds 0..200
+//! cargo run --release -p simulate -- sweep --scenario harness/scenarios/web-faults.scenario \
+//!     --faults standard --seeds 0..200
 //! cargo run --release -p simulate -- sweep --swarm --seeds 0..200
 //! ```
 //!
 //! They are commands of `metronome`, too; this program has them without compiling the tools. For simulations in a test,
 //! begin at `harness::sim`.
 
-// What only other rooms need is public, but hidden, and its comments may name private items.
-#![allow(rustdoc::private_intra_doc_links)]
-
 mod check;
 mod runs;
 mod simulate;
 mod sweep;
 
-#[doc(hidden)]
-pub use simulate::Args as Simulate;
 pub use simulate::{replay, simulate, simulate_with};
-#[doc(hidden)]
-pub use sweep::Args as Sweep;
+// For the manual pages and the completion of `metronome`.
 pub use sweep::{sweep, sweep_with};
+#[doc(hidden)]
+pub use {simulate::Args as Simulate, sweep::Args as Sweep};
 
 use clap::ValueEnum;
-use harness_sim::scenario::{Script, Step};
+use harness_sim::scenario::{ScenarioError, Script, Step};
 use harness_sim::tools::Launcher;
 use harness_sim::{Broken, BuildError, Faults, Ordinary, Outcome};
 use std::process::ExitCode;
 
 /// Exit code for a wrong command line, scenario or configuration.
-const WRONG: u8 = 2;
+const USAGE_ERROR: u8 = 2;
 
 /// Random faults in addition to the scenario's events.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -39,18 +36,18 @@ enum FaultMix {
     /// No random faults
     None,
     /// The standard mix: crashes, blackouts, pauses, partitions, one-way cuts, flapping links, loss, delay, duplicates,
-    /// clock jumps, full and slow disks, failing agents and power switches, restarts, actions of operators; with
-    /// several links, also faults of single links
+    /// clock jumps, full and slow disks, failing agents and fence devices, restarts, actions of operators; with several
+    /// links, also faults of single links
     Standard,
     /// Loss up to 20 % and one crash
     Light,
-    /// An ordinary day of one member: wrong reports that it cannot be reached, a firewall that works in one direction,
-    /// an old list of members, a full disk, agents that fail in `notify`, a guest that stands still or, with
-    /// `crypto_model: metronome`, is set back to a snapshot. The others must keep their ring and their services
+    /// Gray failures of one member: false reports that it cannot be reached, a firewall that works in one direction, an
+    /// old list of members, a full disk, agents that fail in `notify`, a guest that is paused or, with
+    /// `crypto_model: metronome`, is rolled back to a snapshot. The others must keep their ring and their services
     Ordinary,
     /// The same within ten seconds, in a run of two and a half minutes
     Brief,
-    /// The standard mix, and such a day for all members
+    /// The standard mix, and gray failures of all members
     All,
 }
 
@@ -91,7 +88,7 @@ fn place(path: &str, broken: &Broken) -> String {
     format!("{place}{} (at {:.3}s)", broken.what, broken.time.as_secs_f64())
 }
 
-fn moments_before(outcome: &Outcome, lines: usize) {
+fn print_last_lines(outcome: &Outcome, lines: usize) {
     println!("\nThe moments before:");
     for line in outcome.last_moments(lines) {
         println!("{line}");
@@ -99,8 +96,8 @@ fn moments_before(outcome: &Outcome, lines: usize) {
 }
 
 /// Writes a scenario, or prints why that failed.
-fn record(command: &str, path: &str, story: &Script) -> Result<(), ExitCode> {
-    harness_tool::file::write(path, story.write()).map_err(|error| {
+fn record(command: &str, path: &str, trace: &Script) -> Result<(), ExitCode> {
+    harness_tool::file::write(path, trace.write()).map_err(|error| {
         eprintln!("{command}: {path}: {error}");
         ExitCode::FAILURE
     })
@@ -110,19 +107,17 @@ fn record(command: &str, path: &str, story: &Script) -> Result<(), ExitCode> {
 fn read_scenario(command: &str, path: &str, launcher: Option<Launcher>) -> Result<Script, ExitCode> {
     let text = harness_tool::reading::text(path).map_err(|error| {
         eprintln!("{command}: {path}: {error}");
-        ExitCode::from(WRONG)
+        ExitCode::from(USAGE_ERROR)
     })?;
-    let wrong = |place: String| {
-        eprintln!("{path}:{place}");
-        ExitCode::from(WRONG)
+    let wrong = |error: ScenarioError| {
+        eprintln!("{path}:{error}");
+        ExitCode::from(USAGE_ERROR)
     };
-    let mut script = Script::read(&text).map_err(|error| wrong(error.to_string()))?;
+    let mut script = Script::read(&text).map_err(wrong)?;
     check::check(&text, &script).map_err(wrong)?;
     if let Some(step) = script.steps.iter().find(|step| launcher.is_none() && matches!(step.what, Step::Command(..))) {
-        return Err(wrong(format!(
-            "{}:1: this program lacks the cluster's tools: use `metronome {command}`",
-            step.line
-        )));
+        let what = format!("this program lacks the cluster's tools: use `metronome {command}`");
+        return Err(wrong(ScenarioError { line: step.line, column: 1, what }));
     }
     script.launcher = launcher;
     Ok(script)

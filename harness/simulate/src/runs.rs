@@ -50,7 +50,7 @@ impl<'a> Runs<'a> {
     }
 
     /// Prints the command that repeats a run.
-    pub(super) fn tell_replay(&self, seed: u64) {
+    pub(super) fn print_replay(&self, seed: u64) {
         let mutation = self.mutation.map_or_else(String::new, |name| format!(" --mutation {name}"));
         println!("\nReplay: metronome simulate {} --seed {seed}{}{mutation} --verbose", self.source, self.mix.flag());
     }

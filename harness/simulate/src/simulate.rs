@@ -1,7 +1,7 @@
 //! `metronome simulate SCENARIO`: runs a scenario once and prints a timeline.
 
 use super::runs::{Runs, mutations};
-use super::{FaultMix, WRONG, moments_before, place, record};
+use super::{FaultMix, USAGE_ERROR, place, print_last_lines, record};
 use clap::Parser;
 use harness_sim::scenario::{Scenario, Script};
 use harness_sim::tools::Launcher;
@@ -14,7 +14,6 @@ use std::process::ExitCode;
 /// Exit code 0: all expectations held; 1: one did not; 2: the scenario or its configuration is wrong.
 #[derive(Parser)]
 #[command(name = "metronome simulate", bin_name = "metronome simulate")]
-#[doc(hidden)]
 pub struct Args {
     /// The scenario file
     #[arg(required_unless_present = "swarm")]
@@ -72,11 +71,11 @@ pub fn simulate_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
         Ok(run) => run,
         Err(error) => {
             eprintln!("{}: {error}", runs.source);
-            return ExitCode::from(WRONG);
+            return ExitCode::from(USAGE_ERROR);
         }
     };
     if !args.quiet {
-        tell(&script.scenario, &outcome);
+        print_run(&script.scenario, &outcome);
     }
     match write_files(&args, &script, &runs.options, &outcome) {
         Ok(()) => verdict(&args, &runs, &script, &outcome),
@@ -97,7 +96,7 @@ fn write_files(args: &Args, script: &Script, options: &RunOptions, outcome: &Out
     Ok(())
 }
 
-fn tell(scenario: &Scenario, outcome: &Outcome) {
+fn print_run(scenario: &Scenario, outcome: &Outcome) {
     if !scenario.title.is_empty() {
         println!("{} (seed {})\n", scenario.title, outcome.seed);
     }
@@ -119,7 +118,7 @@ fn verdict(args: &Args, runs: &Runs<'_>, script: &Script, outcome: &Outcome) -> 
         return ExitCode::SUCCESS;
     };
     println!("\n{}", place(runs.source, broken));
-    moments_before(outcome, 12);
-    runs.tell_replay(outcome.seed);
+    print_last_lines(outcome, 12);
+    runs.print_replay(outcome.seed);
     ExitCode::FAILURE
 }

@@ -1,7 +1,7 @@
 //! `metronome sweep`: runs a scenario with many seeds.
 
 use super::runs::{Runs, mutations};
-use super::{FaultMix, WRONG, moments_before, place, record};
+use super::{FaultMix, USAGE_ERROR, place, print_last_lines, record};
 use clap::Parser;
 use harness_sim::scenario::Script;
 use harness_sim::tools::Launcher;
@@ -21,7 +21,6 @@ use std::time::{Duration, Instant};
 /// Exit code 0: no run broke anything; 1: one did; 2: the command line or the scenario is wrong.
 #[derive(Parser)]
 #[command(name = "metronome sweep", bin_name = "metronome sweep")]
-#[doc(hidden)]
 pub struct Args {
     /// Seeds A..B, without B
     #[arg(long, value_parser = range)]
@@ -47,7 +46,7 @@ pub struct Args {
     /// Stop at the first failure
     #[arg(long)]
     first: bool,
-    /// The most runs that are spent on shrinking the first failure
+    /// The maximum number of runs that are spent on shrinking the first failure
     #[arg(long, value_name = "RUNS", default_value_t = 200)]
     shrink: usize,
     /// Write the shrunk failure as a scenario, which can be edited and replayed
@@ -58,18 +57,33 @@ pub struct Args {
     quiet: bool,
 }
 
-fn range(text: &str) -> Result<(u64, u64), String> {
-    let (from, to) = text.split_once("..").ok_or("expected A..B")?;
-    let number = |t: &str| t.parse::<u64>().map_err(|_| format!("'{t}' is not a number"));
-    let (from, to) = (number(from)?, number(to)?);
-    if from < to { Ok((from, to)) } else { Err("expected A..B with A below B".to_owned()) }
+/// An invalid value of `--seeds` or `--shard`.
+#[derive(Debug, thiserror::Error)]
+enum ValueError {
+    #[error("expected {0}")]
+    Syntax(&'static str),
+    #[error("'{0}' is not a number")]
+    NotANumber(String),
+    #[error("expected A..B with A below B")]
+    EmptyRange,
+    #[error("expected I/N with I from 1 to N")]
+    NoSuchShard,
 }
 
-fn shard(text: &str) -> Result<(u64, u64), String> {
-    let (i, n) = text.split_once('/').ok_or("expected I/N")?;
-    let number = |t: &str| t.parse::<u64>().map_err(|_| format!("'{t}' is not a number"));
+fn number(text: &str) -> Result<u64, ValueError> {
+    text.parse().map_err(|_| ValueError::NotANumber(text.to_owned()))
+}
+
+fn range(text: &str) -> Result<(u64, u64), ValueError> {
+    let (from, to) = text.split_once("..").ok_or(ValueError::Syntax("A..B"))?;
+    let (from, to) = (number(from)?, number(to)?);
+    if from < to { Ok((from, to)) } else { Err(ValueError::EmptyRange) }
+}
+
+fn shard(text: &str) -> Result<(u64, u64), ValueError> {
+    let (i, n) = text.split_once('/').ok_or(ValueError::Syntax("I/N"))?;
     let (i, n) = (number(i)?, number(n)?);
-    if i >= 1 && i <= n { Ok((i, n)) } else { Err("expected I/N with I from 1 to N".to_owned()) }
+    if i >= 1 && i <= n { Ok((i, n)) } else { Err(ValueError::NoSuchShard) }
 }
 
 /// `sweep`: run a scenario with many seeds.
@@ -90,7 +104,7 @@ pub fn sweep_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
     let build_only = RunOptions { until: Some(Duration::ZERO), ..RunOptions::default() };
     if let Some(Err(error)) = runs.script.as_ref().map(|script| script.run(args.seeds.0, &build_only)) {
         eprintln!("sweep: {}: {error}", runs.source);
-        return ExitCode::from(WRONG);
+        return ExitCode::from(USAGE_ERROR);
     }
     let (i, n) = args.shard.unwrap_or((1, 1));
     let seeds: Vec<u64> = (args.seeds.0..args.seeds.1).filter(|s| s % n == i - 1).collect();
@@ -101,7 +115,7 @@ pub fn sweep_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
     println!("\nThe lowest failing seed is {seed}: {}", place(runs.source, broken));
     // The seed may panic again, or a smaller scenario may.
     let small = catch_unwind(|| shrink(&runs, seed, args.shrink)).ok().flatten();
-    runs.tell_replay(seed);
+    runs.print_replay(seed);
     if let (Some(file), Some(small)) = (&args.record, small)
         && record("sweep", file, &small).is_ok()
     {
@@ -128,8 +142,8 @@ fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
     let tally = Mutex::new(Tally::default());
     let lock = || tally.lock().expect("no thread panics while it holds the lock");
     let jobs = args.jobs.and_then(NonZero::new).or_else(|| thread::available_parallelism().ok());
-    let goes_on = || !args.first || lock().failures.is_empty();
-    in_order(seeds, jobs.map_or(1, NonZero::get), goes_on, |seed| {
+    let should_continue = || !args.first || lock().failures.is_empty();
+    in_order(seeds, jobs.map_or(1, NonZero::get), should_continue, |seed| {
         let run = catch_unwind(|| runs.run(seed));
         let unfinished = |what| Some(Broken { time: Duration::ZERO, line: 0, invariant: None, what });
         let mut tally = lock();
@@ -151,12 +165,12 @@ fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
     tally.into_inner().expect("no thread panicked")
 }
 
-/// Hands the seeds to `jobs` threads in their order, while it `goes_on`. So all below one that ends the sweep are run,
-/// too.
-fn in_order(seeds: &[u64], jobs: usize, goes_on: impl Fn() -> bool + Sync, run: impl Fn(u64) + Sync) {
+/// Hands the seeds to `jobs` threads in their order, while `should_continue` holds. So all below one that ends the
+/// sweep are run, too.
+fn in_order(seeds: &[u64], jobs: usize, should_continue: impl Fn() -> bool + Sync, run: impl Fn(u64) + Sync) {
     let taken = AtomicUsize::new(0);
     let work = || {
-        while goes_on()
+        while should_continue()
             && let Some(&seed) = seeds.get(taken.fetch_add(1, Ordering::Relaxed))
         {
             run(seed);
@@ -176,12 +190,12 @@ fn summary(tally: &Tally, real: Duration) {
         simulated / real,
     );
     if failures.len() > 1 {
-        tell_failing(failures);
+        print_failing(failures);
     }
 }
 
 /// Prints the failing seeds, with one line for those that fail alike.
-fn tell_failing(failures: &BTreeMap<u64, Broken>) {
+fn print_failing(failures: &BTreeMap<u64, Broken>) {
     const SHOWN: usize = 20;
     let mut alike = BTreeMap::new();
     for (seed, broken) in failures {
@@ -210,7 +224,7 @@ fn shrink(runs: &Runs<'_>, seed: u64, tries: usize) -> Option<Script> {
         from.0, to.0, from.1, to.1, from.2, to.2
     );
     print!("{}", small.write());
-    moments_before(&small.run(seed, &RunOptions::default()).ok()?, 15);
+    print_last_lines(&small.run(seed, &RunOptions::default()).ok()?, 15);
     Some(small)
 }
 
@@ -223,8 +237,8 @@ mod tests {
         let seeds: Vec<u64> = (0..1000).collect();
         for jobs in [1, 2, 7] {
             let done = Mutex::new(Vec::new());
-            let goes_on = || done.lock().unwrap().iter().all(|&seed| seed < 500);
-            in_order(&seeds, jobs, goes_on, |seed| done.lock().unwrap().push(seed));
+            let should_continue = || done.lock().unwrap().iter().all(|&seed| seed < 500);
+            in_order(&seeds, jobs, should_continue, |seed| done.lock().unwrap().push(seed));
             let mut done = done.into_inner().unwrap();
             done.sort_unstable();
             assert!(seeds.starts_with(&done) && (501..=500 + jobs).contains(&done.len()), "{jobs}: {done:?}");

@@ -38,7 +38,7 @@ fn address(node: usize) -> IpAddr {
 }
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Happening {
+enum SimEvent {
     Datagram { from: usize, bytes: Vec<u8> },
     Ended { run: RunId },
 }
@@ -48,7 +48,7 @@ struct Cluster {
     now: Duration,
     nodes: Vec<Node>,
     /// Future events: time, order, node, event.
-    queue: BinaryHeap<Reverse<(Duration, u64, usize, Happening)>>,
+    queue: BinaryHeap<Reverse<(Duration, u64, usize, SimEvent)>>,
     order: u64,
     calls: Vec<(RunId, usize, Call)>,
     running: BTreeSet<(usize, String)>,
@@ -60,7 +60,7 @@ struct Cluster {
     left: BTreeSet<usize>,
     observed: bool,
     /// The latest log lines of the nodes.
-    told: VecDeque<String>,
+    log: VecDeque<String>,
     /// Parameters that the last start got.
     started_with: Vec<(String, String)>,
 }
@@ -90,7 +90,7 @@ impl Cluster {
             running: BTreeSet::new(),
             complaint: None,
             meta_data: String::new(),
-            told: VecDeque::new(),
+            log: VecDeque::new(),
             started_with: Vec::new(),
             left: BTreeSet::new(),
             observed: false,
@@ -105,9 +105,9 @@ impl Cluster {
         self.running.iter().filter(|(_, resource)| resource == "web").count()
     }
 
-    fn later(&mut self, node: usize, happening: Happening) {
+    fn later(&mut self, node: usize, sim_event: SimEvent) {
         self.order += 1;
-        self.queue.push(Reverse((self.now + Duration::from_micros(500), self.order, node, happening)));
+        self.queue.push(Reverse((self.now + Duration::from_micros(500), self.order, node, sim_event)));
     }
 
     fn drain(&mut self, node: usize) {
@@ -115,22 +115,22 @@ impl Cluster {
             match output {
                 Output::Transmit { to, datagram, .. } => {
                     for other in (0..3).filter(|&other| address(other) == to.ip()) {
-                        self.later(other, Happening::Datagram { from: node, bytes: datagram.to_vec() });
+                        self.later(other, SimEvent::Datagram { from: node, bytes: datagram.to_vec() });
                     }
                 }
                 Output::Run(call) => {
-                    self.later(node, Happening::Ended { run: call.run });
+                    self.later(node, SimEvent::Ended { run: call.run });
                     self.calls.push((call.run, node, call));
                 }
                 Output::Event(Event::Order(_)) => {}
                 Output::Event(event) => {
-                    self.told.push_back(format!("{} {}: {event:?}", self.now.as_secs_f64(), NAMES[node]));
-                    if self.told.len() > 60 {
-                        self.told.pop_front();
+                    self.log.push_back(format!("{} {}: {event:?}", self.now.as_secs_f64(), NAMES[node]));
+                    if self.log.len() > 60 {
+                        self.log.pop_front();
                     }
                 }
                 Output::Exit { code } => {
-                    assert!(!self.observed, "{} ends with {code}: {:#?}", NAMES[node], self.told);
+                    assert!(!self.observed, "{} ends with {code}: {:#?}", NAMES[node], self.log);
                     self.left.insert(node);
                 }
                 Output::Reset => panic!("{} resets itself", NAMES[node]),
@@ -179,12 +179,12 @@ impl Cluster {
             }
             self.now = self.now.max(at);
             let node = if queued == Some(at) {
-                let Reverse((_, _, node, happening)) = self.queue.pop().expect("looked at above");
+                let Reverse((_, _, node, sim_event)) = self.queue.pop().expect("looked at above");
                 if self.left.contains(&node) {
                     continue;
                 }
-                match happening {
-                    Happening::Datagram { from, bytes } => {
+                match sim_event {
+                    SimEvent::Datagram { from, bytes } => {
                         self.nodes[node].handle_datagram(
                             self.now,
                             0,
@@ -192,7 +192,7 @@ impl Cluster {
                             bytes.into(),
                         );
                     }
-                    Happening::Ended { run } => {
+                    SimEvent::Ended { run } => {
                         let at = self.calls.iter().position(|c| (c.0, c.1) == (run, node)).expect("it was begun");
                         let call = self.calls.swap_remove(at).2;
                         let exit = self.answer(node, &call);
@@ -231,18 +231,18 @@ impl Cluster {
         })
     }
 
-    fn check(&self, door: &str, text: &str) {
+    fn check(&self, entry_point: &str, text: &str) {
         for node in &self.nodes {
-            assert_eq!(node.group().len(), 3, "{door}: {text:?}: {}", node.status_text(self.now));
+            assert_eq!(node.group().len(), 3, "{entry_point}: {text:?}: {}", node.status_text(self.now));
         }
         let digests: BTreeSet<String> = self.nodes.iter().map(Node::cib_digest).collect();
-        assert_eq!(digests.len(), 1, "{door}: {text:?}: copies differ");
+        assert_eq!(digests.len(), 1, "{entry_point}: {text:?}: copies differ");
     }
 }
 
 /// A text of up to a dozen characters, from characters with a special meaning to very rare ones.
 fn any_text(random: &mut ChaCha8Rng) -> String {
-    const TELLING: &[&str] = &[
+    const SPECIAL: &[&str] = &[
         "\0",
         "\u{1b}[31m",
         "\u{7}",
@@ -308,7 +308,7 @@ fn any_text(random: &mut ChaCha8Rng) -> String {
         match random.random_range(0..8) {
             0 => text.extend(char::from_u32(random.random_range(0..0x300))),
             1 => text.extend(char::from_u32(random.random_range(0..0x11_0000))),
-            _ => text.push_str(TELLING[random.random_range(0..TELLING.len())]),
+            _ => text.push_str(SPECIAL[random.random_range(0..SPECIAL.len())]),
         }
     }
     text
@@ -328,7 +328,7 @@ fn parameter(name: &str, value: &str) -> Document {
     doc
 }
 
-fn send_through_every_door(cluster: &mut Cluster, text: &str, other: &str, bytes: &[u8]) {
+fn send_to_every_input(cluster: &mut Cluster, text: &str, other: &str, bytes: &[u8]) {
     let holds = storable(text) == text && storable(other) == other;
     let own = |text: &str| text.to_owned();
 
@@ -445,12 +445,12 @@ fn any_text_is_found_again_or_refused_and_ends_no_node() {
         println!("seed {seed}");
         let mut random = ChaCha8Rng::seed_from_u64(seed);
         let mut cluster = Cluster::new();
-        send_through_every_door(&mut cluster, "a\u{1b}[32mgreen\u{7}", "2nd_ip", b"");
+        send_to_every_input(&mut cluster, "a\u{1b}[32mgreen\u{7}", "2nd_ip", b"");
         for _ in 0..10 {
             let (text, other) = (any_text(&mut random), any_text(&mut random));
             let bytes: Vec<u8> = (0..random.random_range(0..200)).map(|_| random.random()).collect();
             println!("seed {seed}: {text:?} and {other:?}");
-            send_through_every_door(&mut cluster, &text, &other, &bytes);
+            send_to_every_input(&mut cluster, &text, &other, &bytes);
         }
     }
 }

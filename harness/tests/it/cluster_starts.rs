@@ -31,7 +31,7 @@ fn copy(version: (u32, u32, u32), address: &str) -> String {
 
 /// [CT-12.7] E3: the highest version wins, whichever node is coordinator.
 #[test]
-fn the_newest_stored_copy_is_everybodys() {
+fn all_nodes_adopt_the_newest_stored_cib() {
     for seed in 0..10 {
         let mut simulation = trio(seed)
             .stored_cib("n1", &copy((0, 5, 3), "10.0.0.1"))
@@ -52,7 +52,7 @@ fn the_newest_stored_copy_is_everybodys() {
 
 /// [CT-12.7] E1: the oldest node is coordinator. When it comes back it is younger, and the coordinator does not change.
 #[test]
-fn who_comes_back_does_not_coordinate() {
+fn a_returning_node_does_not_become_coordinator() {
     for seed in 0..10 {
         let mut simulation = trio(seed).build().expect("a valid description");
         simulation.run_until(seconds(40));

@@ -136,7 +136,7 @@ fn corosync_1_and_its_plugin() {
 }
 
 #[test]
-fn what_cannot_be_converted_is_said() {
+fn unconvertible_input_is_reported() {
     let folder = Folder::with(&[
         ("ocfs2.conf", "cluster:\n\tname = x\nnode:\n\tip_port = 7777\n"),
         ("ha.cf", "node a b\nbcast eth0\n"),

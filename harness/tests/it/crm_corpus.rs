@@ -46,7 +46,7 @@ fn own_lines(text: &str) -> Vec<&str> {
     text.lines().filter(|line| !checker(line)).collect()
 }
 
-/// The released program stores curly quotes as part of a value. Here they are quotes [SH-2.5].
+/// crmsh stores curly quotes as part of a value. Here they are quotes [SH-2.5].
 fn unquoted(mut doc: Document) -> Document {
     for node in doc.descendants(doc.root()).collect::<Vec<_>>() {
         let inner = doc.attr(node, "value").and_then(|value| value.strip_prefix(['“', '”'])?.strip_suffix('”'));
@@ -72,7 +72,7 @@ fn differences(corpus: &Path, name: &str, mode: &str, base: &str, exit: &str) ->
     let mut command = Command::new(env!("CARGO_BIN_EXE_metronome"));
     command.arg("crm").current_dir(folder.path()).env("CIB_file", &cib).env("LC_ALL", "C.UTF-8").stdin(Stdio::null());
     match mode {
-        // The released program stores characters outside ASCII as character references.
+        // crmsh stores characters outside ASCII as character references.
         "load" => command.args(["-F", "-D", "plain", "-o", "core.ascii_files=yes"]).args(LOAD),
         "script" => command.args(["-F", "-D", "plain", "-f", "in.crm"]),
         _ => command.args(["-D", "plain", "-f", "in.crm"]),

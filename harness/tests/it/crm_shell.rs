@@ -5,13 +5,19 @@ use harness_tool::packing::Packing;
 use std::path::Path;
 use std::process::{Command, Output};
 
-const CIB: &str = r#"<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="5" num_updates="0" have-quorum="1" dc-uuid="1">
-<configuration><crm_config><cluster_property_set id="cib-bootstrap-options"><nvpair id="o1" name="stonith-enabled" value="false"/>
+const CIB: &str = r#"<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="5"
+    num_updates="0" have-quorum="1" dc-uuid="1">
+<configuration><crm_config><cluster_property_set id="cib-bootstrap-options"><nvpair id="o1" name="stonith-enabled"
+    value="false"/>
 </cluster_property_set></crm_config><nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes>
 <resources><primitive id="A" class="ocf" provider="pacemaker" type="Dummy"/></resources><constraints/></configuration>
-<status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="1"><lrm_resources>
-<lrm_resource id="A" class="ocf" provider="pacemaker" type="Dummy"><lrm_rsc_op id="A_last_0" operation_key="A_start_0" operation="start"
- transition-key="1:1:0:11111111-2222-3333-4444-555555555555" transition-magic="0:0;1:1:0:11111111-2222-3333-4444-555555555555" call-id="2" rc-code="0" op-status="0" interval="0"/>
+<status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"><lrm
+    id="1"><lrm_resources>
+<lrm_resource id="A" class="ocf" provider="pacemaker" type="Dummy"><lrm_rsc_op id="A_last_0" operation_key="A_start_0"
+    operation="start"
+ transition-key="1:1:0:11111111-2222-3333-4444-555555555555"
+     transition-magic="0:0;1:1:0:11111111-2222-3333-4444-555555555555" call-id="2" rc-code="0" op-status="0"
+     interval="0"/>
 </lrm_resource></lrm_resources></lrm></node_state>
 <node_state id="2" uname="n2" in_ccm="true" crmd="online" join="member" expected="member"/></status></cib>"#;
 
@@ -83,7 +89,7 @@ fn changes_are_tried_on_a_shadow() {
 }
 
 #[test]
-fn a_status_is_played_with() {
+fn a_simulated_status_can_be_edited() {
     let shell = Shell::new();
     let lines = "cibstatus node n1 offline\ncibstatus show changed\nconfigure ptest actions\ncibstatus origin\n";
     let (text, fine) = shell.batch(lines);
@@ -160,7 +166,7 @@ fn tickets_come_and_go() {
 }
 
 #[test]
-fn what_is_not_here_is_called_by_its_name() {
+fn unsupported_commands_are_named() {
     let shell = Shell::new();
     for words in [&["cluster", "rename", "x"][..], &["resource", "secret", "A", "set", "x", "y"]] {
         let output = shell.metronome(&[&["crm"], words].concat());

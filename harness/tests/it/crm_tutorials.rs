@@ -4,8 +4,10 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-const CIB: &str = r#"<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/>
-<nodes><node id="1" uname="left.lab"/><node id="2" uname="right.lab"/></nodes><resources/><constraints/></configuration><status/></cib>"#;
+const CIB: &str = r#"<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="1"
+    num_updates="0"><configuration><crm_config/>
+<nodes><node id="1" uname="left.lab"/><node id="2"
+    uname="right.lab"/></nodes><resources/><constraints/></configuration><status/></cib>"#;
 
 struct Shell(tempfile::TempDir);
 

@@ -1,4 +1,4 @@
-//! Compares the date tool with the released one, if that is installed.
+//! Compares the date tool with Pacemaker's, if that is installed.
 
 use std::process::{Command, Output};
 
@@ -51,7 +51,7 @@ impl Draw {
 }
 
 #[test]
-fn dates_durations_and_sums_are_those_of_the_released_program() {
+fn dates_durations_and_sums_match_pacemaker() {
     if run("iso8601", &["--version"]).is_none() {
         println!("skipped: iso8601 is not installed");
         return;

@@ -1,4 +1,4 @@
-//! Compares the status of clusters, mostly as XML, with the output of the released programs in `tests/elements` for the
+//! Compares the status of clusters, mostly as XML, with the output of Pacemaker's tools in `tests/elements` for the
 //! same command line and CIB. Differences are allowed where later releases have other words for results, or more
 //! attributes.
 
@@ -33,8 +33,8 @@ fn expected(file: &str) -> String {
     std::fs::read_to_string(folder().join(file)).expect("a file of the tests")
 }
 
-/// Checks that every element of the released program's text is there, in its place and with its attributes; there may
-/// be more attributes.
+/// Checks that every element of Pacemaker's output is there, in its place and with its attributes; there may be more
+/// attributes.
 fn assert_holds(printed: &str, file: &str) {
     fn compare(ours: (&Document, XmlNode), theirs: (&Document, XmlNode)) {
         let name = theirs.0.name(theirs.1);

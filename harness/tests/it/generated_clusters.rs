@@ -1,5 +1,5 @@
-//! The clusters that benchmarks generate are what they are said to be. These tests are here because any in `benches`
-//! would compile `criterion`.
+//! The clusters that benchmarks generate match their descriptions. These tests are here because any in `benches` would
+//! compile `criterion`.
 
 use benches::cluster::{Cluster, State};
 use benches::shapes::Shape;

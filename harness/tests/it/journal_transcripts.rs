@@ -12,20 +12,23 @@ const TRANSCRIPT: &str = r#"{"time":62000,"node":"n2","severity":"warning","kind
     "end":"timed out after 20s","lines":["connecting"],"cause":"psql was waiting for the disk",
     "diagnosis":["psql [7]: waiting for the disk (D)"],"later":1}}"#;
 
-fn told(lines: &[&str]) -> Vec<(String, bool)> {
+fn summaries(lines: &[&str]) -> Vec<(String, bool)> {
     let entries: Vec<Entry> = lines.iter().map(|line| Entry::read(line).unwrap()).collect();
-    stories(&entries).iter().map(|story| (story.sentence.english(&utc), story.transcript.is_some())).collect()
+    stories(&entries).iter().map(|incident| (incident.sentence.english(&utc), incident.transcript.is_some())).collect()
 }
 
 #[test]
-fn a_failure_is_told_with_the_transcript_from_another_journal() {
+fn a_failure_gets_its_transcript_from_another_journal() {
     let expected = "db failed its check on n2 at 00:01:00 UTC: timed out after 20 s: psql was waiting for the disk";
-    assert_eq!(told(&[FAILURE, TRANSCRIPT]), [(expected.to_owned(), true)]);
+    assert_eq!(summaries(&[FAILURE, TRANSCRIPT]), [(expected.to_owned(), true)]);
 }
 
 #[test]
 fn the_transcript_of_another_node_stands_alone() {
-    let told = told(&[FAILURE, &TRANSCRIPT.replace("n2", "n3")]);
-    assert_eq!(told[0], ("db failed its check on n2 at 00:01:00 UTC: it did not answer in time".to_owned(), false));
-    assert_eq!(told[1], ("n3: monitor of db timed out after 20s: psql was waiting for the disk".to_owned(), true));
+    let summaries = summaries(&[FAILURE, &TRANSCRIPT.replace("n2", "n3")]);
+    assert_eq!(
+        summaries[0],
+        ("db failed its check on n2 at 00:01:00 UTC: it did not answer in time".to_owned(), false)
+    );
+    assert_eq!(summaries[1], ("n3: monitor of db timed out after 20s: psql was waiting for the disk".to_owned(), true));
 }

@@ -1,5 +1,5 @@
 //! Hours in rules are those of the machine's time zone, even when summer time begins or ends. The expected hours are
-//! those of the released `crm_simulate` (2.1.5).
+//! those of Pacemaker's `crm_simulate` (2.1.5).
 
 use std::path::Path;
 use std::process::Command;
@@ -10,12 +10,18 @@ fn hours(at: i64, among: std::ops::RangeInclusive<u32>) -> Vec<u32> {
     let file = folder.path().join("cib.xml");
     let holds = |hour: &u32| {
         let text = format!(
-            r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1" execution-date="{at}"><configuration>
-                 <crm_config><cluster_property_set id="o"><nvpair id="o1" name="stonith-enabled" value="false"/></cluster_property_set></crm_config>
-                 <nodes><node id="1" uname="n1"/></nodes><resources><primitive id="p" class="ocf" provider="pacemaker" type="Dummy"/></resources>
-                 <constraints><rsc_location id="l" rsc="p"><rule id="r" score="-INFINITY"><date_expression id="d" operation="date_spec">
-                   <date_spec id="s" hours="{hour}"/></date_expression></rule></rsc_location></constraints></configuration>
-               <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member" expected="member"/></status></cib>"#
+            r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1"
+                execution-date="{at}"><configuration>
+                 <crm_config><cluster_property_set id="o"><nvpair id="o1" name="stonith-enabled"
+                     value="false"/></cluster_property_set></crm_config>
+                 <nodes><node id="1" uname="n1"/></nodes><resources><primitive id="p" class="ocf" provider="pacemaker"
+                     type="Dummy"/></resources>
+                 <constraints><rsc_location id="l" rsc="p"><rule id="r" score="-INFINITY"><date_expression id="d"
+                     operation="date_spec">
+                   <date_spec id="s"
+                       hours="{hour}"/></date_expression></rule></rsc_location></constraints></configuration>
+               <status><node_state id="1" uname="n1" in_ccm="true" crmd="online" join="member"
+                   expected="member"/></status></cib>"#
         );
         std::fs::write(&file, text).expect("a file");
         let mut command = Command::new(env!("CARGO_BIN_EXE_metronome"));

@@ -1,4 +1,4 @@
-//! What members say to each other grows with their number, not with its square.
+//! The number of messages grows linearly with the number of members, not quadratically.
 
 use harness::sim::scenario::{AgentFault, Event};
 use harness::sim::{Builder, Simulation};
@@ -19,17 +19,17 @@ fn cluster_with(members: usize, services: usize, options: &str) -> Builder {
     Simulation::builder(1).nodes(&names).configure(&format!("property fencing-enabled=false {options}\n{services}"))
 }
 
-/// Runs a cluster for so many seconds, after which it must be at rest.
-fn at_rest(cluster: Builder, seconds: u64) -> Simulation {
+/// Runs a cluster for this many seconds, after which it must be settled.
+fn run_until_settled(cluster: Builder, seconds: u64) -> Simulation {
     let mut simulation = cluster.details(true).build().unwrap();
     simulation.run_until(Duration::from_secs(seconds));
     assert_eq!((simulation.violations(), simulation.unsettled()), (&[][..], None));
     simulation
 }
 
-/// The messages that each member gets until the cluster is at rest.
+/// The messages that each member gets until the cluster is settled.
 fn messages(cluster: Builder) -> u64 {
-    let simulation = at_rest(cluster, 15);
+    let simulation = run_until_settled(cluster, 15);
     simulation.deliveries() / simulation.names().count() as u64
 }
 
@@ -38,7 +38,7 @@ fn times(simulation: &Simulation, text: &str) -> Vec<Duration> {
     simulation.timeline().iter().filter(|line| line.text.contains(text)).map(|line| line.time).collect()
 }
 
-/// The most operations that ran at once on a node.
+/// The maximum number of operations that ran at once on a node.
 fn most_at_once(simulation: &Simulation) -> usize {
     let (mut running, mut most) = (BTreeMap::<_, usize>::new(), 0);
     for line in simulation.timeline() {
@@ -64,9 +64,9 @@ fn twice_the_members_take_about_twice_the_messages() {
     assert!(2 * many < 5 * few, "{few} messages among 12, {many} among 24");
 }
 
-/// A member of the first release could not read orders that come together.
+/// A member of Metronome 0.1.0 cannot read batched requests.
 #[test]
-fn orders_for_one_node_come_together_if_all_members_can_read_that() {
+fn requests_are_batched_if_all_members_support_it() {
     let (together, singly) = (messages(cluster(9, 12)), messages(cluster(9, 12).format("n9", 1)));
     assert!(together + 40 < singly, "{together} messages, and {singly} beside the first release");
 }
@@ -79,7 +79,7 @@ fn probes_that_are_sent_ahead_run_no_more_at_once_than_others() {
     };
     let limited = cluster_with(9, 20, "batch-limit=100");
     for (cluster, sent) in [(cluster(9, 20), 20), (cluster(9, 20).format("n9", 1), JOBS), (limited, JOBS)] {
-        let simulation = at_rest(cluster, 15);
+        let simulation = run_until_settled(cluster, 15);
         assert_eq!((sent_at_first(&simulation), most_at_once(&simulation)), (sent, JOBS));
         assert_eq!(times(&simulation, "Result of probe").len(), 9 * 20);
     }
@@ -87,7 +87,7 @@ fn probes_that_are_sent_ahead_run_no_more_at_once_than_others() {
 
 #[test]
 fn slow_probes_are_given_back_and_run_later() {
-    let simulation = at_rest(with_slow_probes(cluster(9, 20), 20, Duration::from_secs(3)), 30);
+    let simulation = run_until_settled(with_slow_probes(cluster(9, 20), 20, Duration::from_secs(3)), 30);
     assert_eq!((times(&simulation, "Result of probe").len(), most_at_once(&simulation)), (9 * 20, JOBS));
     let again = times(&simulation, "Initiating monitor operation").len() - 9 * 20;
     assert!((1..64).contains(&again), "{again} were sent again");
@@ -98,7 +98,7 @@ fn slow_probes_are_given_back_and_run_later() {
 fn an_abort_waits_only_for_the_probes_that_run() {
     let (probe, change) = (Duration::from_secs(10), Duration::from_secs(6));
     let cluster = with_slow_probes(cluster(9, 20), 20, probe).at(change, Event::Standby("n2".into()));
-    let simulation = at_rest(cluster, 90);
+    let simulation = run_until_settled(cluster, 90);
     let (begun, ended) = (times(&simulation, "Initiating monitor")[0], times(&simulation, "(Complete=")[0]);
     assert!(begun < change && ended < begun + probe + Duration::from_secs(1), "from {begun:?} to {ended:?}");
 }

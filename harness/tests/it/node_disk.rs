@@ -43,7 +43,7 @@ impl Alone {
         self.until(|alone| alone.now >= end);
     }
 
-    /// Carries out all requested writes, and returns their number.
+    /// Executes all requested writes, and returns their number.
     fn store(&mut self) -> usize {
         let mut writes = 0;
         while let Some(steps) = self.node.poll_write() {

@@ -32,7 +32,7 @@ impl Machine {
         self.files.extend(file);
     }
 
-    /// Carries out the outputs of the node, up to its next datagram.
+    /// Executes the outputs of the node, up to its next datagram.
     fn next_datagram(&mut self, now: Duration) -> Option<(SocketAddr, bytes::Bytes)> {
         loop {
             match self.node.as_mut()?.poll_output()? {

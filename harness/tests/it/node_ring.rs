@@ -66,7 +66,7 @@ impl Wire {
 
 /// The ring accepts a few megabytes at a time. The rest must be sent without waiting for another message.
 #[test]
-fn a_burst_reaches_the_others_without_another_word() {
+fn a_burst_is_delivered_without_further_input() {
     const BURST: usize = 600;
     let mut wire = Wire::new();
     wire.run(Duration::from_secs(60));

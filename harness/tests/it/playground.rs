@@ -7,8 +7,8 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
-/// Far more than it takes, on a machine that does much else.
-const PATIENCE: Duration = Duration::from_secs(90);
+/// Generous, for a heavily loaded machine.
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 fn metronome(folder: &Path, words: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_metronome"));
@@ -21,7 +21,7 @@ struct Playground<'f> {
     folder: &'f Path,
     front: Child,
     lines: Receiver<String>,
-    heard: Vec<String>,
+    printed: Vec<String>,
 }
 
 impl Playground<'_> {
@@ -30,22 +30,22 @@ impl Playground<'_> {
         let (told, lines) = channel();
         let stdout = BufReader::new(front.stdout.take().unwrap());
         std::thread::spawn(move || stdout.lines().map_while(Result::ok).try_for_each(|line| told.send(line)));
-        Playground { folder, front, lines, heard: Vec::new() }
+        Playground { folder, front, lines, printed: Vec::new() }
     }
 
     /// Waits for a line with all these words.
-    fn hear(&mut self, words: &[&str]) -> String {
+    fn expect_line(&mut self, words: &[&str]) -> String {
         let begin = Instant::now();
-        while let Ok(line) = self.lines.recv_timeout(PATIENCE.saturating_sub(begin.elapsed())) {
-            self.heard.push(line.clone());
+        while let Ok(line) = self.lines.recv_timeout(TIMEOUT.saturating_sub(begin.elapsed())) {
+            self.printed.push(line.clone());
             if words.iter().all(|word| line.contains(word)) {
                 return line;
             }
         }
-        panic!("nothing with {words:?} was said within {PATIENCE:?}, only:\n{}", self.heard.join("\n"))
+        panic!("nothing with {words:?} was said within {TIMEOUT:?}, only:\n{}", self.printed.join("\n"))
     }
 
-    fn say(&self, words: &[&str]) -> Output {
+    fn send_line(&self, words: &[&str]) -> Output {
         let words: Vec<&str> = std::iter::once("playground").chain(words.iter().copied()).collect();
         metronome(self.folder, &words).output().unwrap()
     }
@@ -68,12 +68,12 @@ fn processes(folder: &Path) -> Vec<String> {
     words.filter(|words| words.contains(folder.to_str().unwrap())).collect()
 }
 
-/// Whoever ends it, and however: nothing is left.
+/// Checks that the playground leaves nothing behind, however it was ended.
 fn nothing_is_left(folder: &Path) {
     let begin = Instant::now();
     let left = || (processes(folder), fs::read_dir(folder).unwrap().count());
     while left() != (Vec::new(), 0) {
-        assert!(begin.elapsed() < PATIENCE, "still there: {:?}", left());
+        assert!(begin.elapsed() < TIMEOUT, "still there: {:?}", left());
         std::thread::sleep(Duration::from_millis(50));
     }
 }
@@ -82,18 +82,18 @@ fn nothing_is_left(folder: &Path) {
 fn a_killed_machine_is_replaced_and_comes_back_and_nothing_is_left_in_the_end() {
     let folder = tempfile::tempdir().unwrap();
     let mut playground = Playground::start(folder.path());
-    playground.hear(&["Ready after"]);
-    let place = playground.hear(&["web runs on"]);
+    playground.expect_line(&["Ready after"]);
+    let place = playground.expect_line(&["web runs on"]);
     let machine = place.rsplit(' ').next().unwrap().to_owned();
 
-    assert!(playground.say(&["kill", &machine]).status.success());
-    playground.hear(&["web no longer runs on", &machine]);
-    playground.hear(&["the cluster switches", &machine]);
-    let moved = playground.hear(&["web runs on", "s later"]);
+    assert!(playground.send_line(&["kill", &machine]).status.success());
+    playground.expect_line(&["web no longer runs on", &machine]);
+    playground.expect_line(&["the cluster switches", &machine]);
+    let moved = playground.expect_line(&["web runs on", "s later"]);
     assert!(!moved.contains(&format!("on {machine}")), "{moved}");
-    playground.hear(&["the cluster has n1, n2, n3"]);
+    playground.expect_line(&["the cluster has n1, n2, n3"]);
 
-    let refused = playground.say(&["kill", "nobody"]);
+    let refused = playground.send_line(&["kill", "nobody"]);
     assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("nobody"));
 
     // Without a chance to tidy up.

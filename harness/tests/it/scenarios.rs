@@ -62,28 +62,28 @@ fn loss_and_a_crash_break_nothing() {
     }
 }
 
-/// One member has an ordinary day. The others keep their ring and their services, which the run checks.
+/// One member has gray failures. The others keep their ring and their services, which the run checks.
 #[test]
-fn an_ordinary_day_costs_the_others_nothing() {
+fn gray_failures_do_not_affect_healthy_members() {
     let script = read("ordinary-day.scenario");
     for seed in 0..2 {
-        let day = script.with_day(seed, &Ordinary::for_one()).expect("a valid scenario");
-        let outcome = day.run(seed, &RunOptions::default()).expect("a valid scenario");
+        let with_faults = script.with_day(seed, &Ordinary::for_one()).expect("a valid scenario");
+        let outcome = with_faults.run(seed, &RunOptions::default()).expect("a valid scenario");
         assert!(outcome.is_ok(), "seed {seed}: {:?}", outcome.broken);
     }
 }
 
-/// Faults that sweeps have found, shortened as far as possible. They must not come back.
+/// Regression tests: shrunk scenarios of bugs that sweeps have found.
 #[test]
-fn stories_of_mended_faults_hold() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/stories");
+fn regression_scenarios_hold() {
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/regressions");
     let mut count = 0;
-    for entry in std::fs::read_dir(folder).expect("the folder of stories") {
+    for entry in std::fs::read_dir(folder).expect("the folder of regression scenarios") {
         let path = entry.expect("an entry").path();
         let text = std::fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
-        let story = Script::read(&text).unwrap_or_else(|e| panic!("{}:{e}", path.display()));
-        let outcome = story
-            .run(story.scenario.seed.expect("a story has a seed"), &RunOptions::default())
+        let trace = Script::read(&text).unwrap_or_else(|e| panic!("{}:{e}", path.display()));
+        let outcome = trace
+            .run(trace.scenario.seed.expect("a regression scenario has a seed"), &RunOptions::default())
             .expect("a valid scenario");
         assert!(outcome.is_ok(), "{}: {:?}", path.display(), outcome.broken);
         count += 1;
@@ -102,7 +102,7 @@ fn broken_rules_are_found() {
             stable_at_end: true,
             ..RunOptions::default()
         };
-        // The search begins at a seed that is known to show it, and goes on if that one does not.
+        // The search begins at a seed that is known to show it, and continues if that one does not.
         let known = match name {
             "acknowledge-early" => 8,
             "recover-unfenced" => 6,

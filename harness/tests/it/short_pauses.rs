@@ -1,4 +1,4 @@
-//! Nobody is missed who has only stood still for a moment.
+//! A short pause is not detected as a failure.
 
 use harness::sim::RunOptions;
 use harness::sim::scenario::{At, Event, Script};
@@ -9,7 +9,7 @@ use std::time::Duration;
 const HOUR: Duration = Duration::from_secs(3600);
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
-/// Every two seconds somebody stands still for up to 300 ms, while attributes change.
+/// Every two seconds a node pauses for up to 300 ms, while attributes change.
 fn pauses(seed: u64, until: Duration) -> Vec<At<Event>> {
     let mut draw = ChaCha8Rng::seed_from_u64(seed);
     let mut events = Vec::new();

@@ -1,4 +1,4 @@
-//! State directories of released nodes, and their backups.
+//! State directories of earlier Metronome releases, and their backups.
 
 use harness::drive::node::backup::{BackupError, save};
 use harness::drive::node::restore::{RestoreError, restore};
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 /// The directory of a node of commit 4bdb6c3 after two runs and five changes of its configuration.
-fn released() -> TempDir {
+fn release_0_1_directory() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/state/format-1");
     for entry in fs::read_dir(source).unwrap() {
@@ -56,7 +56,7 @@ fn backup(directory: &Path) -> Vec<u8> {
 
 #[test]
 fn a_directory_of_the_first_release_is_opened_whole_and_unchanged() {
-    let folder = released();
+    let folder = release_0_1_directory();
     let before = all(folder.path());
     let mut disk = Disk::open(folder.path()).unwrap();
     let stored = disk.stored().unwrap();
@@ -74,7 +74,7 @@ fn a_directory_of_the_first_release_is_opened_whole_and_unchanged() {
 
 #[test]
 fn a_backup_returns_as_it_was() {
-    let folder = released();
+    let folder = release_0_1_directory();
     let before = all(folder.path());
     let disk = Disk::open(folder.path()).unwrap();
     let archive = backup(folder.path());
@@ -96,8 +96,8 @@ fn a_backup_returns_as_it_was() {
 }
 
 #[test]
-fn numbers_leap_where_the_node_may_have_gone_on_since() {
-    let archive = backup(released().path());
+fn a_restore_skips_numbers_that_may_have_been_used() {
+    let archive = backup(release_0_1_directory().path());
     let folder = tempfile::tempdir().unwrap();
     let empty = folder.path().join("new/state");
     let restored = restore(&empty, archive.as_slice()).unwrap();
@@ -109,7 +109,7 @@ fn numbers_leap_where_the_node_may_have_gone_on_since() {
 
 #[test]
 fn a_confirmed_upgrade_is_taken_back_by_a_backup_from_before() {
-    let folder = released();
+    let folder = release_0_1_directory();
     let archive = backup(folder.path());
     let mut disk = Disk::open(folder.path()).unwrap();
     for step in [
@@ -139,8 +139,8 @@ fn a_confirmed_upgrade_is_taken_back_by_a_backup_from_before() {
 }
 
 #[test]
-fn what_is_no_sound_backup_changes_nothing() {
-    let folder = released();
+fn an_invalid_backup_changes_nothing() {
+    let folder = release_0_1_directory();
     let before = all(folder.path());
     let archive = backup(folder.path());
     let refused = |archive: &[u8], what: &str| {
@@ -208,7 +208,7 @@ fn there_must_be_something_to_save() {
 
 #[test]
 fn a_backup_of_a_node_that_writes_is_of_one_moment() {
-    let folder = released();
+    let folder = release_0_1_directory();
     for name in ["ringid", "ev_tracking"] {
         fs::write(folder.path().join(name), "100\n").unwrap();
     }
@@ -249,7 +249,7 @@ fn a_backup_of_a_node_that_writes_is_of_one_moment() {
 
 #[test]
 fn a_backup_overwrites_no_file_unasked() {
-    let (state, folder) = (released(), tempfile::tempdir().unwrap());
+    let (state, folder) = (release_0_1_directory(), tempfile::tempdir().unwrap());
     let file = folder.path().join("notes");
     fs::write(&file, "precious").unwrap();
     let saves = |options: &[&str]| {

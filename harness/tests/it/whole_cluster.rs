@@ -319,7 +319,7 @@ fn a_node_that_boots_quickly_stays() {
 /// Nodes without a watchdog never count as reset, whatever the configuration says: the resources of a hanging node must
 /// not start elsewhere.
 #[test]
-fn a_watchdog_that_nobody_has_shown_frees_nothing() {
+fn a_node_without_a_watchdog_never_counts_as_reset() {
     let configuration = "primitive d ocf:pacemaker:Dummy op monitor interval=10s\nlocation far d 100: n3\n\
         primitive f stonith:fence_dummy params pcmk_host_list=\"n1 n2\"\nproperty stonith-watchdog-timeout=10\n";
     let builder = cluster(12, configuration).at(seconds(100), Event::Pause("n3".into(), seconds(3600)));

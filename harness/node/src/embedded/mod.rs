@@ -30,14 +30,14 @@ pub enum EmbeddedOutput {
         datagram: Bytes,
     },
     /// Replace the value of a key atomically, and call [`EmbeddedNode::handle_stored`] when it is durable. If that
-    /// fails, try again. The node goes on meanwhile, and gives no other `Store`.
+    /// fails, try again. The node continues meanwhile, and gives no other `Store`.
     Store {
         /// One of a few short names of lowercase letters.
         key: &'static str,
         /// After a crash the key must have either this value or its previous one.
         value: Bytes,
     },
-    /// Something worth a line in the log.
+    /// An event to log.
     Event(Event),
     /// A request that had a number has ended.
     Reply {

@@ -55,7 +55,7 @@ impl Values {
 
     /// Applies one write of the node, and returns the key and value to store for it.
     pub(super) fn apply(&mut self, steps: Vec<Persist>) -> (&'static str, Bytes) {
-        let key = if steps.iter().all(stored::is_of_document) { CIB } else { RING };
+        let key = if steps.iter().all(stored::writes_document) { CIB } else { RING };
         let files = self.0.entry(key).or_default();
         for step in steps {
             match step {

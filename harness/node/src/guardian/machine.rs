@@ -1,4 +1,4 @@
-//! Decides what a guardian does, and when.
+//! The state machine of the supervisor.
 
 use super::notice::INTERVAL;
 use super::stop::StopPlan;
@@ -9,21 +9,21 @@ use agents::standard::{Call, Exit, RunId};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// How long to wait before the first restart or notice. If everything on the machine is being ended, the guardian is,
-/// too, within this time.
-const PAUSE: Duration = Duration::from_millis(200);
+/// The delay before the first restart or notice. If all processes of the machine are being terminated, the supervisor
+/// is terminated within this time, too.
+const INITIAL_DELAY: Duration = Duration::from_millis(200);
 /// How long resources may run without their node.
-const RETURN: Duration = Duration::from_secs(2);
+const GRACE_PERIOD: Duration = Duration::from_secs(2);
 /// The longest wait between attempts to start the node. Each wait is twice as long as the one before.
-const BETWEEN: Duration = Duration::from_secs(5);
-/// How many attempts in a row may fail before the guardian gives up.
-pub(super) const ATTEMPTS: u32 = 10;
-/// A node that ends again within this time does not count as started.
-const LASTING: Duration = Duration::from_secs(10);
+const MAX_BACKOFF: Duration = Duration::from_secs(5);
+/// How many attempts in a row may fail before the supervisor gives up.
+pub(super) const MAX_ATTEMPTS: u32 = 10;
+/// A node that exits within this time counts as a failed attempt.
+const MIN_UPTIME: Duration = Duration::from_secs(10);
 /// How often resources that were not stopped are probed. An administrator may stop them by hand.
-const PROBE: Duration = Duration::from_secs(10);
+const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// What the driver of a guardian has to do, in order.
+/// What the driver of a supervisor has to do, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Output {
@@ -43,26 +43,26 @@ pub enum Output {
     HandOverPorts,
     /// A line for the administrator.
     Log(String),
-    /// There is nothing left to guard.
+    /// There is nothing left to supervise.
     End,
 }
 
-/// Who looks after the resources.
+/// Who is responsible for the resources.
 #[derive(Debug)]
 enum Phase {
     /// The node, since this time.
-    Served(Duration),
+    Managed(Duration),
     /// Nobody. They are stopped at this time.
-    Alone(Duration),
+    Orphaned(Duration),
     Stopping(StopPlan),
     /// Those that were not stopped are probed at this time.
     Watching(Duration),
-    /// Not this guardian any more. It ends after the last agent.
-    Relieved,
+    /// Not this supervisor any more. It ends after the last agent.
+    Draining,
     Ended,
 }
 
-/// The guardian of one node.
+/// The supervisor of one node.
 #[derive(Debug)]
 pub struct Guardian {
     id: u64,
@@ -87,13 +87,13 @@ pub struct Guardian {
 }
 
 impl Guardian {
-    /// A guardian whose node runs. `id` is random; `epoch` is the calendar time at the origin of `now`, since 1970.
+    /// A supervisor whose node runs. `id` is random; `epoch` is the calendar time at the origin of `now`, since 1970.
     pub fn new(id: u64, epoch: Duration, now: Duration) -> Guardian {
         Guardian {
             id,
             epoch,
             node: NodeState::default(),
-            phase: Phase::Served(now),
+            phase: Phase::Managed(now),
             start_at: None,
             attempts: 0,
             given_up: false,
@@ -111,7 +111,7 @@ impl Guardian {
     /// The node has sent a message.
     pub fn handle_message(&mut self, now: Duration, message: Message) {
         match message {
-            Message::Serving => self.phase = Phase::Served(now),
+            Message::Serving => self.phase = Phase::Managed(now),
             Message::Ends(Farewell::StaysDown) => (self.node.joined, self.notice_at) = (false, Some(now)),
             _ => {}
         }
@@ -121,26 +121,28 @@ impl Guardian {
 
     /// The node's process has ended, or could not be started.
     pub fn handle_node_end(&mut self, now: Duration) {
+        // Agents outlive the node and may still activate a resource. Their start times are unknown here, so each gets
+        // its full timeout.
         for (process, timeout_ms) in std::mem::take(&mut self.node.agents).into_values() {
             self.orphans.insert(process, now.saturating_add(Duration::from_millis(timeout_ms)));
         }
         self.node.joined = false;
-        match self.node.farewell {
+        match self.node.exit_reason {
             Some(Farewell::Left) => {
                 self.node.resources.clear();
                 self.orphans.clear();
-                self.phase = Phase::Relieved;
+                self.phase = Phase::Draining;
             }
-            Some(Farewell::Replaced) => self.phase = Phase::Relieved,
-            Some(Farewell::StaysDown) => (self.phase, self.given_up) = (Phase::Alone(now), true),
+            Some(Farewell::Replaced) => self.phase = Phase::Draining,
+            Some(Farewell::StaysDown) => (self.phase, self.given_up) = (Phase::Orphaned(now), true),
             None => self.restart_later(now),
         }
         self.handle_timeout(now);
     }
 
-    /// While its node was down, somebody else has started one. That has a guardian of its own.
+    /// Another process has started the node while it was down. The new node has its own supervisor.
     pub fn handle_replacement(&mut self, now: Duration) {
-        (self.node.farewell, self.start_at) = (Some(Farewell::Replaced), None);
+        (self.node.exit_reason, self.start_at) = (Some(Farewell::Replaced), None);
         self.handle_node_end(now);
     }
 
@@ -171,6 +173,8 @@ impl Guardian {
         self.orphans.retain(|_, deadline| *deadline > now);
         self.executor.handle_timeout(now);
         self.drain_executor();
+        // Before the restart below: stops that begin here hold it back, or the new node would probe resources that are
+        // about to stop.
         self.advance(now);
         self.drain_executor();
         if self.start_due().is_some_and(|at| at <= now) {
@@ -205,7 +209,7 @@ impl Guardian {
     fn phase_due(&self) -> Option<Duration> {
         match self.phase {
             // A start that is still running could undo the stop.
-            Phase::Alone(at) if !self.is_busy() => Some(at),
+            Phase::Orphaned(at) if !self.is_busy() => Some(at),
             Phase::Watching(at) if self.probes == 0 && !self.node.resources.is_empty() => Some(at),
             _ => None,
         }
@@ -213,15 +217,16 @@ impl Guardian {
 
     fn restart_later(&mut self, now: Duration) {
         self.attempts += 1;
-        if let Phase::Served(since) = self.phase {
-            self.phase = Phase::Alone(now + RETURN);
-            if now >= since + LASTING {
+        // Only the end of a serving node starts the grace period. Failed restarts must not extend it.
+        if let Phase::Managed(since) = self.phase {
+            self.phase = Phase::Orphaned(now + GRACE_PERIOD);
+            if now >= since + MIN_UPTIME {
                 self.attempts = 0;
             }
         }
-        self.given_up = self.attempts > ATTEMPTS;
+        self.given_up = self.attempts > MAX_ATTEMPTS;
         if !self.given_up {
-            self.start_at = Some(now + BETWEEN.min(PAUSE * (1 << self.attempts.saturating_sub(1))));
+            self.start_at = Some(now + MAX_BACKOFF.min(INITIAL_DELAY * (1 << self.attempts.saturating_sub(1))));
             return self.log("the node's process has ended: it is started again".to_owned());
         }
         self.log("the node's process has ended too often, and is not started again".to_owned());
@@ -233,12 +238,12 @@ impl Guardian {
     fn advance(&mut self, now: Duration) {
         if self.phase_due().is_some_and(|at| at <= now) {
             self.phase = match self.phase {
-                Phase::Alone(_) => Phase::Stopping(self.plan(now)),
+                Phase::Orphaned(_) => Phase::Stopping(self.plan(now)),
                 _ => {
                     let probes = self.node.resources().map(|(name, resource)| resource.operation(&name, "monitor"));
                     let probes = probes.collect();
                     self.probes += self.request(now, probes);
-                    Phase::Watching(now + PROBE)
+                    Phase::Watching(now + PROBE_INTERVAL)
                 }
             };
         }
@@ -248,11 +253,13 @@ impl Guardian {
         if self.changes > 0 {
             return;
         }
-        self.phase = Phase::Watching(now + PROBE);
+        self.phase = Phase::Watching(now + PROBE_INTERVAL);
         let left = self.node.resources.keys().cloned().collect::<Vec<_>>().join(", ");
         if !left.is_empty() {
             self.log(format!("still active here, because unmanaged or blocked: {left}"));
         }
+        // Closed ports let the others recover at once, so they stay open while resources are active and the node may
+        // return. The notices continue in either case.
         if left.is_empty() || self.given_up {
             self.outputs.push_back(Output::ClosePorts);
         }
@@ -325,7 +332,7 @@ impl Guardian {
             if self.announced {
                 self.send(false);
             }
-        } else if *self.notice_at.get_or_insert(if busy { now } else { now + PAUSE }) <= now {
+        } else if *self.notice_at.get_or_insert(if busy { now } else { now + INITIAL_DELAY }) <= now {
             self.notice_at = Some(now + INTERVAL);
             self.send(true);
         }
@@ -342,15 +349,15 @@ impl Guardian {
 
     fn end_if_done(&mut self) {
         match self.phase {
-            Phase::Relieved if !self.is_busy() => {}
+            Phase::Draining if !self.is_busy() => {}
             Phase::Watching(_) if self.given_up && self.node.resources.is_empty() => {}
             _ => return,
         }
         if self.announced {
-            // Probes need not wait any more. The lease lasts until the next guardian sends its own notices.
+            // Probes need not wait any more. The lease lasts until the next supervisor sends its own notices.
             self.send(true);
         }
-        if self.node.farewell == Some(Farewell::Replaced) {
+        if self.node.exit_reason == Some(Farewell::Replaced) {
             self.outputs.push_back(Output::HandOverPorts);
         }
         self.phase = Phase::Ended;

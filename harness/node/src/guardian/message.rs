@@ -1,4 +1,4 @@
-//! What a node tells its guardian. Both run the same release, but [recorded](Message::is_recorded) messages are a
+//! What a node tells its supervisor. Both run the same release, but [recorded](Message::is_recorded) messages are a
 //! stored format.
 
 use agents::standard::{AgentName, Parameters, RunId};
@@ -27,19 +27,19 @@ pub struct Configuration {
     pub(super) beside_pacemaker: bool,
 }
 
-/// Why a node ends, if it has decided to. It is not started again.
+/// The reason for a deliberate exit of a node. It is not restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Farewell {
-    /// It has left the cluster in order.
+    /// It has left the cluster cleanly.
     Left,
-    /// Another process of this node takes over, with a guardian of its own.
+    /// Another process of this node takes over, with a supervisor of its own.
     Replaced,
     /// It has not stopped its resources.
     StaysDown,
 }
 
-/// A message of a node to its guardian.
+/// A message of a node to its supervisor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Message {
@@ -77,7 +77,7 @@ impl Message {
     }
 }
 
-/// The sum of a node's messages.
+/// The state accumulated from a node's messages.
 #[derive(Clone, Debug, Default)]
 pub struct NodeState {
     pub(super) serving: bool,
@@ -87,11 +87,11 @@ pub struct NodeState {
     pub(super) resources: BTreeMap<String, Resource>,
     /// Process id and timeout of each agent.
     pub(super) agents: BTreeMap<RunId, (u32, u64)>,
-    pub(super) farewell: Option<Farewell>,
+    pub(super) exit_reason: Option<Farewell>,
 }
 
 impl NodeState {
-    /// Takes the next message.
+    /// Handles the next message.
     pub fn apply(&mut self, message: Message) {
         match message {
             Message::Serving => self.serving = true,
@@ -102,11 +102,11 @@ impl NodeState {
             Message::Inactive(name) => _ = self.resources.remove(&name),
             Message::AgentStarted { run, process, timeout_ms } => _ = self.agents.insert(run, (process, timeout_ms)),
             Message::AgentEnded(run) => _ = self.agents.remove(&run),
-            Message::Ends(farewell) => self.farewell = Some(farewell),
+            Message::Ends(exit_reason) => self.exit_reason = Some(exit_reason),
         }
     }
 
-    /// Messages that bring a new guardian to this state.
+    /// Messages that bring a new supervisor to this state.
     pub fn replay(&self) -> Vec<Message> {
         let mut all = Vec::new();
         all.extend(self.serving.then_some(Message::Serving));
@@ -117,7 +117,7 @@ impl NodeState {
         for (&run, &(process, timeout_ms)) in &self.agents {
             all.push(Message::AgentStarted { run, process, timeout_ms });
         }
-        all.extend(self.farewell.map(Message::Ends));
+        all.extend(self.exit_reason.map(Message::Ends));
         all
     }
 

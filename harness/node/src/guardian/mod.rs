@@ -1,4 +1,5 @@
-//! The guardian: a second process that looks after a node's resources when the node ends without having left.
+//! The supervisor: a second process that takes charge of a node's resources if the node exits without leaving the
+//! cluster.
 //!
 //! It starts the node again. If that is not back within two seconds, it stops the resources as a shutdown would.
 //! Meanwhile it sends [`Notice`]s to all nodes, and the coordinator starts nothing that may still be active here.

@@ -1,7 +1,7 @@
-//! Notices of guardians, and how the coordinator waits for them.
+//! Notices of supervisors, and how the coordinator waits for them.
 //!
-//! Without fencing, the scheduler takes the resources of a lost node for stopped. A notice says that they are not.
-//! It can only delay actions, and only until its lease ends.
+//! Without fencing, the scheduler assumes that the resources of a lost node are stopped. A notice says that they are
+//! not. It can only delay actions, and only until its lease ends.
 
 use super::Resource;
 use crate::timeline::ATTENTION;
@@ -11,14 +11,14 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How often a guardian repeats its notice.
+/// How often a supervisor repeats its notice.
 pub(super) const INTERVAL: Duration = Duration::from_millis(200);
 /// How long a notice is valid.
 const LEASE: Duration = Duration::from_secs(5);
-/// The most resources that a notice names, so that it fits into the smallest MTU of IPv6.
-const NAMED: usize = 200;
-/// The most senders that are remembered.
-const SENDERS: usize = 1024;
+/// The maximum number of resources that a notice names, so that it fits into the smallest MTU of IPv6.
+const MAX_RESOURCES: usize = 200;
+/// The maximum number of senders that are remembered.
+const MAX_SENDERS: usize = 1024;
 /// The sender of the one notice that a node sends itself.
 const NODE: u64 = 0;
 
@@ -26,7 +26,7 @@ const NODE: u64 = 0;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notice {
     node: u32,
-    /// Tells the guardians of one node apart: for a moment it can have two.
+    /// Tells the supervisors of one node apart: for a moment it can have two.
     sender: u64,
     /// Grows with each notice of a sender.
     sequence: u64,
@@ -43,12 +43,12 @@ fn hash(name: &str) -> u32 {
 
 impl Notice {
     pub(super) fn new(node: u32, sender: u64, sequence: u64, resources: &BTreeMap<String, Resource>) -> Notice {
-        let resources = (resources.len() <= NAMED).then(|| resources.keys().map(|name| hash(name)).collect());
+        let resources = (resources.len() <= MAX_RESOURCES).then(|| resources.keys().map(|name| hash(name)).collect());
         Notice { node, sender: sender.max(NODE + 1), sequence, busy: false, resources }
     }
 
-    pub(super) fn of_node(node: u32, life: u32, resources: &BTreeMap<String, Resource>) -> Notice {
-        Notice { sender: NODE, ..Notice::new(node, NODE, life.into(), resources) }
+    pub(super) fn of_node(node: u32, incarnation: u32, resources: &BTreeMap<String, Resource>) -> Notice {
+        Notice { sender: NODE, ..Notice::new(node, NODE, incarnation.into(), resources) }
     }
 
     pub(super) fn names(&self, resource: &str) -> bool {
@@ -59,7 +59,9 @@ impl Notice {
         let (Some(primitive), Some(place)) = (&action.primitive, &action.element.node) else { return false };
         let there = place.uuid.parse() == Ok(self.node);
         let conflicts = match &*action.element.operation {
+            // A returned node must not probe or change a resource while another agent works on it.
             _ if there => self.busy,
+            // With fencing, the plan already waits until the lost machine is off.
             "start" | "promote" => !fencing,
             _ => false,
         };
@@ -83,19 +85,21 @@ impl Notices {
         self.valid.values().map(|(_, until)| *until).min()
     }
 
-    /// Returns whether the notice says something new.
+    /// Returns whether the notice differs from the sender's previous one.
     pub(super) fn take(&mut self, now: Duration, notice: Notice) -> bool {
         let key = (notice.node, notice.sender);
+        // A reordered or replayed notice must neither replace a newer one nor renew its lease.
         if self.seen.get(&key).is_some_and(|last| *last >= notice.sequence) {
             return false;
         }
-        if self.seen.len() >= SENDERS {
+        if self.seen.len() >= MAX_SENDERS {
             self.seen.retain(|key, _| self.valid.contains_key(key));
         }
-        if self.seen.len() >= SENDERS && !self.seen.contains_key(&key) {
+        if self.seen.len() >= MAX_SENDERS && !self.seen.contains_key(&key) {
             return false;
         }
         self.seen.insert(key, notice.sequence);
+        // The node's own notice only bridges the time until its supervisor's first one.
         self.valid.remove(&(notice.node, NODE));
         let same = |(old, _): &(Notice, _)| old.busy == notice.busy && old.resources == notice.resources;
         let is_new = !self.valid.get(&key).is_some_and(same);
@@ -105,8 +109,7 @@ impl Notices {
 }
 
 impl Services {
-    /// Takes a notice of a guardian. The driver has checked that it comes from this cluster.
-    #[doc(hidden)]
+    /// Handles a notice of a supervisor. The driver has checked that it comes from this cluster.
     pub fn handle_notice(&mut self, now: Duration, notice: Notice) {
         if self.notices.take(now, notice) {
             self.plan_delayed_actions(now);
@@ -127,8 +130,8 @@ impl Services {
         }
     }
 
-    /// Takes the actions out of a plan that have to wait for a guardian.
-    pub(crate) fn wait_for_guardians(&mut self, graph: &mut CompactGraph) {
+    /// Removes the actions that must wait for a supervisor from a plan.
+    pub(crate) fn wait_for_supervisors(&mut self, graph: &mut CompactGraph) {
         let before = std::mem::take(&mut self.notices.awaited);
         if self.notices.valid.is_empty() {
             return;
@@ -140,11 +143,12 @@ impl Services {
                 self.notices.awaited.insert(notice.node);
             }
         }
+        // Actions ordered after a delayed one must wait too. They are planned again when the notice changes or expires.
         remove_with_dependents(graph, delayed);
         let new: Vec<String> = self.notices.awaited.difference(&before).map(|&id| self.name_of(id)).collect();
         for name in new {
-            self.tell(Event::Warning(format!(
-                "{ATTENTION}the guardian on {name} reports that resources may still be active there: \
+            self.emit(Event::Warning(format!(
+                "{ATTENTION}the supervisor on {name} reports that resources may still be active there: \
                  their recovery waits until they have stopped, or the node is back"
             )));
         }

@@ -1,4 +1,4 @@
-//! Which resources a guardian stops, and in which order.
+//! Which resources a supervisor stops, and in which order.
 //!
 //! The scheduler plans a shutdown of this node, as if it were the only one. So timeouts, ordering, demotion and
 //! unmanaged resources mean the same as in the cluster.
@@ -46,7 +46,7 @@ impl StopPlan {
         let (clock, utc_offset) = (i64::try_from(calendar.as_secs()).ok()?, configuration.utc_offset);
         let now = Some(DateTime::from_epoch(clock, utc_offset));
         let options = Options { now, utc_offset, clock, ..Options::default() };
-        // A bug in the scheduler must not end the guardian, whose notices protect the resources then.
+        // A bug in the scheduler must not end the supervisor, whose notices protect the resources then.
         let plan = catch_unwind(AssertUnwindSafe(|| plan(cib, &request, &[], &options))).ok()?.ok()?;
         Some(StopPlan { waiting: plan.graph.steps, done: BTreeSet::new() })
     }
@@ -124,7 +124,7 @@ fn with_status(configuration: &Configuration, resources: &BTreeMap<String, Resou
     let lrm = append(&mut cib, state, "lrm", &[("id", &id)]);
     let histories = cib.append(lrm, "lrm_resources");
     resources.iter().for_each(|(name, resource)| append_history(&mut cib, histories, name, resource));
-    // The other nodes stay in the configuration, which may refer to their attribute sets. They have left in order.
+    // The other nodes stay in the configuration, which may refer to their attribute sets. They have left cleanly.
     let others = cib.children(nodes).filter(|&node| cib.id(node) != Some(&id));
     let others = others.filter_map(|node| Some((cib.id(node)?.to_owned(), cib.attr(node, "uname")?.to_owned())));
     let offline = [("in_ccm", "false"), ("crmd", "offline"), ("join", "down"), ("expected", "down")];

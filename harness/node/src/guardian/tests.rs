@@ -1,4 +1,4 @@
-use super::machine::ATTEMPTS;
+use super::machine::MAX_ATTEMPTS;
 use super::*;
 use agents::standard::{AgentName, Exit, RunId};
 use std::time::Duration;
@@ -6,8 +6,8 @@ use std::time::Duration;
 const CRASH: Duration = Duration::from_secs(60);
 const WEB: &str = "primitive web ocf:t:A";
 
-/// The guardian of a node with this configuration, on which these resources run. A `+` marks a promoted one.
-fn guarding(configuration: &str, active: &[&str]) -> Guardian {
+/// The supervisor of a node with this configuration, on which these resources run. A `+` marks a promoted one.
+fn supervising(configuration: &str, active: &[&str]) -> Guardian {
     let mut cib = crate::empty_cib();
     cib_core::crmsh::configure(&mut cib, &format!("node 2: n2\n{configuration}\n")).unwrap();
     cib.remove(cib.child(cib.root(), "status").unwrap());
@@ -19,31 +19,31 @@ fn guarding(configuration: &str, active: &[&str]) -> Guardian {
         let resource = Resource { agent: AgentName::ocf("t", "A"), parameters, promoted: name.ends_with('+') };
         messages.push(Message::Active(name.trim_end_matches('+').to_owned(), resource));
     }
-    let mut guardian = Guardian::new(7, Duration::from_secs(1_700_000_000), Duration::ZERO);
-    messages.into_iter().for_each(|message| guardian.handle_message(Duration::ZERO, message));
-    guardian
+    let mut supervisor = Guardian::new(7, Duration::from_secs(1_700_000_000), Duration::ZERO);
+    messages.into_iter().for_each(|message| supervisor.handle_message(Duration::ZERO, message));
+    supervisor
 }
 
 /// The outputs of the minute after a crash. Restarts fail, and so does the operation `failing`.
-fn crash(mut guardian: Guardian, failing: &str) -> Vec<(Duration, Output)> {
+fn crash(mut supervisor: Guardian, failing: &str) -> Vec<(Duration, Output)> {
     let (mut now, mut all) = (CRASH, Vec::new());
-    guardian.handle_node_end(now);
+    supervisor.handle_node_end(now);
     while now < CRASH * 2 {
-        while let Some(output) = guardian.poll_output() {
+        while let Some(output) = supervisor.poll_output() {
             match &output {
-                Output::StartNode => guardian.handle_node_end(now),
+                Output::StartNode => supervisor.handle_node_end(now),
                 Output::Run(call) => {
                     let fails = format!("{} {}", call.action, call.resource) == failing;
-                    guardian.handle_exit(now, call.run, Exit::code(fails.into()));
+                    supervisor.handle_exit(now, call.run, Exit::code(fails.into()));
                 }
                 _ => {}
             }
             all.push((now - CRASH, output));
         }
-        let Some(due) = guardian.poll_timeout() else { break };
+        let Some(due) = supervisor.poll_timeout() else { break };
         assert!(due > now);
         now = due;
-        guardian.handle_timeout(now);
+        supervisor.handle_timeout(now);
     }
     all
 }
@@ -64,24 +64,24 @@ fn notices(outputs: &[(Duration, Output)]) -> Vec<Notice> {
 
 #[test]
 fn a_node_that_returns_keeps_its_resources() {
-    let mut guardian = guarding(WEB, &["web"]);
-    guardian.handle_node_end(CRASH);
-    let due = guardian.poll_timeout().unwrap();
-    guardian.handle_timeout(due);
-    guardian.handle_message(due, Message::Serving);
-    guardian.handle_message(due, Message::Joined);
-    let outputs: Vec<_> = std::iter::from_fn(|| Some((due, guardian.poll_output()?))).collect();
+    let mut supervisor = supervising(WEB, &["web"]);
+    supervisor.handle_node_end(CRASH);
+    let due = supervisor.poll_timeout().unwrap();
+    supervisor.handle_timeout(due);
+    supervisor.handle_message(due, Message::Serving);
+    supervisor.handle_message(due, Message::Joined);
+    let outputs: Vec<_> = std::iter::from_fn(|| Some((due, supervisor.poll_output()?))).collect();
     assert!(outputs.contains(&(CRASH + Duration::from_millis(200), Output::StartNode)));
     assert_eq!(notices(&outputs).iter().map(|notice| notice.names("web")).collect::<Vec<_>>(), [true, false]);
-    assert_eq!((changes(&outputs), guardian.poll_timeout()), (vec![], None));
+    assert_eq!((changes(&outputs), supervisor.poll_timeout()), (vec![], None));
 }
 
 #[test]
 fn resources_are_stopped_once_after_two_seconds() {
-    let outputs = crash(guarding(WEB, &["web"]), "");
+    let outputs = crash(supervising(WEB, &["web"]), "");
     assert_eq!(changes(&outputs), ["stop web 20"]);
     assert!(outputs.contains(&(Duration::from_secs(2), Output::ClosePorts)));
-    assert_eq!(outputs.iter().filter(|(_, output)| *output == Output::StartNode).count(), ATTEMPTS as usize + 1);
+    assert_eq!(outputs.iter().filter(|(_, output)| *output == Output::StartNode).count(), MAX_ATTEMPTS as usize + 1);
     assert!(matches!(outputs.last(), Some((_, Output::End))));
 }
 
@@ -89,7 +89,7 @@ fn resources_are_stopped_once_after_two_seconds() {
 fn stops_follow_the_configuration() {
     let configuration = "primitive a ocf:t:A op demote timeout=30s\nclone c a meta promotable=true notify=true\n\
         primitive b ocf:t:A\nprimitive db ocf:t:A op stop timeout=120s\ngroup g b db\norder o c:promote g:start";
-    let with = |failing| crash(guarding(configuration, &["a+", "b", "db"]), failing);
+    let with = |failing| crash(supervising(configuration, &["a+", "b", "db"]), failing);
     for failing in ["", "demote a"] {
         assert_eq!(changes(&with(failing)), ["stop db 120", "stop b 20", "demote a 30", "stop a 20"]);
     }
@@ -110,7 +110,7 @@ fn every_kind_of_resource_is_stopped() {
         ("primitive a ocf:t:A\nprimitive s stonith:fence_scsi meta provides=unfencing", "a"),
         ("primitive a ocf:t:A\nprimitive far ocf:pacemaker:remote\norder o a far\nproperty shutdown-lock=true", "a"),
     ] {
-        let outputs = crash(guarding(configuration, &[name]), "");
+        let outputs = crash(supervising(configuration, &[name]), "");
         assert_eq!(changes(&outputs), [format!("stop {name} 20")], "{configuration}");
     }
 }
@@ -124,7 +124,7 @@ fn unmanaged_resources_stay_and_are_announced() {
         "\nproperty maintenance-mode=true",
         "\nnode 1: n1 attributes maintenance=on",
     ] {
-        let outputs = crash(guarding(&format!("{WEB}{setting}"), &["web"]), "");
+        let outputs = crash(supervising(&format!("{WEB}{setting}"), &["web"]), "");
         assert!(changes(&outputs).is_empty(), "{setting}");
         assert!(matches!(outputs.last(), Some((_, Output::Send(notice))) if notice.names("web")), "{setting}");
     }
@@ -132,9 +132,9 @@ fn unmanaged_resources_stay_and_are_announced() {
 
 #[test]
 fn a_stop_waits_for_an_agent_of_the_node() {
-    let mut guardian = guarding(WEB, &["web"]);
-    guardian.handle_message(CRASH, Message::AgentStarted { run: RunId(1), process: 99, timeout_ms: 9000 });
-    let mut outputs = crash(guardian, "");
+    let mut supervisor = supervising(WEB, &["web"]);
+    supervisor.handle_message(CRASH, Message::AgentStarted { run: RunId(1), process: 99, timeout_ms: 9000 });
+    let mut outputs = crash(supervisor, "");
     assert!(notices(&outputs)[0].busy);
     outputs.retain(|(_, output)| matches!(output, Output::KillOrphan(_) | Output::Run(_)));
     assert_eq!((&outputs[0], outputs.len()), (&(Duration::from_secs(9), Output::KillOrphan(99)), 2));
@@ -142,17 +142,17 @@ fn a_stop_waits_for_an_agent_of_the_node() {
 
 #[test]
 fn a_node_that_has_decided_to_end_is_not_restarted() {
-    for (farewell, stops) in [(Farewell::Left, 0), (Farewell::Replaced, 0), (Farewell::StaysDown, 1)] {
-        let mut guardian = guarding(WEB, &["web"]);
-        guardian.handle_message(CRASH, Message::Ends(farewell));
-        let outputs = crash(guardian, "");
+    for (exit_reason, stops) in [(Farewell::Left, 0), (Farewell::Replaced, 0), (Farewell::StaysDown, 1)] {
+        let mut supervisor = supervising(WEB, &["web"]);
+        supervisor.handle_message(CRASH, Message::Ends(exit_reason));
+        let outputs = crash(supervisor, "");
         assert_eq!((changes(&outputs).len(), outputs.last()), (stops, Some(&(Duration::ZERO, Output::End))));
     }
 }
 
 #[test]
 fn a_replayed_notice_does_not_renew_the_lease() {
-    let sent = notices(&crash(guarding(WEB, &["web"]), ""));
+    let sent = notices(&crash(supervising(WEB, &["web"]), ""));
     let mut received = Notices::default();
     assert!(received.take(Duration::ZERO, sent[1].clone()));
     let lease = received.poll_timeout();
@@ -162,6 +162,6 @@ fn a_replayed_notice_does_not_renew_the_lease() {
 
 #[test]
 fn notices_name_resources_by_fnv_1a() {
-    let notice = notices(&crash(guarding("", &["a"]), "")).remove(0);
+    let notice = notices(&crash(supervising("", &["a"]), "")).remove(0);
     assert_eq!(serde_json::to_value(notice).unwrap()["resources"][0], 0xe40c_292c_u32);
 }

@@ -1,4 +1,4 @@
-//! The node's side: tracks which resources may be active on this machine, and tells the guardian.
+//! The node's side: tracks which resources may be active on this machine, and tells the supervisor.
 //!
 //! The executor does not know enough for that. It forgets a resource in a cleanup, and all of them when the node's
 //! process ends.
@@ -39,11 +39,11 @@ pub(crate) struct Tracking {
     incomplete: bool,
     /// Set if the driver wants messages.
     messages: Option<VecDeque<Message>>,
-    told_joined: bool,
-    /// As last told, perhaps by an earlier process.
+    sent_joined: bool,
+    /// The last value sent to the supervisor, possibly by an earlier process.
     pub(crate) watchdog_fencing: bool,
-    /// Whether the guardian has the present configuration.
-    pub(crate) told_configuration: bool,
+    /// Whether the supervisor has the current configuration.
+    pub(crate) sent_configuration: bool,
 }
 
 impl Tracking {
@@ -53,7 +53,7 @@ impl Tracking {
 
     pub(crate) fn set_watchdog_fencing(&mut self, on: bool) {
         if std::mem::replace(&mut self.watchdog_fencing, on) != on {
-            self.say(|| Message::WatchdogFencing(on));
+            self.send(|| Message::WatchdogFencing(on));
         }
     }
 
@@ -72,9 +72,10 @@ impl Tracking {
         }
         let name = &report.resource;
         self.unprobed.remove(name);
+        // Only proof of a stop removes a resource. After a failure or a timeout it may still be active.
         if shows_inactive(report) {
             if self.resources.remove(name).is_some() || self.incomplete {
-                self.say(|| Message::Inactive(name.clone()));
+                self.send(|| Message::Inactive(name.clone()));
             }
             return;
         }
@@ -95,20 +96,19 @@ impl Tracking {
     }
 
     fn set(&mut self, name: &str, resource: Resource) {
-        self.say(|| Message::Active(name.to_owned(), resource.clone()));
+        self.send(|| Message::Active(name.to_owned(), resource.clone()));
         self.resources.insert(name.to_owned(), resource);
     }
 
-    fn say(&mut self, message: impl FnOnce() -> Message) {
+    fn send(&mut self, message: impl FnOnce() -> Message) {
         if let Some(messages) = &mut self.messages {
             messages.push_back(message());
         }
     }
 }
 
-#[doc(hidden)]
 impl Services {
-    /// From here on there are [messages](crate::ServicesOutput::Guardian) for a guardian. Call this before any other
+    /// From now on there are [messages](crate::ServicesOutput::Guardian) for a supervisor. Call this before any other
     /// input.
     ///
     /// `inherited` is what an earlier process of this node has left since the machine booted. Unless
@@ -124,35 +124,36 @@ impl Services {
         }
     }
 
-    /// The next message for the guardian. Pass all on before carrying out other outputs.
-    pub(crate) fn poll_guardian(&mut self) -> Option<Message> {
+    /// The next message for the supervisor. Pass all on before carrying out other outputs.
+    pub(crate) fn poll_supervisor(&mut self) -> Option<Message> {
         self.tracking.messages.as_ref()?;
-        if !self.tracking.resources.is_empty() && !std::mem::replace(&mut self.tracking.told_configuration, true) {
-            return Some(Message::Configured(self.configuration_for_guardian()));
+        // The configuration goes first: without it the supervisor can neither stop a resource nor send notices.
+        if !self.tracking.resources.is_empty() && !std::mem::replace(&mut self.tracking.sent_configuration, true) {
+            return Some(Message::Configured(self.configuration_for_supervisor()));
         }
-        if !self.tracking.told_joined && self.has_joined() {
-            self.tracking.told_joined = true;
+        if !self.tracking.sent_joined && self.has_joined() {
+            self.tracking.sent_joined = true;
             return Some(Message::Joined);
         }
         self.tracking.messages.as_mut()?.pop_front()
     }
 
     /// What a node sends itself when it [stays down](Farewell::StaysDown), before it leaves the ring. The coordinator
-    /// would make its plan before the guardian's first notice arrives.
+    /// would make its plan before the supervisor's first notice arrives.
     pub fn last_notice(&self) -> Option<Notice> {
         let resources = &self.tracking.resources;
         let needed = !resources.is_empty() && !self.is_beside_pacemaker();
         needed.then(|| Notice::of_node(self.config.id, self.config.life, resources))
     }
 
-    /// How a node ends with this exit code. The cluster has not stopped resources that it has not found yet.
-    pub(crate) fn farewell(&self, code: u8) -> Farewell {
+    /// The exit reason for this exit code. The cluster cannot have stopped resources that it has not probed yet.
+    pub(crate) fn exit_reason(&self, code: u8) -> Farewell {
         if code == 0 && self.tracking.unprobed.is_empty() { Farewell::Left } else { Farewell::StaysDown }
     }
 
-    pub(crate) fn say_farewell(&mut self, code: u8) {
-        let farewell = self.farewell(code);
-        self.tracking.say(|| Message::Ends(farewell));
+    pub(crate) fn report_exit(&mut self, code: u8) {
+        let exit_reason = self.exit_reason(code);
+        self.tracking.send(|| Message::Ends(exit_reason));
     }
 
     fn has_joined(&self) -> bool {
@@ -161,7 +162,7 @@ impl Services {
             && matches!(self.state(), State::NotDc | State::TransitionEngine | State::Idle)
     }
 
-    fn configuration_for_guardian(&self) -> Configuration {
+    fn configuration_for_supervisor(&self) -> Configuration {
         let (from, mut cib) = (self.cib(), Document::new("cib"));
         let root = cib.root();
         from.attrs(from.root()).for_each(|(name, value)| cib.set_attr(root, name, value));

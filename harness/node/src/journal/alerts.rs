@@ -1,28 +1,26 @@
 //! The sentences that alert agents get: those of the journal, as far as one node knows them.
 
-use super::recorder::happening;
+use super::recorder::event_entry;
 use super::sentence::{Sentence, utc};
-use super::story::Teller;
+use super::story::Summarizer;
 use super::{Entry, Severity};
 use policy_core::coordinator::controller::{Alert, Event};
 
-/// Follows the events of a controller, which logs what has happened to a node or a resource before it sends alerts
-/// about that.
+/// Follows the events of a controller, which logs a node or resource event before it sends the alerts for it.
 #[derive(Debug, Default)]
 pub(crate) struct AlertSentences {
-    teller: Teller,
+    summarizer: Summarizer,
     /// The sentence of the last such event, if it is a fault, the recovery from one, or a node that has left.
     last: Option<Sentence>,
 }
 
 impl AlertSentences {
-    /// Takes an event at a time, in milliseconds since 1970.
+    /// Handles an event at a time, in milliseconds since 1970.
     pub(crate) fn take(&mut self, event: &Event, time: i64) {
-        let Some(entry) = happening(event) else { return };
-        let episode = self.teller.take(&Entry { time, ..entry });
-        let episode =
-            episode.filter(|episode| episode.severity <= Severity::Warning || episode.sentence.key == "node-left");
-        self.last = episode.map(|episode| episode.sentence);
+        let Some(entry) = event_entry(event) else { return };
+        let update = self.summarizer.take(&Entry { time, ..entry });
+        let update = update.filter(|update| update.severity <= Severity::Warning || update.sentence.key == "node-left");
+        self.last = update.map(|update| update.sentence);
     }
 
     /// The sentence for an alert, if there is one.

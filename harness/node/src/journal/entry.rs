@@ -42,11 +42,11 @@ pub enum Kind {
 pub enum Severity {
     /// Something has failed.
     Error,
-    /// A fault, or something out of the ordinary that the cluster deals with.
+    /// A fault, or an unusual event that the cluster handles.
     Warning,
     /// Something that every administrator wants to know.
     Notice,
-    /// Something that only matters in a close look. Unknown severities of later releases are read as this one.
+    /// A detail. Unknown severities of later releases are read as this one.
     #[default]
     #[serde(other)]
     Detail,
@@ -63,7 +63,8 @@ pub struct Entry {
     pub time: i64,
     /// Milliseconds since the node started, which do not depend on its clock.
     pub up: u64,
-    /// The number of the node's start.
+    /// The incarnation number of the node.
+    #[doc(alias = "incarnation")]
     pub life: u32,
     /// The node that has written it.
     pub node: String,
@@ -78,7 +79,7 @@ pub struct Entry {
     pub severity: Severity,
     /// What it is about.
     pub kind: Kind,
-    /// In words.
+    /// The message text.
     pub text: String,
     /// The resource that it is about.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -195,7 +196,7 @@ pub struct Change {
 }
 
 impl Entry {
-    /// An entry with this text, for the present time.
+    /// An entry with this text, for the current time.
     pub fn new(node: &str, kind: Kind, text: &str) -> Entry {
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
         let time = i64::try_from(now.as_millis()).unwrap_or(i64::MAX);
@@ -215,7 +216,7 @@ impl Entry {
         Entry { resource: Some(resource.to_owned()), ..self }
     }
 
-    /// Reads a line; `None` if it is no journal entry.
+    /// Reads a line; `None` if it is not a journal entry.
     pub fn read(line: &str) -> Option<Entry> {
         serde_json::from_str(line)
             .ok()
@@ -244,7 +245,7 @@ impl Entry {
         self.result.as_ref().is_some_and(Outcome::is_failure)
     }
 
-    /// Whether an operation went wrong. A probe that finds its resource running has an unexpected result, but is no
+    /// Whether an operation went wrong. A probe that finds its resource running has an unexpected result, but is not a
     /// fault.
     pub fn is_fault(&self) -> bool {
         // The OCF codes for running, not running, promoted, and the degraded forms.

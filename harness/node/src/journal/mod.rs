@@ -5,8 +5,9 @@
 //! entry number N. Each node has its own, in the folder `journal` of its state directory:
 //!
 //! ```text
-//! {"number":41,"time":1766217000123,"up":51234,"life":3,"node":"n1","dc":"n1","ring":"1.c","quorate":true,"severity":"error","kind":"resource",
-//!  "text":"Result of monitor operation for web on n1: not running","resource":"web","operation":"monitor","target":"n1","result":{"code":7,...}}
+//! {"number":41,"time":1766217000123,"up":51234,"life":3,"node":"n1","dc":"n1","ring":"1.c","quorate":true,
+//!  "severity":"error","kind":"resource","text":"Result of monitor operation for web on n1: not running",
+//!  "resource":"web","operation":"monitor","target":"n1","result":{"code":7,...}}
 //! ```
 //!
 //! [`Writer`] adds entries without waiting for the disk, and keeps the journal within [`Limits`]. [`Reader`] gives the

@@ -7,9 +7,9 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 /// The longest line that can be an entry, in bytes.
-const LONGEST: u64 = 1024 * 1024;
+const MAX_LEN: u64 = 1024 * 1024;
 
-/// Reads a journal, and keeps its place there.
+/// Reads a journal, and keeps its position in it.
 #[derive(Clone, Debug)]
 pub struct Reader {
     folder: PathBuf,
@@ -17,7 +17,7 @@ pub struct Reader {
     place: Option<(u64, u64)>,
     /// Entries with this number or a lower one need not be read.
     behind: Option<u64>,
-    /// Nor those of other times than these.
+    /// Entries outside this period are skipped, too.
     times: Range<i64>,
 }
 
@@ -42,8 +42,8 @@ impl Reader {
         Reader { folder: folder.to_owned(), place: None, behind: None, times: i64::MIN..i64::MAX }
     }
 
-    /// All entries since the last call that the filter selects. Lines that are no entries or not yet complete are no
-    /// error.
+    /// All entries since the last call that the filter selects. Lines that are not entries or not yet complete are not
+    /// an error.
     ///
     /// # Errors
     /// The folder or a file in it cannot be read.
@@ -97,7 +97,7 @@ impl Reader {
                 _ => 0,
             };
             let file = match File::open(&path) {
-                // It was the oldest file, and was deleted to make room.
+                // It was the oldest file, and was deleted to free space.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 file => file?,
             };
@@ -111,7 +111,7 @@ impl Reader {
     }
 }
 
-/// The number behind this name at the beginning of a text, and what follows its comma.
+/// The number after this field name at the beginning of a text, and what follows its comma.
 fn field<'t, N: std::str::FromStr>(text: &'t [u8], name: &[u8]) -> Option<(N, &'t [u8])> {
     let mut parts = text.strip_prefix(name)?.splitn(2, |&byte| byte == b',');
     Some((std::str::from_utf8(parts.next()?).ok()?.parse().ok()?, parts.next()?))
@@ -129,9 +129,9 @@ fn read_lines(
     let mut line = Vec::new();
     loop {
         line.clear();
-        let length = io::Read::take(&mut file, LONGEST).read_until(b'\n', &mut line)?;
+        let length = io::Read::take(&mut file, MAX_LEN).read_until(b'\n', &mut line)?;
         let whole = line.ends_with(b"\n");
-        if length == 0 || (!whole && (length as u64) < LONGEST) {
+        if length == 0 || (!whole && (length as u64) < MAX_LEN) {
             return Ok((offset, true));
         }
         offset += length as u64;

@@ -1,7 +1,7 @@
 //! Turns the events of a node into journal entries.
 
 use super::sentence::utc;
-use super::story::Teller;
+use super::story::Summarizer;
 use super::{Change, Entry, Kind, Outcome, Severity, Step, Transition};
 use crate::timeline::{self, ATTENTION};
 use crate::{CibNews, ConfigurationChange, Event, InputPlace};
@@ -9,18 +9,18 @@ use agents::transcript::{self, Program, Transcript};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
 use totem_core::quorum::{Level, LogLine};
 
-/// The most reasons that are kept for a decision.
-const CAUSES: usize = 8;
+/// The maximum number of reasons that are kept for a decision.
+const MAX_CAUSES: usize = 8;
 /// A decision follows its cause, or the end of the decision before, within this many milliseconds.
-const SOON: u64 = 3_000;
-/// The most lines of the ring in a minute, so that a broken link does not push out the history of a year.
+const CAUSE_WINDOW_MS: u64 = 3_000;
+/// The maximum number of lines of the ring in a minute, so that a broken link does not push out the history of a year.
 const RING_LINES: u32 = 30;
 const MINUTE: u64 = 60_000;
-/// The load is noted when it has changed by so many per cent of the processors, and at most once in so many
+/// The load is noted when it has changed by this many per cent of the processors, and at most once in this many
 /// milliseconds.
 const LOAD_STEP: u32 = 20;
 const LOAD_PAUSE: u64 = 5 * MINUTE;
-/// A load that stays is noted again after so many milliseconds.
+/// A load that stays is noted again after this many milliseconds.
 const LOAD_AGAIN: u64 = 6 * 60 * MINUTE;
 
 /// The time of an event, and the state of the cluster as the node saw it then.
@@ -50,7 +50,7 @@ impl Moment {
 #[derive(Clone, Debug, Default)]
 pub struct Recorder {
     node: String,
-    life: u32,
+    incarnation: u32,
     /// Reasons for the next decision.
     causes: Vec<String>,
     /// Reasons for the last decision, until its first action begins. A new decision may still replace it.
@@ -61,8 +61,8 @@ pub struct Recorder {
     faults: Vec<(u64, String)>,
     /// The sentence of the last entry, if that ends a recovery.
     recovery: Option<String>,
-    teller: Teller,
-    /// When the present minute began, and the number of the ring's lines since then.
+    summarizer: Summarizer,
+    /// When the current minute began, and the number of the ring's lines since then.
     ring: (u64, u32),
     /// When the load was noted last, and what it was.
     load: Option<(u64, u32)>,
@@ -74,7 +74,7 @@ fn entry(kind: Kind, severity: Severity, text: String) -> Entry {
 }
 
 /// The entry for what has happened to a node or a resource, without its text; `None` for other events.
-pub(super) fn happening(event: &ControllerEvent) -> Option<Entry> {
+pub(super) fn event_entry(event: &ControllerEvent) -> Option<Entry> {
     Some(match event {
         ControllerEvent::NodeState { node, member } => Entry {
             target: Some(node.clone()),
@@ -96,10 +96,10 @@ pub(super) fn happening(event: &ControllerEvent) -> Option<Entry> {
                 waited_ms: report.queue_ms,
                 said: report.exit_reason.clone(),
             };
-            // A probe that finds a running resource is worth an entry, but is no failure. A successful monitor is not
-            // worth one.
-            let looks = task == "monitor";
-            let severity = match (result.is_failure(), looks) {
+            // A probe that finds a running resource is worth an entry, but is not a failure. A successful monitor is
+            // not worth one.
+            let is_monitor = task == "monitor";
+            let severity = match (result.is_failure(), is_monitor) {
                 (true, true) if *interval_ms == 0 => Severity::Notice,
                 (true, _) => Severity::Error,
                 (false, true) => Severity::Detail,
@@ -119,23 +119,23 @@ pub(super) fn happening(event: &ControllerEvent) -> Option<Entry> {
 
 /// Adds a cause if it is new and there are not too many.
 fn add(causes: &mut Vec<String>, cause: &str) {
-    if causes.len() < CAUSES && !causes.iter().any(|known| known == cause) {
+    if causes.len() < MAX_CAUSES && !causes.iter().any(|known| known == cause) {
         causes.push(cause.to_owned());
     }
 }
 
 impl Recorder {
-    /// For the node with this name, since this start of it.
-    pub fn new(node: &str, life: u32) -> Recorder {
-        Recorder { node: node.to_owned(), life, ..Recorder::default() }
+    /// A recorder for the given node and incarnation number.
+    pub fn new(node: &str, incarnation: u32) -> Recorder {
+        Recorder { node: node.to_owned(), incarnation, ..Recorder::default() }
     }
 
     fn at(&self, moment: Moment, entry: Entry) -> Entry {
         let Moment { time, up, dc, ring, quorate } = moment;
-        Entry { time, up, dc, ring, quorate, node: self.node.clone(), life: self.life, ..entry }
+        Entry { time, up, dc, ring, quorate, node: self.node.clone(), life: self.incarnation, ..entry }
     }
 
-    /// Takes an event of the node. `None` if it is of no use later.
+    /// Handles an event of the node. `None` if it is of no use later.
     pub fn event(&mut self, moment: Moment, event: &Event) -> Option<Entry> {
         let text = event.to_string();
         let entry = match event {
@@ -150,8 +150,8 @@ impl Recorder {
                 ..entry(Kind::Attribute, Severity::Detail, text)
             },
             Event::Warning(text) => {
-                let grave = if text.starts_with(ATTENTION) { Severity::Error } else { Severity::Detail };
-                entry(Kind::Engine, grave, text.clone())
+                let severe = if text.starts_with(ATTENTION) { Severity::Error } else { Severity::Detail };
+                entry(Kind::Engine, severe, text.clone())
             }
             Event::CibLoaded(_) | Event::Synchronized { .. } => entry(Kind::Configuration, Severity::Detail, text),
             Event::Alert { .. } | Event::Acknowledged { .. } | Event::Group { .. } | Event::Order(_) => return None,
@@ -162,19 +162,19 @@ impl Recorder {
         Some(self.finish(moment, entry))
     }
 
-    /// Completes an entry, and keeps what the log has to say of it.
+    /// Completes an entry, and saves its summary for the log.
     fn finish(&mut self, moment: Moment, entry: Entry) -> Entry {
         let entry = self.at(moment, entry);
-        let Some(episode) = self.teller.take(&entry) else { return entry };
+        let Some(update) = self.summarizer.take(&entry) else { return entry };
         // The coordinator hears of the operations of all nodes.
         let coordinates = entry.dc.as_ref() == Some(&self.node);
-        if episode.sentence.key == "node-lost" || (coordinates && entry.is_fault()) {
-            if self.faults.len() == CAUSES {
+        if update.sentence.key == "node-lost" || (coordinates && entry.is_fault()) {
+            if self.faults.len() == MAX_CAUSES {
                 self.faults.remove(0);
             }
-            self.faults.push((entry.up, episode.sentence.english(&utc)));
-        } else if coordinates && episode.is_recovery(&entry) {
-            self.recovery = Some(episode.sentence.english(&utc));
+            self.faults.push((entry.up, update.sentence.english(&utc)));
+        } else if coordinates && update.is_recovery(&entry) {
+            self.recovery = Some(update.sentence.english(&utc));
         }
         entry
     }
@@ -204,7 +204,7 @@ impl Recorder {
             ControllerEvent::Started => entry(Kind::Engine, Severity::Notice, text),
             ControllerEvent::NodeState { .. }
             | ControllerEvent::ShutdownAsked { .. }
-            | ControllerEvent::Result { .. } => Entry { text, ..happening(event)? },
+            | ControllerEvent::Result { .. } => Entry { text, ..event_entry(event)? },
             ControllerEvent::Refused { node, .. } => {
                 Entry { target: Some(node.clone()), ..entry(Kind::Node, Severity::Warning, text) }
             }
@@ -258,7 +258,7 @@ impl Recorder {
     pub fn plan(&mut self, moment: Moment, input: &InputPlace, kept: &str) -> Entry {
         // Causes that were known at the end of the last decision, and led to no new one at once, were dealt with there.
         let (ended, known) = std::mem::take(&mut self.ended);
-        if moment.up > ended + SOON {
+        if moment.up > ended + CAUSE_WINDOW_MS {
             self.causes.drain(..known.min(self.causes.len()));
         }
         let mut causes = std::mem::take(&mut self.pending);
@@ -275,7 +275,7 @@ impl Recorder {
         self.at(moment, Entry { transition: Some(transition), ..entry })
     }
 
-    /// Takes news that a change of the CIB has brought.
+    /// Records an event derived from a CIB change.
     pub fn news(&mut self, moment: Moment, news: &CibNews) -> Option<Entry> {
         match news {
             CibNews::Configuration(change) => Some(self.change(moment, change)),
@@ -299,7 +299,7 @@ impl Recorder {
         self.finish(moment, Entry { change: Some(change), ..entry(Kind::Configuration, Severity::Notice, text) })
     }
 
-    /// A remark of the program about itself.
+    /// Records a log message of the program itself.
     pub fn remark(&mut self, moment: Moment, kind: timeline::Kind, text: &str) -> Entry {
         let severity = match kind {
             timeline::Kind::Detail => Severity::Detail,
@@ -329,7 +329,8 @@ impl Recorder {
         self.at(moment, Entry { resource, target: Some(host.to_owned()), transcript: Some(transcript.into()), ..entry })
     }
 
-    /// Takes the load of the machine, in per cent of its processors. `None` if that is no news.
+    /// Takes the load of the machine, in per cent of its processors. `None` if it has not changed enough to be
+    /// recorded.
     pub fn load(&mut self, moment: Moment, percent: u32) -> Option<Entry> {
         if let Some((up, known)) = self.load {
             let pause = if known.abs_diff(percent) >= LOAD_STEP { LOAD_PAUSE } else { LOAD_AGAIN };
@@ -340,7 +341,7 @@ impl Recorder {
         Some(self.at(moment, Entry { load: Some(percent), ..entry }))
     }
 
-    /// Takes a log line of the ring. `None` for routine ones, and if there are too many.
+    /// Handles a log line of the ring. `None` for routine ones, and if there are too many.
     pub fn ring(&mut self, moment: Moment, line: &LogLine) -> Option<Entry> {
         let severity = match line.level {
             Level::Critical | Level::Error => Severity::Error,

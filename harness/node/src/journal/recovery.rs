@@ -21,9 +21,9 @@ pub struct Recovery {
 pub struct Recoveries {
     open: Option<(i64, String)>,
     /// The resource that failed first, until it runs again.
-    ill: Option<String>,
+    first_failed: Option<String>,
     /// Whether that resource runs again. Its coordinator may have been lost before it could report the end.
-    well: bool,
+    recovered: bool,
     /// Whether anything was started since the fault.
     started: bool,
     /// Whether fencing has failed in this transition, which still counts that action as completed.
@@ -42,14 +42,14 @@ struct Failure {
 }
 
 impl Recoveries {
-    /// Takes the next entry. Returns a recovery that ends with it. A fault that needed no action does not count, nor
+    /// Handles the next entry. Returns a recovery that ends with it. A fault that needed no action does not count, nor
     /// does one that leaves its resource stopped.
     pub fn take(&mut self, entry: &Entry) -> Option<Recovery> {
         let lost = entry.kind == Kind::Node && entry.operation.as_deref() == Some("lost");
         let failed = entry.kind == Kind::Resource && entry.severity == Severity::Error;
-        if (lost || failed) && (self.open.is_none() || self.well || (lost && self.is_down())) {
+        if (lost || failed) && (self.open.is_none() || self.recovered || (lost && self.is_down())) {
             self.open = Some((entry.time, entry.text.clone()));
-            (self.ill, self.well, self.started) = (entry.resource.clone(), false, false);
+            (self.first_failed, self.recovered, self.started) = (entry.resource.clone(), false, false);
         }
         self.follow(entry, failed);
         self.unfenced |= entry.kind == Kind::Fencing && entry.severity == Severity::Error && self.open.is_some();
@@ -59,12 +59,12 @@ impl Recoveries {
         }
         // If actions were skipped or could not be done, another decision follows.
         let [completed, 0, 0] = end.tally? else { return None };
-        // Nodes that stop their resources for want of quorum recover nothing.
+        // Nodes that stop their resources after losing quorum recover nothing.
         let gives_up = !entry.quorate && !entry.ring.is_empty() && !self.started;
         if completed > 0 && (gives_up || self.is_down()) {
             return None;
         }
-        self.well = false;
+        self.recovered = false;
         let (begin, fault) = self.open.take()?;
         (completed > 0).then_some(Recovery { begin, end: entry.time, fault })
     }
@@ -82,7 +82,7 @@ impl Recoveries {
             "start" | "promote" => {
                 self.failed.remove(resource);
                 self.started = true;
-                self.well |= self.ill == entry.resource;
+                self.recovered |= self.first_failed == entry.resource;
             }
             "stop" if self.open.is_some() => {
                 self.failed.get_mut(resource).into_iter().for_each(|failure| failure.down = true)

@@ -1,4 +1,4 @@
-//! A sentence about a cluster, before it is put into a language: the same for the console, the tools and the log.
+//! Translatable messages about a cluster, shared by the console, the tools and the log.
 
 use super::texts::{Piece, Texts, pieces};
 use super::{Change, Outcome};
@@ -14,17 +14,17 @@ const DONE: i32 = 0;
 const TIMED_OUT: i32 = 2;
 const NO_AGENT: i32 = 7;
 
-/// A sentence: the key of its text, and the words that belong into it.
+/// A translatable message: the key of its template, and its arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Sentence {
     /// The key of its text.
     pub key: &'static str,
-    /// Its words, by their names in the text.
+    /// Its arguments, by placeholder name.
     pub words: Vec<(&'static str, Word)>,
 }
 
-/// What is filled into a sentence.
+/// An argument of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Word {
@@ -36,7 +36,7 @@ pub enum Word {
     Time(i64),
     /// A length of time, in milliseconds.
     Span(u64),
-    /// Any text, such as what an agent has said.
+    /// Any text, such as an agent's exit reason.
     Text(String),
     /// Another sentence.
     Part(Sentence),
@@ -69,7 +69,7 @@ impl Sentence {
         self.with("node", Word::Node(node.to_owned()))
     }
 
-    /// Tells that an operation has failed at `time`, in milliseconds since 1970.
+    /// Describes an operation that failed at `time`, in milliseconds since 1970.
     pub fn failure(resource: &str, task: &str, node: &str, time: i64, result: &Outcome) -> Sentence {
         let sentence = match task {
             "monitor" if (result.code, result.status) == (NOT_RUNNING, DONE) && result.said.is_empty() => {
@@ -84,7 +84,7 @@ impl Sentence {
         sentence.of(resource).on(node).with("time", Word::Time(time)).with("reason", reason(result))
     }
 
-    /// Tells a change of the configuration that the journal of `node` has.
+    /// Describes a configuration change from the journal of `node`.
     pub fn change(change: &Change, node: &str) -> Sentence {
         let text = |key, text: &str| Sentence::new(key).with("text", Word::Text(text.to_owned()));
         let [mut added, mut removed, mut edited, mut more] = [const { Vec::new() }; 4];
@@ -110,7 +110,7 @@ impl Sentence {
             .with("objects", Word::List("; ", parts.chain(more).collect()))
     }
 
-    /// A complaint of the scheduler about the configuration, if it is one of those that need plainer words.
+    /// A plainer wording for a configuration error of the scheduler, if there is one.
     pub fn complaint(text: &str) -> Option<Sentence> {
         let known = [("Resource start-up disabled", "no-fence-device"), ("Blind faith", "unfenced")];
         known.into_iter().find(|(begin, _)| text.starts_with(begin)).map(|(_, key)| Sentence::new(key))
@@ -148,7 +148,7 @@ impl Sentence {
     }
 }
 
-/// What the agent has said, or else what its result means.
+/// The agent's exit reason, or else the meaning of its result.
 fn reason(result: &Outcome) -> Word {
     Word::Part(Sentence::new(match (result.status, result.code) {
         (TIMED_OUT, _) => "reason-timeout",
@@ -164,7 +164,7 @@ fn reason(result: &Outcome) -> Word {
     }))
 }
 
-/// A length of time as people say it: `0.3 s`, `45 s`, `5 min`, `3 h`, `12 d`.
+/// A human-readable duration: `0.3 s`, `45 s`, `5 min`, `3 h`, `12 d`.
 pub fn span(milliseconds: u64) -> String {
     match milliseconds / 1000 {
         ..10 => {
@@ -178,7 +178,7 @@ pub fn span(milliseconds: u64) -> String {
     }
 }
 
-/// The time of day in UTC, for whoever does not know the reader's zone: `14:02:11 UTC`.
+/// The time of day in UTC, for when the reader's time zone is unknown: `14:02:11 UTC`.
 pub fn utc(time: i64) -> String {
     let seconds = time.div_euclid(1000).rem_euclid(86_400);
     format!("{:02}:{:02}:{:02} UTC", seconds / 3600, seconds / 60 % 60, seconds % 60)

@@ -1,5 +1,5 @@
-//! Tells entries of journals as a person would: a failure and its recovery are one sentence, and the engine's own steps
-//! are left out.
+//! Summarises journal entries as incidents: a failure and its recovery become one sentence, and internal steps are
+//! omitted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,71 +8,70 @@ use super::{Entry, Kind, Outcome, Severity};
 use crate::timeline::ATTENTION;
 use agents::transcript::Transcript;
 
-/// Two nodes that report the same failure within this many milliseconds mean one.
-pub(super) const TOGETHER: i64 = 10_000;
-/// A stop or start that comes within this many milliseconds after an event is told as its consequence.
-const SOON: i64 = 120_000;
-/// A start that comes so many milliseconds after a failure is no longer told as its end.
-const FORGOTTEN: i64 = 30 * 24 * 3_600_000;
-/// So many milliseconds after its start a node has met the members that were there before it.
-const SETTLED: u64 = 10_000;
+/// Equal failures that two nodes report within this many milliseconds are one failure.
+pub(super) const DUPLICATE_WINDOW_MS: i64 = 10_000;
+/// A stop or start that comes within this many milliseconds after an event is reported as its consequence.
+const CAUSE_WINDOW_MS: i64 = 120_000;
+/// A start this many milliseconds after a failure no longer counts as its recovery.
+const RECOVERY_WINDOW_MS: i64 = 30 * 24 * 3_600_000;
+/// This many milliseconds after its start a node has met the members that were there before it.
+const CATCH_UP_MS: u64 = 10_000;
 
-/// Something that happened.
+/// An incident: one or more related journal entries.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Story<'e> {
     /// The entry with which it began.
     pub entry: &'e Entry,
-    /// How grave it is.
+    /// Its severity.
     pub severity: Severity,
-    /// What there is to say.
+    /// Its summary.
     pub sentence: Sentence,
     /// What the agent has printed, if it is about a failure.
     pub transcript: Option<&'e Transcript>,
 }
 
-/// The stories in these entries, which are in the order of time and may be of several nodes.
+/// The incidents in these entries, which are sorted by time and may come from several nodes.
 pub fn stories<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> Vec<Story<'e>> {
-    let (mut teller, mut stories) = (Teller::default(), Vec::<Story<'e>>::new());
+    let (mut summarizer, mut all) = (Summarizer::default(), Vec::<Story<'e>>::new());
     let mut failed_runs = Vec::new();
     for entry in entries {
         if entry.is_failed_run() {
             failed_runs.push(entry);
         }
-        let Some(Episode { number, severity, sentence }) = teller.take(entry) else { continue };
-        match stories.get_mut(number) {
-            Some(story) => (story.severity, story.sentence) = (severity, sentence),
-            None => stories.push(Story { entry, severity, sentence, transcript: None }),
+        let Some(IncidentUpdate { number, severity, sentence }) = summarizer.take(entry) else { continue };
+        match all.get_mut(number) {
+            Some(incident) => (incident.severity, incident.sentence) = (severity, sentence),
+            None => all.push(Story { entry, severity, sentence, transcript: None }),
         }
     }
-    super::transcripts::attach(&mut stories, &failed_runs);
-    stories
+    super::transcripts::attach(&mut all, &failed_runs);
+    all
 }
 
-/// Whether an entry only says that a node which has just come learns what the others know: who is there, and the
-/// configuration.
+/// Whether an entry only shows a newly joined node catching up on the membership and the configuration.
 pub fn is_catching_up(entry: &Entry) -> bool {
     match (entry.kind, &entry.change) {
         (Kind::Configuration, Some(change)) => change.objects.is_empty(),
         (Kind::Node, _) => {
             entry.operation.as_deref() == Some("joined")
                 && target(entry) != entry.node
-                && (1..SETTLED).contains(&entry.up)
+                && (1..CATCH_UP_MS).contains(&entry.up)
         }
         _ => false,
     }
 }
 
-/// What an entry adds.
+/// A new or updated incident.
 #[derive(Clone, Debug)]
-pub(super) struct Episode {
-    /// The number of its story, counted from 0. With the number of an earlier one, this is the longer form of that.
+pub(super) struct IncidentUpdate {
+    /// The index of the incident. An index that was used before replaces that incident.
     number: usize,
     pub(super) severity: Severity,
     pub(super) sentence: Sentence,
 }
 
-/// When and where a resource ceased to run, as long as its story may go on.
+/// When and where a resource stopped running. Kept while its incident is open.
 #[derive(Clone, Debug)]
 struct Down {
     time: i64,
@@ -82,20 +81,20 @@ struct Down {
 
 #[derive(Clone, Debug)]
 enum Why {
-    /// It failed in this task, as the journal of `witness` tells.
-    Failed { episode: Episode, task: String, witness: String, is_stopped: bool },
-    /// It was stopped; the number of that story.
+    /// It failed in this task, according to the journal of `witness`.
+    Failed { update: IncidentUpdate, task: String, witness: String, is_stopped: bool },
+    /// It was stopped, in the incident with this index.
     Stopped(usize),
     /// Its node was lost.
     Lost,
 }
 
-/// Tells entries one by one, as they come.
+/// Builds incidents incrementally from entries.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Teller {
-    /// How many stories have begun.
+pub(super) struct Summarizer {
+    /// The number of incidents so far.
     count: usize,
-    /// The resource that was started last, until something else is told.
+    /// The resource that was started last, until the next incident.
     started: Option<String>,
     down: BTreeMap<String, Down>,
     /// The resources that are known to run on each node.
@@ -118,9 +117,9 @@ impl Down {
     }
 }
 
-impl Teller {
-    /// Takes the next entry. `None` if it is nothing that a person would tell.
-    pub(super) fn take(&mut self, entry: &Entry) -> Option<Episode> {
+impl Summarizer {
+    /// Handles the next entry. Returns `None` if it is not worth reporting.
+    pub(super) fn take(&mut self, entry: &Entry) -> Option<IncidentUpdate> {
         let node = target(entry);
         let key = match (entry.kind, &entry.resource, &entry.operation, &entry.result) {
             _ if is_catching_up(entry) => return None,
@@ -146,26 +145,26 @@ impl Teller {
             _ if entry.severity == Severity::Error => {
                 let text = entry.text.trim_start_matches(ATTENTION).trim_end_matches('.');
                 let remark = || Sentence::new("remark").on(&entry.node).with("text", Word::Text(text.to_owned()));
-                return Some(self.tell(entry.severity, Sentence::complaint(text).unwrap_or_else(remark)));
+                return Some(self.open_incident(entry.severity, Sentence::complaint(text).unwrap_or_else(remark)));
             }
             _ => return None,
         };
-        Some(self.tell(entry.severity, Sentence::new(key).on(node)))
+        Some(self.open_incident(entry.severity, Sentence::new(key).on(node)))
     }
 
-    /// Begins a story.
-    fn tell(&mut self, severity: Severity, sentence: Sentence) -> Episode {
+    /// Opens an incident.
+    fn open_incident(&mut self, severity: Severity, sentence: Sentence) -> IncidentUpdate {
         (self.count, self.started) = (self.count + 1, None);
-        Episode { number: self.count - 1, severity, sentence }
+        IncidentUpdate { number: self.count - 1, severity, sentence }
     }
 
     /// Something has happened after which a start is no longer the end of an earlier stop.
     fn begin(&mut self, entry: &Entry, cause: Sentence) {
-        self.down.retain(|_, down| !matches!(down.why, Why::Stopped(_)) && entry.time - down.time < FORGOTTEN);
+        self.down.retain(|_, down| !matches!(down.why, Why::Stopped(_)) && entry.time - down.time < RECOVERY_WINDOW_MS);
         self.cause = Some((entry.time, cause));
     }
 
-    fn membership(&mut self, entry: &Entry, what: &str) -> Option<Episode> {
+    fn membership(&mut self, entry: &Entry, what: &str) -> Option<IncidentUpdate> {
         let node = target(entry);
         let (severity, key) = match what {
             "leaves" if self.leaving.insert(node.to_owned()) => {
@@ -175,7 +174,7 @@ impl Teller {
             "lost" if self.leaving.remove(node) => (Severity::Notice, "node-left"),
             "lost" => {
                 self.begin(entry, Sentence::new("after-loss").on(node));
-                // A node that is cut off loses the others, on which everything goes on.
+                // A node that is cut off loses the others, but their resources keep running.
                 let gone = entry.quorate.then(|| self.places.remove(node)).flatten().unwrap_or_default();
                 self.down.extend(gone.into_iter().map(|resource| (resource, Down::since(entry, Why::Lost))));
                 (Severity::Warning, "node-lost")
@@ -187,42 +186,43 @@ impl Teller {
             }
             _ => return None,
         };
-        Some(self.tell(severity, Sentence::new(key).on(node)))
+        Some(self.open_incident(severity, Sentence::new(key).on(node)))
     }
 
-    fn change(&mut self, entry: &Entry) -> Option<Episode> {
-        // The coordinator keeps notes in the configuration.
+    fn change(&mut self, entry: &Entry) -> Option<IncidentUpdate> {
+        // The coordinator stores its own bookkeeping in the configuration.
         let change = entry.change.as_ref().filter(|change| change.client.as_deref() != Some("crmd"))?;
         self.begin(entry, Sentence::new("after-change"));
-        Some(self.tell(Severity::Notice, Sentence::change(change, &entry.node)))
+        Some(self.open_incident(Severity::Notice, Sentence::change(change, &entry.node)))
     }
 
-    fn failure(&mut self, entry: &Entry, resource: &str, task: &str, result: &Outcome) -> Option<Episode> {
+    fn failure(&mut self, entry: &Entry, resource: &str, task: &str, result: &Outcome) -> Option<IncidentUpdate> {
         if let Some(Down { time, node, why: Why::Failed { task: known, witness, .. } }) = self.down.get(resource)
             && (&**node, &**known) == (target(entry), task)
             && *witness != entry.node
-            && entry.time - time < TOGETHER
+            && entry.time - time < DUPLICATE_WINDOW_MS
         {
             return None;
         }
-        let episode = self.tell(Severity::Error, Sentence::failure(resource, task, target(entry), entry.time, result));
+        let update =
+            self.open_incident(Severity::Error, Sentence::failure(resource, task, target(entry), entry.time, result));
         let (task, witness) = (task.to_owned(), entry.node.clone());
-        let why = Why::Failed { episode: episode.clone(), task, witness, is_stopped: false };
+        let why = Why::Failed { update: update.clone(), task, witness, is_stopped: false };
         self.down.insert(resource.to_owned(), Down::since(entry, why));
         self.cause = Some((entry.time, Sentence::new("after-failure").of(resource)));
-        Some(episode)
+        Some(update)
     }
 
-    fn success(&mut self, entry: &Entry, resource: &str, task: &str, result: &Outcome) -> Option<Episode> {
+    fn success(&mut self, entry: &Entry, resource: &str, task: &str, result: &Outcome) -> Option<IncidentUpdate> {
         let here = self.places.entry(target(entry).to_owned()).or_default();
         match task {
             // Cancelled, or not ended yet.
             _ if result.status != 0 => None,
             "start" | "migrate_from" => {
                 here.insert(resource.to_owned());
-                let episode = self.start(entry, resource);
+                let update = self.start(entry, resource);
                 self.started = Some(resource.to_owned());
-                Some(episode)
+                Some(update)
             }
             "stop" | "migrate_to" => {
                 let ran = here.remove(resource);
@@ -238,10 +238,10 @@ impl Teller {
         }
     }
 
-    fn stop(&mut self, entry: &Entry, resource: &str, ran: bool) -> Option<Episode> {
+    fn stop(&mut self, entry: &Entry, resource: &str, ran: bool) -> Option<IncidentUpdate> {
         match self.down.get_mut(resource) {
             Some(Down { time, why: Why::Failed { is_stopped: is_stopped @ false, .. }, .. })
-                if entry.time - *time < SOON =>
+                if entry.time - *time < CAUSE_WINDOW_MS =>
             {
                 *is_stopped = true;
                 None
@@ -249,53 +249,58 @@ impl Teller {
             // A live migration ends with a stop on the node that the resource has left.
             None if !ran && self.started.as_deref() == Some(resource) => None,
             _ => {
-                let episode = self.notice(entry, "stopped", resource);
-                self.down.insert(resource.to_owned(), Down::since(entry, Why::Stopped(episode.number)));
-                Some(episode)
+                let update = self.notice(entry, "stopped", resource);
+                self.down.insert(resource.to_owned(), Down::since(entry, Why::Stopped(update.number)));
+                Some(update)
             }
         }
     }
 
-    fn start(&mut self, entry: &Entry, resource: &str) -> Episode {
+    fn start(&mut self, entry: &Entry, resource: &str) -> IncidentUpdate {
         let Some(Down { time, node: from, why }) = self.down.remove(resource) else {
             return self.notice(entry, "started", resource);
         };
         let (node, span) = (target(entry), Word::Span(entry.time.abs_diff(time)));
-        let stays = from == node;
+        let join_times = from == node;
         let back = |key| Sentence::new(key).of(resource).on(node).with("from", Word::Node(from)).with("span", span);
         match why {
-            Why::Failed { episode, .. } => {
-                let again = back(if stays { "again-there" } else { "again-elsewhere" });
-                Episode {
+            Why::Failed { update, .. } => {
+                let again = back(if join_times { "again-there" } else { "again-elsewhere" });
+                IncidentUpdate {
                     severity: Severity::Warning,
-                    sentence: again.with("failure", Word::Part(episode.sentence)),
-                    ..episode
+                    sentence: again.with("failure", Word::Part(update.sentence)),
+                    ..update
                 }
             }
-            Why::Stopped(number) if entry.time - time < SOON => {
-                let sentence = self.with_cause(time, back(if stays { "restarted" } else { "moved" }));
-                Episode { number, severity: Severity::Notice, sentence }
+            Why::Stopped(number) if entry.time - time < CAUSE_WINDOW_MS => {
+                let sentence = self.with_cause(time, back(if join_times { "restarted" } else { "moved" }));
+                IncidentUpdate { number, severity: Severity::Notice, sentence }
             }
             Why::Stopped(_) => self.notice(entry, "started", resource),
-            Why::Lost => self.tell(Severity::Warning, back("taken-over")),
+            Why::Lost => self.open_incident(Severity::Warning, back("taken-over")),
         }
     }
 
-    /// Tells what was done with a resource.
-    fn notice(&mut self, entry: &Entry, key: &'static str, resource: &str) -> Episode {
-        self.tell(Severity::Notice, self.with_cause(entry.time, Sentence::new(key).of(resource).on(target(entry))))
+    /// Reports an action on a resource.
+    fn notice(&mut self, entry: &Entry, key: &'static str, resource: &str) -> IncidentUpdate {
+        self.open_incident(
+            Severity::Notice,
+            self.with_cause(entry.time, Sentence::new(key).of(resource).on(target(entry))),
+        )
     }
 
-    /// Adds what has happened just before a moment.
+    /// Adds the preceding event as the cause.
     fn with_cause(&self, moment: i64, what: Sentence) -> Sentence {
         match &self.cause {
-            Some((time, cause)) if (0..SOON).contains(&(moment - time)) => cause.clone().with("what", Word::Part(what)),
+            Some((time, cause)) if (0..CAUSE_WINDOW_MS).contains(&(moment - time)) => {
+                cause.clone().with("what", Word::Part(what))
+            }
             _ => what,
         }
     }
 }
 
-impl Episode {
+impl IncidentUpdate {
     /// Whether it says that a resource runs again after its failure, or after the loss of a node.
     pub(super) fn is_recovery(&self, entry: &Entry) -> bool {
         entry.operation.as_deref() == Some("start")
@@ -331,7 +336,7 @@ mod tests {
     }
 
     fn sentences(entries: &[Entry]) -> Vec<String> {
-        stories(entries).iter().map(|story| story.sentence.english(&utc)).collect()
+        stories(entries).iter().map(|incident| incident.sentence.english(&utc)).collect()
     }
 
     #[test]
@@ -382,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_returns_has_no_news_of_the_others() {
+    fn catching_up_after_a_rejoin_is_no_incident() {
         let back = |node: &str| Entry { up: 300, ..member(5, "joined", node) };
         let taken_over = Entry { change: Some(Change::default()), ..change(6) };
         assert_eq!(sentences(&[back("n1"), back("n2"), taken_over]), ["n1 has joined the cluster"]);

@@ -1,4 +1,4 @@
-//! Texts for people, kept apart from the code so that they can be translated.
+//! Message templates, kept apart from the code so that they can be translated.
 
 use std::collections::BTreeMap;
 
@@ -9,9 +9,9 @@ pub struct Texts(BTreeMap<&'static str, &'static str>);
 /// A piece of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Piece<'t> {
-    /// It stands as it is.
+    /// Literal text.
     Plain(&'t str),
-    /// The word with this name stands here.
+    /// The placeholder with this name.
     Word(&'t str),
 }
 

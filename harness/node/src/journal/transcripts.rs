@@ -1,33 +1,33 @@
-//! Joins the transcripts of failed runs with the stories of their failures.
+//! Attaches the transcripts of failed agent runs to their incidents.
 //!
 //! A transcript is only in the journal of the node that ran the agent, while the failure may come from the
 //! coordinator's, with another clock. So they are matched by resource, node, action and approximate time.
 
 use super::Entry;
 use super::sentence::{Sentence, Word};
-use super::story::{Story, TOGETHER};
+use super::story::{DUPLICATE_WINDOW_MS, Story};
 use agents::transcript::{Program, Transcript};
 
 /// Adds the transcripts in these entries. Both lists are in the order of time.
-pub(super) fn attach<'e>(stories: &mut Vec<Story<'e>>, failed_runs: &[&'e Entry]) {
+pub(super) fn attach<'e>(incidents: &mut Vec<Story<'e>>, failed_runs: &[&'e Entry]) {
     for &entry in failed_runs {
         let Some(transcript) = entry.transcript.as_deref() else { continue };
-        let after = |offset| stories.partition_point(|story| story.entry.time < entry.time + offset);
-        let (first, place, end) = (after(-TOGETHER), after(0), after(TOGETHER));
-        let near = stories.get_mut(first..end).into_iter().flatten();
-        let candidates = near.filter(|story| is_result_of(story.entry, entry, transcript));
-        match candidates.min_by_key(|story| story.entry.time.abs_diff(entry.time)) {
-            Some(story) => {
-                story.transcript = Some(transcript);
-                if let (Some(cause), Some(result)) = (&transcript.cause, &story.entry.result) {
-                    add_cause(&mut story.sentence, result.took_ms, cause);
+        let after = |offset| incidents.partition_point(|incident| incident.entry.time < entry.time + offset);
+        let (first, place, end) = (after(-DUPLICATE_WINDOW_MS), after(0), after(DUPLICATE_WINDOW_MS));
+        let near = incidents.get_mut(first..end).into_iter().flatten();
+        let candidates = near.filter(|incident| is_result_of(incident.entry, entry, transcript));
+        match candidates.min_by_key(|incident| incident.entry.time.abs_diff(entry.time)) {
+            Some(incident) => {
+                incident.transcript = Some(transcript);
+                if let (Some(cause), Some(result)) = (&transcript.cause, &incident.entry.result) {
+                    add_cause(&mut incident.sentence, result.took_ms, cause);
                 }
             }
             // Fencing, alerts, and agents that cannot be killed have no such result.
             None if transcript.program != Program::Resource || !transcript.diagnosis.is_empty() => {
                 let host = entry.target.as_deref().unwrap_or(&entry.node);
                 let sentence = Sentence::new("remark").on(host).with("text", Word::Text(transcript.to_string()));
-                stories
+                incidents
                     .insert(place, Story { entry, severity: entry.severity, sentence, transcript: Some(transcript) });
             }
             None => {}

@@ -12,16 +12,16 @@ use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread;
 use std::time::Duration;
 
-/// The most entries that wait while the disk is full or hangs.
-const WAITING: usize = 16 * 1024;
-/// The most entries that are written at a time.
-const AT_ONCE: usize = 1024;
+/// The maximum number of entries that wait while the disk is full or hangs.
+const MAX_QUEUED: usize = 16 * 1024;
+/// The maximum number of entries that are written at a time.
+const MAX_BATCH: usize = 1024;
 /// How long to wait before a failed write is tried again. Tests wait less.
-const AGAIN: Duration = Duration::from_millis(if cfg!(test) { 200 } else { 5000 });
+const RETRY_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 200 } else { 5000 });
 /// How long a flush waits.
-const FLUSH: Duration = Duration::from_secs(5);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a node that ends waits for its last entries.
-const LAST: Duration = Duration::from_secs(1);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How many bytes at the end of a file are read to find its last entry.
 const TAIL: u64 = 256 * 1024;
 
@@ -55,8 +55,8 @@ enum Message {
     Flush(mpsc::Sender<()>),
 }
 
-/// Adds entries to a journal without waiting for the disk. While the disk takes nothing, for instance because it is
-/// full, up to 16,384 entries wait in memory. Further ones are lost, and the journal later says how many.
+/// Adds entries to a journal without waiting for the disk. While writes fail, for instance because it is full, up to
+/// 16,384 entries wait in memory. Further ones are lost, and the journal later says how many.
 #[derive(Debug)]
 pub struct Writer {
     messages: SyncSender<Message>,
@@ -73,10 +73,10 @@ impl Writer {
     /// The folder cannot be made or read for another reason, or the thread cannot be made.
     pub fn open(folder: &Path, limits: Limits) -> io::Result<Writer> {
         let next = match make(folder).and_then(|()| last_number(folder)) {
-            Err(error) if is_of_disk(&error) => 1,
+            Err(error) if is_disk_error(&error) => 1,
             last => last?.saturating_add(1),
         };
-        let (messages, waiting) = mpsc::sync_channel(WAITING);
+        let (messages, waiting) = mpsc::sync_channel(MAX_QUEUED);
         let over = Arc::new(AtomicBool::new(false));
         let mut store = Store { folder: folder.to_owned(), limits, open: None };
         let ended = over.clone();
@@ -109,14 +109,14 @@ impl Writer {
 
     /// Waits until all entries are written, for five seconds at most.
     pub fn flush(&self) {
-        self.flush_within(FLUSH);
+        self.flush_within(FLUSH_TIMEOUT);
     }
 
-    fn flush_within(&self, patience: Duration) {
+    fn flush_within(&self, timeout: Duration) {
         let (done, all) = mpsc::channel();
         if self.messages.try_send(Message::Flush(done)).is_ok() {
             // The other end is dropped when everything is written.
-            let _ = all.recv_timeout(patience);
+            let _ = all.recv_timeout(timeout);
         }
     }
 }
@@ -124,7 +124,7 @@ impl Writer {
 impl Drop for Writer {
     fn drop(&mut self) {
         // A disk that hangs must not keep a node from ending.
-        self.flush_within(LAST);
+        self.flush_within(EXIT_TIMEOUT);
         self.over.store(true, Ordering::Relaxed);
     }
 }
@@ -137,7 +137,7 @@ fn make(folder: &Path) -> io::Result<()> {
 }
 
 /// Whether a disk is full, cannot be written to, or fails: `EIO` has no kind of its own.
-fn is_of_disk(error: &io::Error) -> bool {
+fn is_disk_error(error: &io::Error) -> bool {
     const EIO: i32 = 5;
     let full =
         matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::ReadOnlyFilesystem);
@@ -182,7 +182,7 @@ struct Batch {
     /// The number of the first line.
     number: u64,
     /// Threads that wait until it is written.
-    asked: Vec<mpsc::Sender<()>>,
+    waiters: Vec<mpsc::Sender<()>>,
 }
 
 impl Batch {
@@ -195,7 +195,7 @@ impl Batch {
                 }
                 self.lines.push_str(&entry.line());
             }
-            Message::Flush(done) => self.asked.push(done),
+            Message::Flush(done) => self.waiters.push(done),
         }
     }
 }
@@ -213,7 +213,7 @@ impl Store {
         while let Ok(first) = messages.recv() {
             let mut batch = Batch::default();
             batch.take(first);
-            while batch.messages < AT_ONCE
+            while batch.messages < MAX_BATCH
                 && let Ok(message) = messages.try_recv()
             {
                 batch.take(message);
@@ -228,7 +228,7 @@ impl Store {
                 if over.load(Ordering::Relaxed) {
                     return;
                 }
-                thread::sleep(AGAIN);
+                thread::sleep(RETRY_INTERVAL);
             }
             if std::mem::take(&mut failing) {
                 eprintln!("node: {}: the journal can be written again", self.folder.display());
@@ -248,7 +248,7 @@ impl Store {
         };
         if open.length >= self.limits.file_bytes {
             open = self.begin(number)?;
-            self.make_room()?;
+            self.delete_oldest()?;
         }
         // Removes what an earlier attempt has written in part.
         let done = open.file.set_len(open.length).and_then(|()| {
@@ -281,7 +281,7 @@ impl Store {
         Ok(Open { file, path, length: 0 })
     }
 
-    fn make_room(&self) -> io::Result<()> {
+    fn delete_oldest(&self) -> io::Result<()> {
         let files = reader::files(&self.folder)?;
         let surplus = files.len().saturating_sub(self.limits.files.max(1));
         files.into_iter().take(surplus).try_for_each(|(_, path)| fs::remove_file(path))
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_entries_make_room() {
+    fn the_oldest_entries_are_deleted() {
         let folder = tempfile::tempdir().unwrap();
         let mut writer = Writer::open(folder.path(), Limits::new(500, 3)).unwrap();
         for number in 1..=40 {
@@ -344,7 +344,7 @@ mod tests {
 
     /// A file in place of the folder makes all writes fail, like a full disk.
     #[test]
-    fn what_the_disk_does_not_take_waits() {
+    fn failed_writes_are_retried() {
         let folder = tempfile::tempdir().unwrap();
         let journal = folder.path().join("journal");
         let mut writer = Writer::open(&journal, Limits::default()).unwrap();

@@ -1,17 +1,17 @@
-//! A node among Pacemaker's nodes ([PP-1] to [PP-10]).
+//! Membership in a Pacemaker cluster ([PP-1] to [PP-10]).
 //!
-//! Its parts are the same as ever. Their messages travel in Pacemaker's groups and [`tongue`], and its copy of the CIB
-//! follows their managers' protocol (`copies`). It stays in its own group, too, where Metronome's nodes introduce
-//! themselves and read each other's journals. `choice` decides which tongue a node speaks.
+//! The node's components are unchanged. The [codec](tongue) translates their messages for Pacemaker's process groups,
+//! and the CIB follows Pacemaker's replication protocol (`replication`). The node also stays in its own group, where
+//! Metronome nodes exchange introductions and journals. `negotiation` selects the protocol.
 
-mod choice;
-mod copies;
+mod negotiation;
+mod replication;
 #[cfg(test)]
 mod tests;
 pub mod tongue;
-mod unfit;
+mod unsupported;
 
-pub(crate) use choice::Neighbours;
+pub(crate) use negotiation::Neighbours;
 
 use super::ring::Parcel;
 use super::services::Writer;
@@ -25,7 +25,7 @@ use tongue::{Asked, Codec, Group, Heard, Scene, Tool};
 use totem_core::groups::Address;
 use totem_core::member::GroupChange;
 
-/// What a node keeps while it is in Pacemaker's groups.
+/// The state of a node while it is in Pacemaker's groups.
 #[derive(Debug)]
 pub(crate) struct Peers {
     codec: Codec,
@@ -33,9 +33,9 @@ pub(crate) struct Peers {
     processes: [Vec<Address>; 4],
     /// Whether the feature set that it claims is another coordinator's. Until then it is the lowest one heard.
     offered: bool,
-    copies: copies::Copies,
-    /// What it has said last about the configuration.
-    unfit: Vec<String>,
+    replication: replication::Replication,
+    /// The last warnings about unsupported configuration.
+    unsupported: Vec<String>,
 }
 
 impl Peers {
@@ -46,26 +46,27 @@ impl Peers {
         nodes
     }
 
-    /// Takes a change of a group, and returns the nodes that have left and those that have come. A node stays if one of
-    /// its processes does.
+    /// Handles a change of a group, and returns the nodes that have left and those that have come. A node stays if one
+    /// of its processes does.
     fn regroup(&mut self, group: Group, change: &GroupChange) -> (Vec<NodeId>, Vec<NodeId>) {
         let among =
             |list: &[Address], process: &Address| list.iter().any(|p| (p.node, p.pid) == (process.node, process.pid));
         let before = self.nodes(group);
         let processes = std::mem::replace(&mut self.processes[group as usize], change.members.clone());
-        let stays = |p: &&Address| among(&change.members, p) && !among(&change.left, p) && !among(&change.joined, p);
-        let staying: Vec<NodeId> = processes.iter().filter(stays).map(|process| process.node.0).collect();
+        let join_times =
+            |p: &&Address| among(&change.members, p) && !among(&change.left, p) && !among(&change.joined, p);
+        let staying: Vec<NodeId> = processes.iter().filter(join_times).map(|process| process.node.0).collect();
         let others = |nodes: Vec<NodeId>| nodes.into_iter().filter(|node| !staying.contains(node)).collect();
         (others(before), others(self.nodes(group)))
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Duration> {
-        self.copies.poll_timeout()
+        self.replication.poll_timeout()
     }
 }
 
 impl Services {
-    /// Whether this node speaks Pacemaker's tongue: since it has met one of its nodes, and until the upgrade is
+    /// Whether this node speaks Pacemaker's protocol: since it has met one of its nodes, and until the upgrade is
     /// confirmed.
     pub fn is_beside_pacemaker(&self) -> bool {
         self.replica.is_beside_pacemaker()
@@ -83,11 +84,11 @@ impl Services {
     }
 
     fn send_to(&mut self, group: Group, payload: Bytes) {
-        self.wishes.push_back(Wish::Send(Parcel::for_peers(group, payload)));
+        self.ring_commands.push_back(Wish::Send(Parcel::for_peers(group, payload)));
     }
 
-    /// Sends a message of one of the parts.
-    pub(crate) fn tell_peers(&mut self, now: Duration, envelope: &Envelope) {
+    /// Sends a message of one of the components.
+    pub(crate) fn send_to_peers(&mut self, now: Duration, envelope: &Envelope) {
         match envelope {
             // Pacemaker's managers leave it to the controllers to clean the CIB.
             Envelope::Attributes(attributes::Message::Request(attributes::Request::PeerRemove { node, .. })) => {
@@ -113,22 +114,22 @@ impl Services {
         self.attributes.handle_message(now, self.config.id, attributes::Message::Request(attributes::Request::Refresh));
     }
 
-    /// Takes a message of one of Pacemaker's groups.
-    pub(crate) fn hear_peer(&mut self, now: Duration, group: Group, from: NodeId, payload: &[u8]) {
+    /// Handles a message of one of Pacemaker's groups.
+    pub(crate) fn receive_from_peer(&mut self, now: Duration, group: Group, from: NodeId, payload: &[u8]) {
         let read =
             |codec: &mut Codec, scene: Scene<'_>| (codec.decode(group, from, payload, scene), codec.take_feature_set());
-        let Some((heard, feature_set)) = self.with_codec(now, read) else { return };
+        let Some((decoded, feature_set)) = self.with_codec(now, read) else { return };
         if let Some(feature_set) = feature_set {
             let offer = |message: &_| matches!(message, controller::Message::JoinOffer { .. });
-            let is_offer = matches!(&heard, Ok(Heard::Part(Envelope::Controller(_, message))) if offer(message));
+            let is_offer = matches!(&decoded, Ok(Heard::Part(Envelope::Controller(_, message))) if offer(message));
             if is_offer && self.runs_pacemaker(from) && self.refuses_release(from, &feature_set) {
                 return;
             }
-            self.hear_feature_set(feature_set, is_offer && from != self.config.id);
+            self.learn_feature_set(feature_set, is_offer && from != self.config.id);
         }
-        let unreadable = match heard {
+        let unreadable = match decoded {
             Ok(Heard::Part(envelope)) => return self.receive(now, from, envelope),
-            Ok(Heard::Manager(message)) => return self.hear_manager(now, from, message),
+            Ok(Heard::Manager(message)) => return self.receive_from_manager(now, from, message),
             Ok(Heard::Tool(tool)) => return self.serve_tool(now, from, &tool),
             Ok(Heard::Nothing) => return,
             Ok(Heard::Refused(why, refusal)) => {
@@ -137,11 +138,11 @@ impl Services {
             }
             Err(why) => why,
         };
-        self.passed_over(from, Unread::Pacemakers(unreadable.to_string()));
+        self.log_unreadable(from, Unread::Pacemakers(unreadable.to_string()));
     }
 
     /// Claims the feature set of the cluster, so that nothing newer is expected of anybody ([PP-10.2]).
-    fn hear_feature_set(&mut self, theirs: FeatureSet, is_offer: bool) {
+    fn learn_feature_set(&mut self, theirs: FeatureSet, is_offer: bool) {
         let Some(peers) = self.peers.as_mut().filter(|_| self.replica.is_beside_pacemaker()) else { return };
         let own = &self.config.feature_set;
         let counts = is_offer || (!peers.offered && theirs < peers.codec.feature_set);
@@ -158,10 +159,10 @@ impl Services {
         self.attributes.set_beside_pacemaker(true, peers.codec.feature_set.clone());
     }
 
-    /// Carries out the request of a tool on another node. Its answer follows the changes that it has caused.
+    /// Executes the request of a tool on another node. Its answer follows the changes that it has caused.
     fn serve_tool(&mut self, now: Duration, from: NodeId, tool: &Tool) {
         let me = self.config.id;
-        self.asker = Asker { user: tool.user.clone(), groups: Vec::new() };
+        self.caller = Asker { user: tool.user.clone(), groups: Vec::new() };
         let (order, allowed) = match tool.asked.clone() {
             Asked::State { of_dc } if of_dc && !self.is_dc() => (None, false),
             Asked::State { .. } => (None, true),
@@ -177,10 +178,10 @@ impl Services {
             }
             Asked::Failure { resource, remote } => {
                 let (resource, agent) = (resource.id.clone(), Some(resource));
-                (Some(controller::Message::FailResource { resource, remote, agent }), self.asker.is_privileged())
+                (Some(controller::Message::FailResource { resource, remote, agent }), self.caller.is_privileged())
             }
         };
-        self.asker = Asker::default();
+        self.caller = Asker::default();
         match order {
             None if !allowed => return,
             Some(order) if allowed => self.controller.handle_message(now, from, Receiver::Node(me), order),
@@ -193,7 +194,7 @@ impl Services {
         }
     }
 
-    /// Takes a change of one of Pacemaker's groups. Each part goes by its own group.
+    /// Handles a change of one of Pacemaker's groups. Each component follows its own group.
     pub(crate) fn peers_changed(&mut self, now: Duration, group: Group, change: &GroupChange) {
         // Without this node among the members, it is what the ring member has seen from outside.
         let is_member = change.members.iter().any(|process| process.node.0 == self.config.id);
@@ -209,21 +210,21 @@ impl Services {
         }
         match group {
             Group::Cib => {}
-            Group::Fencers => self.tell_fencer_of_peers(now),
+            Group::Fencers => self.update_fencer_peers(now),
             Group::Attributes => {
                 let named: Vec<(NodeId, String)> = joined.iter().map(|&id| (id, self.name_of(id))).collect();
                 self.attributes.handle_group(now, &[], &left);
-                // Every survivor does ([PP-9.5]).
+                // Every surviving node erases them ([PP-9.5]).
                 left.iter().for_each(|&id| self.erase_attributes(now, &self.name_of(id)));
                 self.attributes.handle_group(now, &named, &[]);
             }
             Group::Controllers => {
-                self.tell(Event::Group { members: members.clone(), left: left.clone(), joined: joined.clone() });
+                self.emit(Event::Group { members: members.clone(), left: left.clone(), joined: joined.clone() });
                 self.holders_left(now, &left);
                 self.in_group = members;
-                self.note_stays(now, &joined, &left);
-                self.heed_signs();
-                self.heed_disks(now);
+                self.note_join_times(now, &joined, &left);
+                self.update_failure_detection();
+                self.update_disk_health(now);
                 self.controller.handle_group(now, &[], &left);
                 self.controller.handle_group(now, &joined, &[]);
             }

@@ -1,4 +1,4 @@
-//! The node `ash`, to which a test speaks as the Pacemaker `birch`.
+//! Tests the node `ash`, with the test acting as the Pacemaker node `birch`.
 
 use super::tongue::{Group, framed, unframed};
 use crate::ring::Parcel;
@@ -18,16 +18,18 @@ const CONF: &str = "totem {\n version: 2\n transport: udpu\n\
     birch\n nodeid: 2\n }\n node {\n ring0_addr: 10.0.0.3\n name: cedar\n nodeid: 3\n }\n\
     }\n";
 /// A document that would replace everybody's.
-const OWN: &str = r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="100" num_updates="0"><configuration><crm_config/><nodes/>
-    <resources><primitive id="mine" class="ocf" provider="pacemaker" type="Dummy"/></resources><constraints/></configuration><status/></cib>"#;
+const OWN: &str = r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="100"
+    num_updates="0"><configuration><crm_config/><nodes/>
+    <resources><primitive id="mine" class="ocf" provider="pacemaker"
+        type="Dummy"/></resources><constraints/></configuration><status/></cib>"#;
 const RING: RingId = RingId { rep: NodeId(1), seq: 8 };
 const NOW: Duration = Duration::from_secs(1);
 
 struct Ash {
     services: Services,
     files: BTreeMap<String, String>,
-    /// What it has said in Pacemaker's groups.
-    said: Vec<Document>,
+    /// The messages that it has sent to Pacemaker's groups.
+    sent: Vec<Document>,
     warnings: Vec<String>,
     exit: Option<u8>,
 }
@@ -50,7 +52,7 @@ impl Ash {
         config.initial_cib = Some(OWN.to_owned());
         let stored = Stored::read(|name| Some(files[name].clone().into()), files.keys().map(|name| (name.as_str(), 1)));
         let (_, services) = Node::new(config, stored, Duration::ZERO).unwrap().into_parts();
-        let mut ash = Ash { services, files, said: Vec::new(), warnings: Vec::new(), exit: None };
+        let mut ash = Ash { services, files, sent: Vec::new(), warnings: Vec::new(), exit: None };
         let members = vec![NodeId(1), NodeId(2)];
         let (kind, left, joined) = (ConfigurationKind::Regular, Vec::new(), Vec::new());
         ash.take(member::Output::Configuration(ConfigurationChange {
@@ -68,7 +70,7 @@ impl Ash {
     fn joined() -> Ash {
         let mut ash = Ash::start(BTreeMap::new());
         ash.meet();
-        ["join_offer", "<copy", "join_ack_nack"].into_iter().for_each(|part| ash.hear(sample(part)));
+        ["join_offer", "<copy", "join_ack_nack"].into_iter().for_each(|part| ash.receive(sample(part)));
         ash
     }
 
@@ -84,7 +86,7 @@ impl Ash {
         }
     }
 
-    fn hear(&mut self, (group, text): (Group, &str)) {
+    fn receive(&mut self, (group, text): (Group, &str)) {
         let to = (text.contains("_host_to=") || text.contains("cib_host=")).then_some("ash");
         self.deliver(group.name(), 2, framed(group, "birch", to, text.as_bytes()));
     }
@@ -115,11 +117,11 @@ impl Ash {
                 _ => {}
             }
         }
-        while let Some(wish) = self.services.next_wish() {
-            let Wish::Send(parcel) = wish else { continue };
-            let (group, payload) = Parcel::opened(parcel);
+        while let Some(command) = self.services.next_ring_command() {
+            let Wish::Send(outgoing) = command else { continue };
+            let (group, payload) = Parcel::into_parts(outgoing);
             if Group::named(&group).is_some() {
-                self.said.push(Document::parse_bytes(&unframed(&payload), &Limits::file()).unwrap());
+                self.sent.push(Document::parse_bytes(&unframed(&payload), &Limits::file()).unwrap());
             }
             self.deliver(group, 1, payload);
         }
@@ -137,8 +139,8 @@ impl Ash {
     }
 
     /// The value that an XPath finds in the last message in which it finds one.
-    fn has_said(&self, xpath: &str) -> Option<String> {
-        self.said.iter().rev().find_map(|doc| match doc.select(xpath).first()? {
+    fn has_sent(&self, xpath: &str) -> Option<String> {
+        self.sent.iter().rev().find_map(|doc| match doc.select(xpath).first()? {
             cib_core::xml::Found::Attribute { value, .. } => Some((*value).to_owned()),
             _ => None,
         })
@@ -153,33 +155,33 @@ impl Ash {
 fn a_newcomer_brings_no_document_of_its_own() {
     let mut ash = Ash::start(BTreeMap::new());
     ash.meet();
-    ash.hear(sample("cib_modify"));
-    ash.hear(sample("join_offer"));
+    ash.receive(sample("cib_modify"));
+    ash.receive(sample("join_offer"));
     let version =
-        ["admin_epoch", "epoch", "num_updates"].map(|name| ash.has_said(&format!("//generation_tuple/@{name}")));
+        ["admin_epoch", "epoch", "num_updates"].map(|name| ash.has_sent(&format!("//generation_tuple/@{name}")));
     assert_eq!(version.map(Option::unwrap), ["0"; 3]);
-    assert_eq!(ash.has_said("/*[@crm_task='join_request']/@crm_feature_set").unwrap(), "3.16.1");
+    assert_eq!(ash.has_sent("/*[@crm_task='join_request']/@crm_feature_set").unwrap(), "3.16.1");
     assert!(!ash.files.contains_key("peers"), "after a crash, the stored document would count as the cluster's");
 }
 
 #[test]
 fn the_copy_is_kept_with_its_note_and_brought_to_the_next_join() {
     let ash = Ash::joined();
-    assert_eq!(ash.has_said("/*[@crm_task='join_confirm']//node_state/@crmd").unwrap(), "online");
+    assert_eq!(ash.has_sent("/*[@crm_task='join_confirm']//node_state/@crmd").unwrap(), "online");
     let mut again = Ash::start(ash.files);
     assert!(again.services.is_beside_pacemaker());
     again.meet();
-    again.hear(sample("join_offer"));
-    assert_eq!(again.has_said("//generation_tuple/@epoch").unwrap(), "7");
+    again.receive(sample("join_offer"));
+    assert_eq!(again.has_sent("//generation_tuple/@epoch").unwrap(), "7");
 }
 
 #[test]
 fn nothing_is_left_unanswered() {
     let mut ash = Ash::joined();
     let mut answer = |question: (Group, &str), xpath: &str| {
-        ash.said.clear();
-        ash.hear(question);
-        ash.has_said(xpath).unwrap_or_else(|| panic!("no answer to {}", question.1))
+        ash.sent.clear();
+        ash.receive(question);
+        ash.has_sent(xpath).unwrap_or_else(|| panic!("no answer to {}", question.1))
     };
     assert_eq!(answer(sample("cib_sync\" cib_host"), "/copy[@cib_callid='161']//cib/@epoch"), "7");
     assert_eq!(answer(sample("cib_query"), "/cib-reply[@cib_isreplyto='birch']//node/@uname"), "birch");
@@ -201,9 +203,9 @@ fn nothing_is_left_unanswered() {
 fn an_older_copy_is_taken_only_as_a_repair() {
     let mut ash = Ash::joined();
     let older = sample("<copy").1.replace("epoch=\"7\"", "epoch=\"6\"");
-    ash.hear((Group::Cib, &older));
+    ash.receive((Group::Cib, &older));
     assert_eq!(ash.services.cib_version().1, 7);
-    ash.hear((Group::Cib, &older.replace("cib_sync", "ping")));
+    ash.receive((Group::Cib, &older.replace("cib_sync", "ping")));
     assert_eq!(ash.services.cib_version().1, 6);
 }
 
@@ -219,10 +221,10 @@ fn a_coordinator_that_gets_its_own_document_back_calls_no_election() {
         let mut copy = ash.services.cib().clone();
         copy.set_attr(copy.root(), attribute, value);
         let (envelope, _) = sample("<copy").1.split_once("<cib ").unwrap();
-        ash.said.clear();
-        ash.hear((Group::Cib, &format!("{envelope}{copy}</cib_calldata></copy>")));
+        ash.sent.clear();
+        ash.receive((Group::Cib, &format!("{envelope}{copy}</cib_calldata></copy>")));
         assert_eq!(ash.services.cib().attr(ash.services.cib().root(), attribute), Some(value));
-        ash.has_said("/*[@crm_task='vote']/@election-id").is_some()
+        ash.has_sent("/*[@crm_task='vote']/@election-id").is_some()
     };
     assert!(!votes_after("cib-last-written", "Thu Jan  1 00:00:05 1970"));
     assert!(votes_after("admin_epoch", "1"));
@@ -232,14 +234,15 @@ fn a_coordinator_that_gets_its_own_document_back_calls_no_election() {
 fn it_says_what_it_cannot_run_and_what_the_others_do_not_know() {
     let mut ash = Ash::joined();
     let far = r#"<primitive id="far" class="ocf" provider="pacemaker" type="remote"/></resources>"#;
-    let option = r#"<crm_config><cluster_property_set id="s"><nvpair id="p" name="fencing-enabled" value="false"/></cluster_property_set></crm_config>"#;
+    let option = r#"<crm_config><cluster_property_set id="s"><nvpair id="p" name="fencing-enabled"
+        value="false"/></cluster_property_set></crm_config>"#;
     let copy = sample("<copy").1.replace("epoch=\"7\"", "epoch=\"8\"");
-    ash.hear((Group::Cib, &copy.replace("</resources>", far).replace("<crm_config/>", option)));
+    ash.receive((Group::Cib, &copy.replace("</resources>", far).replace("<crm_config/>", option)));
     assert!(ash.has_warned("must run on nodes with Pacemaker: far"), "{:?}", ash.warnings);
     assert!(ash.has_warned("does not know the option fencing-enabled: call it stonith-enabled"), "{:?}", ash.warnings);
     let probe = sample("web_monitor_3000").1.replace("Dummy", "remote").replace("CRM_meta_interval=\"3000\"", "");
-    ash.hear((Group::Controllers, &probe));
-    assert_eq!(ash.has_said("//lrm_rsc_op/@exit-reason").unwrap(), "Metronome cannot connect to Pacemaker Remote");
+    ash.receive((Group::Controllers, &probe));
+    assert_eq!(ash.has_sent("//lrm_rsc_op/@exit-reason").unwrap(), "Metronome cannot connect to Pacemaker Remote");
 }
 
 #[test]
@@ -247,13 +250,14 @@ fn guests_and_their_containers_cannot_run_on_it() {
     let mut ash = Ash::joined();
     let guest = r#"<primitive id="vm" class="ocf" provider="heartbeat" type="VirtualDomain"><meta_attributes id="m">
         <nvpair id="n" name="remote-node" value="guest"/></meta_attributes></primitive>"#;
-    let bundles = r#"<bundle id="b"><podman image="i"/><primitive id="in" class="ocf" provider="pacemaker" type="Dummy"/></bundle>
+    let bundles = r#"<bundle id="b"><podman image="i"/><primitive id="in" class="ocf" provider="pacemaker"
+        type="Dummy"/></bundle>
         <bundle id="plain"><podman image="i"/></bundle></resources>"#;
     let copy = sample("<copy").1.replace("epoch=\"7\"", "epoch=\"8\"");
-    ash.hear((Group::Cib, &copy.replace("</resources>", &format!("{guest}{bundles}"))));
+    ash.receive((Group::Cib, &copy.replace("</resources>", &format!("{guest}{bundles}"))));
     let probed = |(resource, rc)| {
         let mut report = policy_core::coordinator::controller::Report { rc, ..Default::default() };
-        ash.services.keep_guests_away(resource, &mut report);
+        ash.services.reject_guest_probe(resource, &mut report);
         report.rc
     };
     let results = [("vm", 7), ("b-podman-0", 7), ("vm", 0), ("plain-podman-0", 7), ("power", 7)];
@@ -263,10 +267,14 @@ fn guests_and_their_containers_cannot_run_on_it() {
 #[test]
 fn without_a_watchdog_it_leaves_a_cluster_that_relies_on_one() {
     let mut ash = Ash::joined();
-    let option = r#"<crm_config><cluster_property_set id="s"><nvpair id="p" name="stonith-watchdog-timeout" value="10s"/></cluster_property_set></crm_config>"#;
-    ash.hear((Group::Cib, &sample("<copy").1.replace("epoch=\"7\"", "epoch=\"8\"").replace("<crm_config/>", option)));
+    let option = r#"<crm_config><cluster_property_set id="s"><nvpair id="p" name="stonith-watchdog-timeout"
+        value="10s"/></cluster_property_set></crm_config>"#;
+    ash.receive((
+        Group::Cib,
+        &sample("<copy").1.replace("epoch=\"7\"", "epoch=\"8\"").replace("<crm_config/>", option),
+    ));
     assert!(ash.has_warned("this node has no active watchdog. It leaves the cluster"));
-    assert_eq!(ash.has_said("/*[@crm_task='req_shutdown']/@crm_sys_to").unwrap(), "crmd");
+    assert_eq!(ash.has_sent("/*[@crm_task='req_shutdown']/@crm_sys_to").unwrap(), "crmd");
 }
 
 #[test]
@@ -297,8 +305,8 @@ fn it_claims_the_coordinators_feature_set_if_it_can_keep_to_it() {
     let offered = |feature_set: &str| {
         let mut ash = Ash::start(BTreeMap::new());
         ash.meet();
-        ash.hear((Group::Controllers, &sample("join_offer").1.replace("3.16.1", feature_set)));
-        (ash.has_said("/*[@crm_task='join_request']/@crm_feature_set"), ash.exit)
+        ash.receive((Group::Controllers, &sample("join_offer").1.replace("3.16.1", feature_set)));
+        (ash.has_sent("/*[@crm_task='join_request']/@crm_feature_set"), ash.exit)
     };
     assert_eq!(offered("3.17.4"), (Some("3.17.4".to_owned()), None));
     assert_eq!(offered("3.19.0"), (None, Some(100)));

@@ -4,8 +4,8 @@
 //!
 //! | format | defined by | a message is |
 //! | --- | --- | --- |
-//! | 1 | commit 4bdb6c3 | a [`ToRemote`] or [`FromRemote`] as postcard writes it; `format-1.txt` holds every kind of it, byte for byte |
-//! | 2 | the commit that adds this table | the same, or `Later`: the name of a kind, and its body |
+//! | 1 | commit 4bdb6c3 | a [`ToRemote`] or [`FromRemote`] in postcard; `format-1.txt` pins every kind |
+//! | 2 | commit fb5cf2f | the same, or `Later`: the name of a kind, and its body |
 //!
 //! A program that speaks format 1 silently ignores `Later`, as it does everything that it cannot read. So both sides
 //! may send an [`Introduction`] first, and a side that has sent none speaks format 1.
@@ -15,7 +15,7 @@
 //! **The kinds of format 1** stay as they are, with all that they carry: their numbers and fields are on the wire.
 //!
 //! **A new kind** gets a struct of its own, a variant of [`Later`], and a name in [`Later::decode`] that no other kind
-//! ever had. It may be sent at any time; a program that does not know it says so in its log and goes on. A kind that
+//! ever had. It may be sent at any time; a program that does not know it says so in its log and continues. A kind that
 //! must not be missed is sent only to those whose [`Introduction`] names a format that has it: for such a kind,
 //! [`FORMAT`] grows by one and the table gets a row.
 //!
@@ -90,12 +90,12 @@ impl Introduction {
     }
 }
 
-/// Why a message was passed over.
+/// Why a message was ignored.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Unread {
     /// This release does not know its kind.
     Kind(String),
-    /// It is cut short or garbled.
+    /// It is truncated or corrupt.
     Cut,
 }
 
@@ -109,7 +109,7 @@ impl fmt::Display for Unread {
 }
 
 /// Names of unknown kinds are shown up to this length.
-const LONGEST_NAME: usize = 40;
+const MAX_NAME_LEN: usize = 40;
 
 impl Later {
     /// Writes the message.
@@ -138,7 +138,7 @@ impl Later {
                 Ok(Later::Introduction(introduction))
             }
             "transcript" => serde_json::from_slice(body).map(Later::Transcript).map_err(|_| Unread::Cut),
-            kind => Err(Unread::Kind(kind.escape_debug().take(LONGEST_NAME).collect())),
+            kind => Err(Unread::Kind(kind.escape_debug().take(MAX_NAME_LEN).collect())),
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! [`RemoteExecutor`] is the remote side, sans-IO like [`Node`](super::Node). A cluster node that runs the connection
 //! resource asks its driver for a connection with [`RemoteOutput::Connect`]; driver and remote host carry messages
-//! between the two, in order and without loss while the connection stands.
+//! between the two, in order and without loss while the connection is open.
 
 mod message;
 mod surplus;
@@ -10,7 +10,7 @@ mod surplus;
 pub use message::{FORMAT, Introduction};
 pub(super) use message::{FromRemote, Later, ToRemote, Unread, decode, encode};
 
-use super::own_runs::OwnRuns;
+use super::metadata_runs::MetadataRuns;
 use super::translate;
 use agents::executor::{self, Executor, KillScope};
 use agents::standard::{Call, Exit, RunId};
@@ -56,7 +56,6 @@ pub enum RemoteEvent {
 }
 
 /// Whether a node can read these bytes as a message of a remote host.
-#[doc(hidden)]
 pub fn is_message_of_host(bytes: &[u8]) -> bool {
     match decode(bytes) {
         Ok(FromRemote::Later(named)) => Later::decode(&named).is_ok(),
@@ -65,13 +64,11 @@ pub fn is_message_of_host(bytes: &[u8]) -> bool {
 }
 
 /// The message in which a remote host sends a transcript.
-#[doc(hidden)]
 pub fn transcript_message(transcript: Transcript) -> Bytes {
     encode(&FromRemote::Later(Later::Transcript(transcript.into()).encode()))
 }
 
 /// The transcript in a message of a remote host, if it is one.
-#[doc(hidden)]
 pub fn transcript_in(message: &[u8]) -> Option<Transcript> {
     let Ok(FromRemote::Later(named)) = decode(message) else { return None };
     let Ok(Later::Transcript(transcript)) = Later::decode(&named) else { return None };
@@ -79,7 +76,6 @@ pub fn transcript_in(message: &[u8]) -> Option<Transcript> {
 }
 
 /// The first message of a cluster node.
-#[doc(hidden)]
 pub fn hello() -> Bytes {
     encode(&ToRemote::Hello { take_over: false })
 }
@@ -92,14 +88,14 @@ pub type ConnectionId = u64;
 pub enum RemoteHostOutput {
     /// Send over a connection.
     Send {
-        /// Which.
+        /// The connection.
         connection: ConnectionId,
         /// Its content.
         message: Bytes,
     },
     /// Close a connection; no event follows.
     Close {
-        /// Which.
+        /// The connection.
         connection: ConnectionId,
     },
     /// Run an agent; its result goes to [`RemoteExecutor::handle_exit`].
@@ -113,11 +109,11 @@ pub enum RemoteHostOutput {
     },
 }
 
-/// News for the log of a remote host.
+/// A log event of a remote host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RemoteHostNotice {
-    /// The cluster node that uses this host has introduced itself. Nodes of the first release do not.
+    /// The cluster node that uses this host has introduced itself. Nodes of Metronome 0.1.0 do not.
     Served(Introduction),
     /// A message could not be read and was ignored.
     PassedOver {
@@ -140,14 +136,14 @@ impl fmt::Display for RemoteHostNotice {
     }
 }
 
-/// The most notices kept for a driver that does not ask for them.
-const NOTICES: usize = 32;
+/// The maximum number of notices kept for a driver that does not ask for them.
+const MAX_NOTICES: usize = 32;
 
 /// The executor of a remote host. It serves one cluster node at a time: the one that said hello last.
 #[derive(Debug)]
 pub struct RemoteExecutor {
     executor: Executor,
-    runs: OwnRuns,
+    runs: MetadataRuns,
     started: Duration,
     standby: Option<bool>,
     serving: Option<ConnectionId>,
@@ -159,7 +155,7 @@ pub struct RemoteExecutor {
     node: Option<Introduction>,
     notices: VecDeque<RemoteHostNotice>,
     /// Kinds of unreadable messages from that node, to report each once.
-    passed_over: BTreeSet<Unread>,
+    reported_unreadable: BTreeSet<Unread>,
 }
 
 impl RemoteExecutor {
@@ -168,7 +164,7 @@ impl RemoteExecutor {
         let options = executor::Options { epoch_at_origin: epoch.as_secs(), ..executor::Options::default() };
         RemoteExecutor {
             executor: Executor::new(options),
-            runs: OwnRuns::default(),
+            runs: MetadataRuns::default(),
             started: now,
             standby: None,
             serving: None,
@@ -178,7 +174,7 @@ impl RemoteExecutor {
             outputs: VecDeque::new(),
             node: None,
             notices: VecDeque::new(),
-            passed_over: BTreeSet::new(),
+            reported_unreadable: BTreeSet::new(),
         }
     }
 
@@ -195,10 +191,11 @@ impl RemoteExecutor {
         let message = match decode(message) {
             Ok(message) => message,
             Err(_) if self.serving != Some(connection) => return,
-            Err(unread) => return self.pass_over(unread),
+            Err(unread) => return self.report_unreadable(unread),
         };
         match message {
             ToRemote::Hello { take_over } => self.hello(now, connection, take_over),
+            // Only the latest connection may run operations. A node that has been replaced may not know it yet.
             _ if self.serving != Some(connection) => {}
             ToRemote::Ping => self.send(&FromRemote::Pong),
             ToRemote::Execute(operation) => self.execute(now, *operation),
@@ -215,7 +212,7 @@ impl RemoteExecutor {
                     self.node = Some(node);
                 }
                 Ok(Later::Transcript(_)) => {}
-                Err(unread) => self.pass_over(unread),
+                Err(unread) => self.report_unreadable(unread),
             },
             ToRemote::Describe(agent) => {
                 let call = self.runs.describe(now, &agent);
@@ -234,7 +231,7 @@ impl RemoteExecutor {
         }
         self.serving = Some(connection);
         self.node = None;
-        self.passed_over.clear();
+        self.reported_unreadable.clear();
         if !take_over {
             for operation in std::mem::take(&mut self.operations).into_values() {
                 let _ = self.executor.cancel(now, &operation.resource, &operation.task, operation.interval_ms);
@@ -245,15 +242,15 @@ impl RemoteExecutor {
         self.send(&FromRemote::Later(Later::Introduction(Introduction::here(None)).encode()));
     }
 
-    fn pass_over(&mut self, unread: Unread) {
+    fn report_unreadable(&mut self, unread: Unread) {
         let reason = unread.to_string();
-        if self.passed_over.len() < NOTICES && self.passed_over.insert(unread) {
+        if self.reported_unreadable.len() < MAX_NOTICES && self.reported_unreadable.insert(unread) {
             self.notice(RemoteHostNotice::PassedOver { reason });
         }
     }
 
     fn notice(&mut self, notice: RemoteHostNotice) {
-        if self.notices.len() < NOTICES {
+        if self.notices.len() < MAX_NOTICES {
             self.notices.push_back(notice);
         }
     }
@@ -296,7 +293,7 @@ impl RemoteExecutor {
 
     /// An agent's run has ended.
     pub fn handle_exit(&mut self, now: Duration, run: RunId, exit: Exit) {
-        if OwnRuns::owns(run) {
+        if MetadataRuns::owns(run) {
             if let Some((agent, meta)) = self.runs.finish(run, &exit) {
                 self.send(&FromRemote::Agent(agent, meta));
             }
@@ -326,7 +323,7 @@ impl RemoteExecutor {
         self.notices.pop_front()
     }
 
-    /// The node that is served; `None` if it has not introduced itself, as nodes of the first release do not.
+    /// The node that is served; `None` if it has not introduced itself, as nodes of Metronome 0.1.0 do not.
     pub fn node(&self) -> Option<&Introduction> {
         self.node.as_ref()
     }
@@ -377,7 +374,7 @@ mod tests {
     use super::*;
     use policy_core::coordinator::controller::AgentKey;
 
-    fn said(executor: &mut RemoteExecutor) -> Vec<(ConnectionId, FromRemote)> {
+    fn sent(executor: &mut RemoteExecutor) -> Vec<(ConnectionId, FromRemote)> {
         let mut all = Vec::new();
         while let Some(output) = executor.poll_output() {
             if let RemoteHostOutput::Send { connection, message } = output {
@@ -391,25 +388,25 @@ mod tests {
         all
     }
 
-    fn hear(executor: &mut RemoteExecutor, at: u64, connection: ConnectionId, message: &ToRemote) {
+    fn receive(executor: &mut RemoteExecutor, at: u64, connection: ConnectionId, message: &ToRemote) {
         executor.handle_message(Duration::from_secs(at), connection, &encode(message));
     }
 
     #[test]
     fn the_last_to_say_hello_is_served_and_the_one_before_told() {
         let mut executor = RemoteExecutor::new(Duration::ZERO, Duration::from_secs(1)).with_start_state(Some(true));
-        hear(&mut executor, 2, 7, &ToRemote::Ping);
-        assert_eq!(said(&mut executor), [], "nobody has said hello");
-        hear(&mut executor, 3, 7, &ToRemote::Hello { take_over: false });
-        hear(&mut executor, 3, 7, &ToRemote::Ping);
+        receive(&mut executor, 2, 7, &ToRemote::Ping);
+        assert_eq!(sent(&mut executor), [], "nobody has said hello");
+        receive(&mut executor, 3, 7, &ToRemote::Hello { take_over: false });
+        receive(&mut executor, 3, 7, &ToRemote::Ping);
         let welcome = |seconds| {
             let uptime = Duration::from_secs(seconds);
             FromRemote::Welcome { uptime, next_call: 1, standby: Some(true) }
         };
-        assert_eq!(said(&mut executor), [(7, welcome(2)), (7, FromRemote::Pong)]);
-        hear(&mut executor, 5, 8, &ToRemote::Hello { take_over: true });
-        assert_eq!(said(&mut executor), [(7, FromRemote::TakenOver), (8, welcome(4))]);
-        hear(&mut executor, 6, 7, &ToRemote::Ping);
+        assert_eq!(sent(&mut executor), [(7, welcome(2)), (7, FromRemote::Pong)]);
+        receive(&mut executor, 5, 8, &ToRemote::Hello { take_over: true });
+        assert_eq!(sent(&mut executor), [(7, FromRemote::TakenOver), (8, welcome(4))]);
+        receive(&mut executor, 6, 7, &ToRemote::Ping);
         for _ in 0..2 {
             executor.handle_message(Duration::from_secs(6), 8, b"nonsense");
         }
@@ -417,37 +414,37 @@ mod tests {
         assert!(notice.ends_with("sent a message that is incomplete or damaged. It was ignored"), "{notice}");
         assert_eq!(executor.poll_notice(), None);
         executor.handle_closed(7);
-        assert_eq!(said(&mut executor), []);
+        assert_eq!(sent(&mut executor), []);
         assert_eq!(executor.serving(), Some(8));
         executor.handle_closed(8);
         assert_eq!(executor.serving(), None);
     }
 
     #[test]
-    fn an_agent_that_says_nothing_in_time_is_killed_and_counts_as_having_nothing_to_say() {
+    fn a_metadata_run_that_times_out_is_killed_and_yields_nothing() {
         let mut executor = RemoteExecutor::new(Duration::ZERO, Duration::ZERO);
-        hear(&mut executor, 1, 7, &ToRemote::Hello { take_over: false });
+        receive(&mut executor, 1, 7, &ToRemote::Hello { take_over: false });
         let agent: AgentKey = ("ocf".into(), "pacemaker".into(), "Dummy".into());
-        hear(&mut executor, 1, 7, &ToRemote::Describe(agent.clone()));
-        said(&mut executor);
+        receive(&mut executor, 1, 7, &ToRemote::Describe(agent.clone()));
+        sent(&mut executor);
         let at = executor.poll_timeout().expect("it waits");
         executor.handle_timeout(at);
         assert!(matches!(executor.poll_output(), Some(RemoteHostOutput::Kill { .. })));
-        assert_eq!(said(&mut executor), [(7, FromRemote::Agent(agent, None))]);
+        assert_eq!(sent(&mut executor), [(7, FromRemote::Agent(agent, None))]);
         assert_eq!(executor.poll_timeout(), None);
     }
 
     #[test]
     fn a_node_says_who_it_is_and_one_of_the_first_release_does_not() {
         let mut executor = RemoteExecutor::new(Duration::ZERO, Duration::ZERO);
-        hear(&mut executor, 1, 7, &ToRemote::Hello { take_over: false });
+        receive(&mut executor, 1, 7, &ToRemote::Hello { take_over: false });
         assert_eq!(executor.node(), None);
         let introduction = Introduction::here(Some("n1"));
-        hear(&mut executor, 1, 7, &ToRemote::Later(Later::Introduction(introduction.clone()).encode()));
+        receive(&mut executor, 1, 7, &ToRemote::Later(Later::Introduction(introduction.clone()).encode()));
         assert_eq!(executor.node(), Some(&introduction));
         let notice = executor.poll_notice().expect("told").to_string();
         assert!(notice.starts_with("n1 is connected to this host (release "), "{notice}");
-        hear(&mut executor, 2, 8, &ToRemote::Hello { take_over: true });
+        receive(&mut executor, 2, 8, &ToRemote::Hello { take_over: true });
         assert_eq!(executor.node(), None, "another node, of the first release");
     }
 }

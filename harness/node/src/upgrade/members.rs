@@ -7,16 +7,15 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-/// The most kinds of unreadable messages that are logged for one sender.
-const MOST_KINDS: usize = 16;
+/// The maximum number of kinds of unreadable messages that are logged for one sender.
+const MAX_KINDS: usize = 16;
 
 /// The sender's release. Every member sends it to the group whenever a node joins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub struct Introduction {
-    /// The start of the sender that this holds for.
-    pub(crate) life: u32,
+    /// The incarnation of the sender.
+    pub(crate) incarnation: u32,
     /// The sender's release.
     pub(crate) release: String,
     /// The oldest format that it speaks.
@@ -27,7 +26,7 @@ pub struct Introduction {
     pub(crate) confirmed: u32,
     /// Features of the program that embeds the engine on the sender.
     pub(crate) features: Vec<String>,
-    /// Whether it reads what large clusters send: several orders in one message, probes that are sent ahead, and packed
+    /// Whether it supports what large clusters send: batched requests, probes that are sent ahead, and compressed
     /// messages. This is the second field of the body.
     #[serde(skip)]
     pub(crate) reads_bulk: bool,
@@ -36,11 +35,10 @@ pub struct Introduction {
 /// An administrator has confirmed the upgrade: the cluster gives up older formats.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub struct Confirmation {
     /// The format that is confirmed.
     pub(crate) format: u32,
-    /// Nodes that are gone for good and need not be upgraded.
+    /// Nodes that are gone permanently and need not be upgraded.
     pub(crate) without: Vec<String>,
 }
 
@@ -49,7 +47,7 @@ pub struct Confirmation {
 struct Known {
     introduction: Introduction,
     /// Whether it has introduced itself since a node last joined. Otherwise it may have come back with another release.
-    lately: bool,
+    is_current: bool,
 }
 
 /// The releases of all nodes, from their introductions.
@@ -62,7 +60,7 @@ pub(crate) struct Members {
     known: BTreeMap<u32, Known>,
     /// Kinds of unreadable messages that were logged, by sender.
     unread: BTreeMap<u32, BTreeSet<Unread>>,
-    /// Nodes that cannot be members and were logged as such, with their start.
+    /// Nodes that cannot be members and were logged as such, with their incarnation.
     refused: BTreeSet<(u32, u32)>,
 }
 
@@ -97,17 +95,17 @@ impl Members {
         self.formats = self.formats.confirmed(format);
     }
 
-    /// Whether this node knows a format beyond 1. One that does not sends no introductions, like the first release.
-    pub(super) fn speaks_newer(&self) -> bool {
+    /// Whether this node knows a format beyond 1. One that does not sends no introductions, like Metronome 0.1.0.
+    pub(super) fn supports_negotiation(&self) -> bool {
         self.formats.newest > 1
     }
 
-    /// The introduction of this node for this start.
-    pub(super) fn introduction(&self, life: u32) -> Option<Introduction> {
+    /// The introduction of this node for this incarnation.
+    pub(super) fn introduction(&self, incarnation: u32) -> Option<Introduction> {
         let Formats { oldest, newest, confirmed, .. } = self.formats;
         let (release, features) = (self.release.clone(), self.features.clone());
-        self.speaks_newer().then_some(Introduction {
-            life,
+        self.supports_negotiation().then_some(Introduction {
+            incarnation,
             release,
             oldest,
             newest,
@@ -121,20 +119,20 @@ impl Members {
     pub(super) fn joined(&mut self, joined: &[u32]) {
         for id in joined {
             if let Some(known) = self.known.get_mut(id) {
-                known.lately = false;
+                known.is_current = false;
             }
         }
     }
 
     pub(super) fn introduced(&mut self, from: u32, introduction: Introduction) {
-        if self.speaks_newer() {
-            self.known.insert(from, Known { introduction, lately: true });
+        if self.supports_negotiation() {
+            self.known.insert(from, Known { introduction, is_current: true });
         }
     }
 
-    /// Whether a node has introduced itself since that start.
-    pub(super) fn knows(&self, id: u32, life: u32) -> bool {
-        id == self.me || self.known.get(&id).is_some_and(|known| known.introduction.life == life)
+    /// Whether this incarnation of a node has introduced itself.
+    pub(super) fn knows(&self, id: u32, incarnation: u32) -> bool {
+        id == self.me || self.known.get(&id).is_some_and(|known| known.introduction.incarnation == incarnation)
     }
 
     pub(super) fn release_of(&self, id: u32) -> Option<&str> {
@@ -143,13 +141,13 @@ impl Members {
 
     /// The newest format that a member is known to speak.
     fn newest_of(&self, id: u32) -> u32 {
-        let known = self.known.get(&id).filter(|known| known.lately);
+        let known = self.known.get(&id).filter(|known| known.is_current);
         if id == self.me { self.formats.newest } else { known.map_or(1, |known| known.introduction.newest) }
     }
 
     /// Whether all members of the group are known to [read bulk](Introduction::reads_bulk).
     pub(crate) fn read_bulk(&self, group: &[u32]) -> bool {
-        group.iter().all(|id| self.known.get(id).is_some_and(|known| known.lately && known.introduction.reads_bulk))
+        group.iter().all(|id| self.known.get(id).is_some_and(|known| known.is_current && known.introduction.reads_bulk))
     }
 
     /// The newest format that all members of the group speak.
@@ -159,25 +157,27 @@ impl Members {
 
     /// The format of messages to the group: the confirmed one, unless a member does not speak it.
     pub(crate) fn in_use(&self, group: &[u32]) -> u32 {
+        // Start from the confirmed format, not the newest common one: until then any node may be downgraded.
         group.iter().map(|&id| self.newest_of(id)).fold(self.formats.confirmed, u32::min)
     }
 
-    /// Whether this kind of unreadable message from this sender is to be logged, because it was not before.
-    pub(super) fn is_news(&mut self, from: u32, unread: &Unread) -> bool {
-        let told = self.unread.entry(from).or_default();
-        self.formats.newest > 1 && told.len() < MOST_KINDS && told.insert(unread.clone())
+    /// Whether this is the sender's first unreadable message of this kind, which is logged.
+    pub(super) fn is_first_unreadable(&mut self, from: u32, unread: &Unread) -> bool {
+        let logged = self.unread.entry(from).or_default();
+        self.formats.newest > 1 && logged.len() < MAX_KINDS && logged.insert(unread.clone())
     }
 
-    /// Whether it is to be logged that this node cannot be a member, because it was not since its last start.
-    pub(super) fn is_news_of(&mut self, from: u32, life: u32) -> bool {
-        self.refused.retain(|&(id, before)| id != from || before == life);
-        self.refused.insert((from, life))
+    /// Whether this is the first refusal of this incarnation, which is logged.
+    pub(super) fn is_first_refusal(&mut self, from: u32, incarnation: u32) -> bool {
+        self.refused.retain(|&(id, before)| id != from || before == incarnation);
+        self.refused.insert((from, incarnation))
     }
 
     pub(super) fn status(&self, names: &BTreeMap<u32, String>, group: &[u32], quorate: bool) -> Status {
         let release = |(&id, name): (&u32, &String)| {
             let present = group.contains(&id);
-            let known = self.known.get(&id).filter(|known| known.lately || !present).map(|known| &known.introduction);
+            let known =
+                self.known.get(&id).filter(|known| known.is_current || !present).map(|known| &known.introduction);
             let own = self.introduction(0).filter(|_| id == self.me);
             let known = own.as_ref().or(known);
             Release {

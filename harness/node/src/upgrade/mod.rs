@@ -14,7 +14,8 @@
 //! ```
 //! # use harness::node::{Node, NodeConfig, Stored};
 //! # use std::time::Duration;
-//! # let conf = "totem {\n version: 2\n transport: udpu\n}\nnodelist {\n node {\n ring0_addr: 10.0.0.1\n name: n1\n nodeid: 1\n }\n}\n";
+//! # let conf = "totem {\n version: 2\n transport: udpu\n}\n\
+//! #     nodelist {\n node {\n ring0_addr: 10.0.0.1\n name: n1\n nodeid: 1\n }\n}\n";
 //! # let config = NodeConfig::new("n1", &["10.0.0.1".parse()?], conf, Duration::ZERO)?;
 //! # let mut node = Node::new(config, Stored::default(), Duration::ZERO)?;
 //! # let now = Duration::ZERO;
@@ -39,7 +40,7 @@ use super::{Event, Services};
 use policy_core::coordinator::controller;
 use std::time::Duration;
 
-/// Exit code of a node that ends and stays down, because the cluster was upgraded to a format that it does not speak.
+/// The exit code of a node that must not be restarted automatically.
 pub(super) const STAY_DOWN: u8 = 100;
 
 impl Services {
@@ -54,8 +55,8 @@ impl Services {
     }
 
     /// Asks the cluster to give up its old message format, and with it the releases that speak no other. `without`
-    /// names nodes that are gone for good. Returns the new format. It is in force when [`Status::confirmed`] shows it;
-    /// from then on the old release cannot come back.
+    /// names nodes that are gone permanently. Returns the new format. It is in force when [`Status::confirmed`] shows
+    /// it; from then on the old release cannot come back.
     ///
     /// # Errors
     /// Something has to be done first; nothing has changed.
@@ -69,12 +70,13 @@ impl Services {
         let without: Vec<String> = without.iter().map(|name| self.canonical_name(name)).collect();
         let format = self.upgrade().may_confirm(&without)?;
         if format > self.releases.confirmed() {
-            self.say(&Message::Confirmation(Confirmation { format, without }));
+            // The format changes on delivery, not here, so all members switch at the same point in the total order.
+            self.send_message(&Message::Confirmation(Confirmation { format, without }));
         }
         Ok(format)
     }
 
-    /// Tells the parts of this node at its start which format its disk and configuration name.
+    /// Passes the supported and confirmed formats to the components.
     pub(super) fn begin_formats(&mut self) {
         let format = self.releases.confirmed();
         self.controller.handle_formats(self.releases.formats());
@@ -83,15 +85,16 @@ impl Services {
 
     /// Nodes have joined the group, perhaps this one: every member introduces itself.
     pub(super) fn introduce(&mut self, joined: &[u32]) {
+        // First, because a joining node may have been downgraded: it counts as format 1 until it introduces itself.
         self.releases.joined(joined);
-        self.heed_signs();
-        self.tell_name();
+        self.update_failure_detection();
+        self.announce_name();
         if let Some(introduction) = self.releases.introduction(self.config.life) {
-            self.say(&Message::Introduction(introduction));
+            self.send_message(&Message::Introduction(introduction));
         }
     }
 
-    /// Reads a message. Returns its envelope if it is for the other parts of this node.
+    /// Reads a message. Returns its envelope if it is for the other components of this node.
     pub(super) fn read(
         &mut self,
         now: Duration,
@@ -101,15 +104,15 @@ impl Services {
     ) -> Option<Envelope> {
         match message {
             Ok(Message::First(envelope)) if self.is_beside_pacemaker() => {
-                self.overhear(from, &envelope);
+                self.receive_native(from, &envelope);
                 None
             }
-            Ok(Message::First(envelope)) => self.heeds(from, stamp?, &envelope).then_some(envelope),
+            Ok(Message::First(envelope)) => self.accepts(from, stamp?, &envelope).then_some(envelope),
             Ok(Message::Introduction(introduction)) => {
                 let confirmed = introduction.confirmed;
                 self.releases.introduced(from, introduction);
-                self.heed_signs();
-                self.heed_bulk();
+                self.update_failure_detection();
+                self.update_bulk_mode();
                 self.learn_format(now, confirmed, &self.name_of(from));
                 None
             }
@@ -118,11 +121,11 @@ impl Services {
                 None
             }
             Ok(Message::Inquiry(inquiry)) => {
-                self.hear_inquiry(from, inquiry);
+                self.receive_record_request(from, inquiry);
                 None
             }
             Ok(Message::Finding(finding)) => {
-                self.hear_finding(finding);
+                self.receive_record_response(finding);
                 None
             }
             Ok(Message::Orders(orders)) => {
@@ -130,47 +133,51 @@ impl Services {
                 None
             }
             Err(unread) => {
-                self.passed_over(from, unread);
+                self.log_unreadable(from, unread);
                 None
             }
         }
     }
 
     /// Logs an unreadable message, once for each sender and kind.
-    pub(super) fn passed_over(&mut self, from: u32, unread: Unread) {
-        if self.releases.is_news(from, &unread) {
+    pub(super) fn log_unreadable(&mut self, from: u32, unread: Unread) {
+        if self.releases.is_first_unreadable(from, &unread) {
             let name = self.name_of(from);
             let release =
                 self.releases.release_of(from).map_or(String::new(), |release| format!(" (release {release})"));
-            self.tell(Event::Warning(format!("{name}{release} sent a message {unread}. It was ignored")));
+            self.emit(Event::Warning(format!("{name}{release} sent a message {unread}. It was ignored")));
         }
     }
 
     /// Whether to act on a message. A member that does not speak the confirmed format can still ask to join, so that it
-    /// can be refused, but it gives no orders and fences nobody.
-    fn heeds(&mut self, from: u32, stamp: Stamp, envelope: &Envelope) -> bool {
+    /// can be refused, but its operation, shutdown and fencing requests are ignored.
+    fn accepts(&mut self, from: u32, stamp: Stamp, envelope: &Envelope) -> bool {
         use controller::Message::{DoShutdown, Invoke, JoinOffer, JoinRequest};
-        if !self.releases.speaks_newer() {
+        if !self.releases.supports_negotiation() {
             return true;
         }
         if let Envelope::Controller(_, JoinOffer { feature_set, .. } | JoinRequest { feature_set, .. }) = envelope
-            && let Some(misfit) = self.releases.formats().misfit(feature_set)
-            && self.releases.is_news_of(from, stamp.life)
+            && let Some(mismatch) = self.releases.formats().misfit(feature_set)
+            && self.releases.is_first_refusal(from, stamp.incarnation)
         {
-            self.tell(Event::Warning(format!("{} cannot be a member: {misfit}", self.name_of(from))));
+            self.emit(Event::Warning(format!("{} cannot be a member: {mismatch}", self.name_of(from))));
         }
         let orders = matches!(envelope, Envelope::Fencer(..) | Envelope::Controller(_, Invoke { .. } | DoShutdown));
-        !orders || self.releases.confirmed() == 1 || self.releases.knows(from, stamp.life)
+        // The incarnation must match: an introduction from before a restart says nothing about the release that runs
+        // now.
+        !orders || self.releases.confirmed() == 1 || self.releases.knows(from, stamp.incarnation)
     }
 
     /// A member says that the cluster was confirmed for a format.
     fn learn_format(&mut self, now: Duration, format: u32, by: &str) {
-        if format <= self.releases.confirmed() || !self.releases.speaks_newer() {
+        // The confirmed format only grows. A node that missed the confirmation still announces the old one.
+        if format <= self.releases.confirmed() || !self.releases.supports_negotiation() {
             return;
         }
         let newest = self.releases.formats().newest;
+        // A node that cannot read the cluster's messages would act on a stale CIB.
         if format > newest {
-            self.tell(Event::Warning(format!(
+            self.emit(Event::Warning(format!(
                 "The cluster was upgraded to message format {format}, as {by} says, and this release speaks {newest} \
                  at most. This node ends and stays down: install the release of the other nodes here, then start it \
                  again"
@@ -178,10 +185,11 @@ impl Services {
             self.ending = Some(STAY_DOWN);
             return;
         }
+        // Switching now would leave two clusters on one ring, both with quorum.
         if self.in_group.iter().any(|&id| self.runs_pacemaker(id)) {
             let text =
                 "has confirmed the upgrade, but Pacemaker runs in this cluster: it goes on in Pacemaker's protocol";
-            return self.tell(Event::Warning(format!("{by} {text}")));
+            return self.emit(Event::Warning(format!("{by} {text}")));
         }
         self.releases.confirm(format);
         self.store_format(format);
@@ -190,7 +198,7 @@ impl Services {
         } else {
             self.begin_formats();
         }
-        self.tell(Event::Warning(format!(
+        self.emit(Event::Warning(format!(
             "{by} has confirmed the upgrade: members now use message format {format}, and releases that do not support \
              it cannot join any more"
         )));

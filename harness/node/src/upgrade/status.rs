@@ -17,8 +17,8 @@ pub struct Release {
     pub name: String,
     /// Whether it is in the group of the node that was asked.
     pub present: bool,
-    /// Its release; for a node that is away, the last one known. `None`: it has never introduced itself, as the first
-    /// release does not.
+    /// Its release; for a node that is away, the last one known. `None`: it has never introduced itself, as Metronome
+    /// 0.1.0 does not.
     pub release: Option<String>,
     /// Message formats that it speaks; 0 alone if it runs Pacemaker.
     pub formats: RangeInclusive<u32>,

@@ -26,7 +26,7 @@ fn warnings(node: &mut Node) -> Vec<String> {
 
 fn introduction(newest: u32, confirmed: u32) -> Introduction {
     Introduction {
-        life: 1,
+        incarnation: 1,
         release: "9.9".into(),
         oldest: 1,
         newest,
@@ -36,8 +36,8 @@ fn introduction(newest: u32, confirmed: u32) -> Introduction {
     }
 }
 
-fn stamp(life: u32) -> Option<Stamp> {
-    Some(Stamp { life, count: 0, safe: false })
+fn stamp(incarnation: u32) -> Option<Stamp> {
+    Some(Stamp { incarnation, count: 0, safe: false })
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn an_upgrade_says_what_it_waits_for() {
 }
 
 #[test]
-fn what_was_passed_over_is_told_once_for_each_sender_and_kind() {
+fn unreadable_messages_are_logged_once_per_sender_and_kind() {
     let mut node = node(config());
     let kind = |kind: &str| Err(Unread::Kind(kind.into()));
     for (from, unread) in

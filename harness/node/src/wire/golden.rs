@@ -271,13 +271,13 @@ pub(super) fn orders() -> Orders {
 }
 
 /// Numbers of one byte and of more.
-const STAMP: Stamp = Stamp { life: 300, count: 5, safe: true };
+const STAMP: Stamp = Stamp { incarnation: 300, count: 5, safe: true };
 
 /// A message of every kind in one format, each as the kind's name and its bytes.
 fn written(format: u32) -> Vec<String> {
     let features = vec!["lease".into()];
     let introduction = Introduction {
-        life: 300,
+        incarnation: 300,
         release: "0.1.0".into(),
         oldest: 1,
         newest: 2,
@@ -304,7 +304,7 @@ fn written(format: u32) -> Vec<String> {
 }
 
 #[test]
-fn formats_are_what_they_were() {
+fn formats_are_unchanged() {
     for (format, pinned) in [(1, include_str!("format-1.txt")), (2, include_str!("format-2.txt"))] {
         let pinned: Vec<&str> = pinned.lines().filter(|line| !line.starts_with('#')).collect();
         let written = written(format);

@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 pub(super) const KIND: &str = "packed";
 
 /// Shorter messages fill no datagram, and gain nothing.
-const SHORTEST: usize = 1024;
+const MIN_LEN: usize = 1024;
 /// Longer ones are neither packed nor unpacked. It is the longest message that a copy of the CIB reads.
-const LONGEST: usize = 256 << 20;
-/// A byte of a block stands for at most so many: that is what it can add to a length (LZ4 Block Format Description).
+const MAX_LEN: usize = 256 << 20;
+/// The maximum compression ratio: one byte adds at most this much to a length (LZ4 Block Format Description).
 const BEST_RATIO: usize = 255;
 
 /// A message in compressed form.
@@ -31,7 +31,7 @@ pub(super) struct Packed<'a> {
 impl Packed<'_> {
     /// The bytes of the message; `None` if the block is damaged.
     pub(super) fn unpack(&self) -> Option<Vec<u8>> {
-        if self.length > LONGEST.min(self.block.len().saturating_mul(BEST_RATIO)) {
+        if self.length > MAX_LEN.min(self.block.len().saturating_mul(BEST_RATIO)) {
             return None;
         }
         lz4_flex::block::decompress(self.block, self.length).ok().filter(|message| message.len() == self.length)
@@ -40,7 +40,7 @@ impl Packed<'_> {
 
 /// An encoded message in packed form, or as it is if that gains nothing.
 pub(super) fn pack(stamp: Stamp, orders_for: Option<u32>, message: Vec<u8>) -> Vec<u8> {
-    if !(SHORTEST..=LONGEST).contains(&message.len()) {
+    if !(MIN_LEN..=MAX_LEN).contains(&message.len()) {
         return message;
     }
     let block = &lz4_flex::block::compress(&message);
@@ -54,7 +54,7 @@ mod tests {
     use super::super::{Envelope, Message, NEWEST, Orders, Unread};
     use super::*;
 
-    const STAMP: Stamp = Stamp { life: 3, count: 9, safe: true };
+    const STAMP: Stamp = Stamp { incarnation: 3, count: 9, safe: true };
 
     fn of_cib(bytes: impl IntoIterator<Item = u8>) -> Message {
         Message::First(Envelope::Cib(bytes.into_iter().collect()))
@@ -110,7 +110,7 @@ mod tests {
         };
         let (plain, packed) = (results().encode(STAMP, NEWEST), results().encode_packed(STAMP, NEWEST));
         assert_eq!(read(&plain, plain.len()), Ok(results()));
-        for length in [0, plain.len() - 1, plain.len() + 1, LONGEST, usize::MAX] {
+        for length in [0, plain.len() - 1, plain.len() + 1, MAX_LEN, usize::MAX] {
             assert_eq!(read(&plain, length), Err(Unread::Cut(KIND.into())), "{length}");
         }
         assert_eq!(read(&packed, packed.len()), Err(Unread::Kind(KIND.into())));

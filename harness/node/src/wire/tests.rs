@@ -3,11 +3,11 @@
 use super::golden::{orders, samples};
 use super::*;
 
-const STAMP: Stamp = Stamp { life: 3, count: 9, safe: false };
+const STAMP: Stamp = Stamp { incarnation: 3, count: 9, safe: false };
 
 fn introduction() -> Introduction {
     Introduction {
-        life: 3,
+        incarnation: 3,
         release: "0.2.0".into(),
         oldest: 1,
         newest: 2,
@@ -18,7 +18,7 @@ fn introduction() -> Introduction {
 }
 
 #[test]
-fn every_kind_comes_back_in_every_format() {
+fn every_kind_round_trips_in_every_format() {
     for format in OLDEST..=NEWEST {
         for (kind, envelope) in samples() {
             let message = Message::First(envelope);
@@ -65,10 +65,10 @@ fn only_operations_of_other_nodes_are_left_unread() {
 
 /// Reads as commit 4bdb6c3 does: new kinds must fail there, and nothing else.
 #[test]
-fn the_first_release_passes_over_what_is_new() {
+fn the_first_release_ignores_new_kinds() {
     let reads = |bytes: &[u8]| postcard::from_bytes::<(Stamp, Envelope)>(bytes).is_ok();
     for (kind, envelope) in samples() {
-        let joins = envelope.is_of_joining();
+        let joins = envelope.is_election_or_join();
         let message = Message::First(envelope);
         assert!(reads(&message.encode(STAMP, 1)), "{kind}");
         assert_eq!(reads(&message.encode(STAMP, 2)), joins, "{kind}");
@@ -99,12 +99,12 @@ fn what_is_not_understood_has_a_name() {
     let framed_now = framed(STAMP, "cib", &7);
     assert_eq!(Message::decode(&framed_now, 1).1, Err(Unread::Format), "as the first release");
     let endless = "\u{7}".repeat(100_000);
-    assert!(matches!(unread(&framed(STAMP, &endless, &7)), Unread::Kind(name) if name.len() <= LONGEST_NAME));
+    assert!(matches!(unread(&framed(STAMP, &endless, &7)), Unread::Kind(name) if name.len() <= MAX_NAME_LEN));
 }
 
 /// A message cut short anywhere is an error or, if only optional fields are missing, another message; it never panics.
 #[test]
-fn cut_messages_are_named() {
+fn truncated_messages_are_reported() {
     for format in OLDEST..=NEWEST {
         for (kind, envelope) in samples() {
             let bytes = Message::First(envelope).encode(STAMP, format);
@@ -119,7 +119,7 @@ fn cut_messages_are_named() {
 
 /// A message with any byte changed is another message or an error; it never panics.
 #[test]
-fn garbled_messages_end_nothing() {
+fn corrupt_messages_do_not_panic() {
     for format in OLDEST..=NEWEST {
         for (_, envelope) in samples() {
             let bytes = Message::First(envelope).encode(STAMP, format);

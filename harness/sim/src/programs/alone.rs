@@ -1,5 +1,5 @@
-//! Tests that have nothing but programs. Their machines run no cluster software, and only what a program can feel
-//! happens to them.
+//! Tests that have nothing but programs. Their machines run no cluster software, and get only the faults that can
+//! affect a program.
 
 use crate::host::Power;
 use crate::scenario::{At, Event};
@@ -21,7 +21,7 @@ pub(crate) fn concerns_programs(event: &Event) -> bool {
 impl Faults {
     /// The [standard](Self::standard) faults, which begin within half a minute instead of four. That is long for a
     /// fleet, whose timers are shorter than a cluster's, and a seed takes a fraction of the time. A program that works
-    /// only once in a while needs the longer story to be hit at work.
+    /// only once in a while needs the longer fault schedule for a fault to hit it while it works.
     pub fn dense() -> Self {
         Faults { from: Duration::from_secs(3), until: Duration::from_secs(30), ..Faults::standard() }
     }
@@ -52,7 +52,7 @@ impl Simulation {
     }
 
     /// Why a fleet cannot act although all its members run.
-    pub(crate) fn fleet_unrest(&self) -> Option<String> {
+    pub(crate) fn fleet_instability(&self) -> Option<String> {
         let views: Option<Vec<_>> =
             self.programs.nodes.iter().map(|node| node.process.as_ref()?.member.view()).collect();
         let (host, view) = self.hosts.iter().zip(views?).find(|(_, view)| !view.can_act)?;

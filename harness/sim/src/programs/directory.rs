@@ -1,5 +1,5 @@
-//! The state directory of a simulated member. As on a machine, what waits together is written together, and counts when
-//! it is synchronised.
+//! The state directory of a simulated member. As on a machine, pending writes are batched, and are durable after a
+//! sync.
 
 use crate::Disk;
 use bytes::Bytes;
@@ -10,25 +10,25 @@ use totem_core::services::Write;
 /// How long a healthy disk takes to synchronise.
 const SYNC: Duration = Duration::from_micros(500);
 
-/// The disk has no room.
+/// The disk is full.
 #[derive(Debug, PartialEq)]
 pub(super) struct Full;
 
 #[derive(Default)]
 pub(super) struct Directory {
-    /// What survives everything.
+    /// The durable content.
     state: Vec<u8>,
     commit: Option<Bytes>,
     /// Writes that are not synchronised, with their tickets and commit records.
     writes: Vec<(u64, Write, Bytes)>,
-    /// When so many of them will be.
+    /// When the running sync ends, and how many writes it covers.
     syncing: Option<(Duration, usize)>,
     /// It was removed under its process, whose open files nobody will find again.
     removed: bool,
 }
 
 impl Directory {
-    /// What a process finds that starts.
+    /// The content that a starting process reads.
     pub(super) fn open(&mut self) -> Bytes {
         if std::mem::take(&mut self.removed) {
             (self.state, self.commit) = (Vec::new(), None);
@@ -53,7 +53,7 @@ impl Directory {
         Some(self.syncing?.0)
     }
 
-    /// The last ticket that is on disk by now, if there is news.
+    /// The last ticket that is on disk by now, if it has changed.
     pub(super) fn poll(&mut self, now: Duration, disk: &Disk) -> Option<Result<u64, Full>> {
         let (_, count) = self.syncing.take_if(|(due, _)| *due <= now)?;
         if disk.full {

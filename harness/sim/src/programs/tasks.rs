@@ -1,7 +1,7 @@
 //! The tokio runtime of a simulated process, whose clock shows the node's time.
 //!
-//! A runtime does not tell when its next timer is due, so it has to be tried again and again. That is done as seldom as
-//! its timers allow.
+//! A runtime does not tell when its next timer is due, so it has to be polled. That is done as rarely as its timers
+//! allow.
 
 use super::Task;
 use std::sync::Arc;
@@ -15,36 +15,37 @@ use tokio::task::JoinHandle;
 pub(super) const TICK: Duration = Duration::from_millis(10);
 /// Or by this part of its length.
 const PART: u32 = 100;
-/// How often the runtime looks for tasks that can go on. Each time it runs all that it finds, and those that they wake.
-const LOOKS: usize = 4;
+/// How often the runtime looks for tasks that can continue. Each time it runs all that it finds, and those that they
+/// wake.
+const POLL_ROUNDS: usize = 4;
 
-/// Wakes a program, and notes that.
-struct Noting(Arc<AtomicBool>, Waker);
+/// A waker that records that it was woken.
+struct FlagWaker(Arc<AtomicBool>, Waker);
 
-impl Wake for Noting {
+impl Wake for FlagWaker {
     fn wake(self: Arc<Self>) {
         self.0.store(true, Ordering::Relaxed);
         self.1.wake_by_ref();
     }
 }
 
-/// When to try timers again that were set at `stirred` or before.
-fn next_try(now: Duration, stirred: Duration) -> Duration {
-    now + TICK.max(now.saturating_sub(stirred) / PART)
+/// When to try timers again that were set at `last_run` or before.
+fn next_try(now: Duration, last_run: Duration) -> Duration {
+    now + TICK.max(now.saturating_sub(last_run) / PART)
 }
 
 pub(super) struct Tasks {
     runtime: Runtime,
     metrics: RuntimeMetrics,
     programs: Vec<JoinHandle<()>>,
-    /// One of them can go on.
+    /// One of them can continue.
     woken: Arc<AtomicBool>,
     /// There are other tasks, of which that is not known.
     others: bool,
     /// What the runtime's clock shows.
     time: Duration,
     /// When a task last ran. No timer is younger.
-    stirred: Duration,
+    last_run: Duration,
     /// When to try the timers again.
     pub(super) due: Duration,
     /// What a program has panicked with.
@@ -60,7 +61,7 @@ impl Tasks {
             let woken = woken.clone();
             runtime.spawn(async move {
                 let task = std::future::poll_fn(|context| Poll::Ready(context.waker().clone())).await;
-                let waker = Arc::new(Noting(woken, task)).into();
+                let waker = Arc::new(FlagWaker(woken, task)).into();
                 std::future::poll_fn(|_| program.as_mut().poll(&mut Context::from_waker(&waker))).await
             })
         };
@@ -76,15 +77,15 @@ impl Tasks {
             woken,
             others: true,
             time: now,
-            stirred: now,
+            last_run: now,
             due: now,
             panic: None,
         }
     }
 
-    /// Lets the tasks run that can, and says whether any may have. `heard`: their fleet has told them something.
-    pub(super) fn run(&mut self, now: Duration, heard: bool) -> bool {
-        if !(now >= self.due || heard && self.others || self.woken.load(Ordering::Relaxed)) {
+    /// Runs the ready tasks, and returns whether any may have run. `notified`: their fleet has sent them something.
+    pub(super) fn run(&mut self, now: Duration, notified: bool) -> bool {
+        if !(now >= self.due || notified && self.others || self.woken.load(Ordering::Relaxed)) {
             return false;
         }
         let passed = now.saturating_sub(std::mem::replace(&mut self.time, now));
@@ -92,9 +93,9 @@ impl Tasks {
             if !passed.is_zero() || self.others {
                 tokio::time::advance(passed).await;
             }
-            for look in 0..LOOKS {
+            for inspect in 0..POLL_ROUNDS {
                 if !self.woken.swap(false, Ordering::Relaxed) && !self.others {
-                    return look > 0;
+                    return inspect > 0;
                 }
                 tokio::task::yield_now().await;
             }
@@ -102,9 +103,9 @@ impl Tasks {
         });
         if ran {
             self.reap();
-            (self.stirred, self.others) = (now, self.metrics.num_alive_tasks() > self.programs.len());
+            (self.last_run, self.others) = (now, self.metrics.num_alive_tasks() > self.programs.len());
         }
-        self.due = next_try(now, self.stirred);
+        self.due = next_try(now, self.last_run);
         ran
     }
 
@@ -115,7 +116,7 @@ impl Tasks {
 
     /// Tries the timers of [sleeping](Self::are_asleep) tasks from `now` on, as often as that is due before `end`,
     /// until one wakes a task. Returns the time of the last try.
-    pub(super) fn doze(&mut self, now: Duration, end: Duration) -> Duration {
+    pub(super) fn poll_timers(&mut self, now: Duration, end: Duration) -> Duration {
         self.due = now;
         self.runtime.block_on(async {
             loop {
@@ -124,7 +125,7 @@ impl Tasks {
                 if self.woken.load(Ordering::Relaxed) {
                     break;
                 }
-                self.due = next_try(self.time, self.stirred);
+                self.due = next_try(self.time, self.last_run);
                 if self.due >= end {
                     break;
                 }

@@ -11,7 +11,7 @@ use std::fmt;
 pub enum CibEdit {
     /// `save cib`: keeps a copy, in place of the last one.
     Save,
-    /// `push cib`: replaces the CIB by that copy, if there is one, with a raised version and the present marks of
+    /// `push cib`: replaces the CIB by that copy, if there is one, with a raised version and the current marks of
     /// `settles`. It fails if the configuration changes while it is on its way.
     Push,
     /// `push status`: replaces only the status section.

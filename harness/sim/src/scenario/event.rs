@@ -1,4 +1,4 @@
-//! Reading what happens: the words after `at T`.
+//! Parses events: the words after `at T`.
 
 use super::parse::{Lines, block, network, node, on_link, place};
 use super::words::Words;

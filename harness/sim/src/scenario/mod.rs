@@ -19,9 +19,9 @@
 //! | `title TEXT` | shown above the timeline |
 //! | `seed N` | the seed unless the command line gives one |
 //! | `nodes NAME...` | node ids 1, 2, ... in this order |
-//! | `remote NAME...` | hosts that run agents and are no members of the ring |
+//! | `remote NAME...` | hosts that run agents and are not members of the ring |
 //! | `guest NAME in RESOURCE` | a remote host that lives in a resource: it boots when that starts, and ends with it |
-//! | `links N` | number of redundant links of the ring (knet), which count from 0; without it, the ring has one network of plain datagrams |
+//! | `links N` | number of redundant links (knet), counted from 0; by default one network of plain datagrams |
 //! | `totem KEY VALUE`, `quorum KEY VALUE` | as in `corosync.conf` (`totem link_mode active`) |
 //! | `totem transport udp` | multicast, without `links` |
 //! | `quorum device.model net` | the cluster has an arbiter; other keys of `device` are written with dots, too |
@@ -29,17 +29,17 @@
 //! | `nat NODE...` | these reach the others at translated addresses, so their node lists differ |
 //! | `sequence N` | each ring counts its messages and tokens from N, to reach the wrap-around after 4294967295 |
 //! | `link L KEY VALUE` | of that link's `interface` section (`link 1 knet_link_priority 2`) |
-//! | `network loss P%`, `network delay D..D`, `network duplicate P%`, `network spikes P% D`, each with or without `on link L` | the network from the start |
-//! | `pacemaker NODE...` | these nodes begin as Pacemaker 2.1.5, with the configuration; the others join them with empty disks |
+//! | `network SETTING [on link L]` | from the start: `loss P%`, `delay D..D`, `duplicate P%` or `spikes P% D` |
+//! | `pacemaker NODE...` | these begin as Pacemaker 2.1.5, with the configuration; the others join with empty disks |
 //! | `format N NODE...` | these nodes begin with an older release, which speaks message format N at most |
 //! | `guardian NODE...`, `watchdog D NODE...` | see [`Supervision`], and [`ProcessFault`] for their faults |
 //! | `configure {` ... `}` | `crm` configuration text, loaded before the nodes start |
-//! | `settles` | an operator writes a mark every 10 s until the last event; at the end the cluster must be stable, its status true, and no mark lost |
+//! | `settles` | a mark is written every 10 s until the last event; in the end: stable, true status, no mark lost |
 //! | `mutation NAME` | a rule that is broken on purpose |
 //! | `until T` | end of the run; without it, 10 s after the last event or expectation |
 //! | `at T EVENT` | see [`Event`] |
-//! | `at T STEP` | a node gets another release, or something ordinary happens to it; see [`Step`] |
-//! | `at T COMMAND`, `at T on NODE COMMAND` | `crm`, `crm_resource`, `stonith_admin` and [others](crate::tools::NAMES); the timeline has their output and status |
+//! | `at T STEP` | a node gets another release, or has a gray failure; see [`Step`] |
+//! | `at T [on NODE] COMMAND` | `crm` or [another tool](crate::tools::NAMES); the timeline has its output and status |
 //! | `spared NODE... from T` | nothing happens to these nodes: they must keep their ring and their services |
 //! | `by T format N confirmed` | all nodes that are up know that the cluster was confirmed for this message format |
 //! | `by T CONDITION` | must hold at T; see [`Condition`] |
@@ -60,7 +60,6 @@ pub use cib_edit::CibEdit;
 pub use parse::parse;
 pub use script::{Script, Step};
 pub use supervision::{ProcessFault, Supervision};
-#[doc(hidden)]
 pub use write::at;
 pub use write::{describe, write};
 
@@ -108,7 +107,7 @@ pub struct Scenario {
     pub recoveries: Vec<Recovery>,
 }
 
-/// A host that runs agents and is no member of the ring.
+/// A host that runs agents and is not a member of the ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remote {
     /// Its name.
@@ -122,7 +121,7 @@ pub struct Remote {
 pub struct At<T> {
     /// Virtual time.
     pub time: Duration,
-    /// What.
+    /// The event or condition.
     pub what: T,
     /// Line of the file.
     pub line: usize,
@@ -237,7 +236,7 @@ pub enum Event {
     Boot(String),
     /// `stop NODE`: the cluster software is asked to leave.
     Stop(String),
-    /// `die NODE`: the cluster software crashes; the machine and its services go on.
+    /// `die NODE`: the cluster software crashes; the machine and its services continue.
     Die(String),
     /// `pause NODE for D`: the process hangs.
     Pause(String, Duration),
@@ -333,9 +332,9 @@ pub enum Condition {
 
 impl Condition {
     /// Whether it is only about where resources are active.
-    pub(crate) fn is_of_world(&self) -> bool {
+    pub(crate) fn is_about_placement(&self) -> bool {
         match self {
-            Condition::Not(inner) => inner.is_of_world(),
+            Condition::Not(inner) => inner.is_about_placement(),
             Condition::Started(..) | Condition::Promoted(..) | Condition::Stopped(..) | Condition::Instances(..) => {
                 true
             }
@@ -377,7 +376,7 @@ fn on_link(link: Option<u8>) -> String {
     link.map_or(String::new(), |link| format!(" on link {link}"))
 }
 
-/// A mistake in a scenario.
+/// An error in a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{line}:{column}: {what}")]
 pub struct ScenarioError {

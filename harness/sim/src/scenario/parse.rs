@@ -13,7 +13,7 @@ const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 
 /// Reads a scenario.
 ///
 /// # Errors
-/// The first mistake, with line, column and what was expected there. A file with statements about releases can only be
+/// The first error, with line, column and what was expected there. A file with statements about releases can only be
 /// read with [`Script::read`].
 pub fn parse(text: &str) -> Result<Scenario, ScenarioError> {
     let script = Script::read(text)?;

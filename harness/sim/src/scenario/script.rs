@@ -1,4 +1,4 @@
-//! Scenarios in which nodes run different releases, or have an ordinary day.
+//! Scenarios with upgrades, gray failures and the other statements that [`Scenario`] cannot hold.
 
 use super::parse::{node, statement};
 use super::words::Words;
@@ -42,7 +42,7 @@ pub struct Script {
     pub formats: Vec<(String, u32)>,
     /// A deliberate bug, if `mutation` names one.
     pub bug: Option<Bug>,
-    /// Changes of releases, and the small things of an ordinary day.
+    /// Upgrades, gray failures and other steps.
     pub steps: Vec<At<Step>>,
     /// Nodes to which nothing happens from this time on: they must keep their ring and their services.
     pub spared: Option<At<Vec<String>>>,
@@ -54,31 +54,31 @@ pub struct Script {
     pub nat: Vec<String>,
     /// Where each ring begins to count its messages and tokens.
     pub sequence: u32,
-    /// Guardians and watchdogs.
+    /// Supervisors and watchdogs.
     pub supervision: Supervision,
     /// Runs each [`Step::Command`]. It is not part of the file.
     pub launcher: Option<Launcher>,
 }
 
-/// An event that came later than [`Event`](super::Event).
+/// An event that the exhaustive enum [`Event`](super::Event) has no variant for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
     /// `upgrade NODE`: it leaves the cluster if it runs, gets the newest release, and starts again.
     Upgrade(String),
-    /// `downgrade NODE`: the same with the first release.
+    /// `downgrade NODE`: the same with Metronome 0.1.0.
     Downgrade(String),
     /// `confirm upgrade [without NODE...]`: an operator confirms the upgrade, on the coordinator if its release can do
     /// that.
     Confirm(Vec<String>),
     /// `unreachable NODE`: the network tells all others that nothing listens at its ports and that its connections are
-    /// closed, although it lives.
+    /// closed, although it is alive.
     Unreachable(String),
     /// `list NODE NODE...`: from its next start on, the first one's `corosync.conf` names only these nodes.
     List(String, Vec<String>),
-    /// `suspend NODE... for D`: guests stand still, and so do their clocks.
+    /// `suspend NODE... for D`: guests are suspended, with their clocks.
     Suspend(Vec<String>, Duration),
-    /// `revert NODE by D`: a guest is set back to a snapshot of this age: its node's memory, its disk and its clock.
+    /// `revert NODE by D`: a guest is rolled back to a snapshot of this age: its node's memory, its disk and its clock.
     /// Its services stay as they are. Nothing happens unless the node ran then and runs now. If it does not notice
     /// [LK-25.2], its next message breaks the order of the ring.
     Revert(String, Duration),
@@ -92,7 +92,7 @@ pub enum Step {
     Pacemaker(String),
     /// `arbiter down`, `arbiter up`, `arbiter cut NODE`, `arbiter mend NODE`.
     Arbiter(ArbiterFault),
-    /// Something happens to the processes of a node.
+    /// A fault of a node's processes.
     Process(String, ProcessFault),
     /// `save cib`, `push cib`, `delete history NODE` and the like.
     Cib(CibEdit),
@@ -133,7 +133,7 @@ impl Script {
     /// Reads a scenario file.
     ///
     /// # Errors
-    /// The first mistake, with line, column and what was expected there.
+    /// The first error, with line, column and what was expected there.
     pub fn read(text: &str) -> Result<Script, ScenarioError> {
         let mut script = Script::default();
         let mut lines = text.lines().enumerate().map(|(i, l)| (i + 1, l));
@@ -338,7 +338,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_ordinary_day_is_read_and_written() {
+    fn gray_failures_are_read_and_written() {
         let text = "nodes a b c\nat 5s unreachable a\n\
             at 6s list a a b\nat 7s suspend a b for 20s\n\
             at 9s revert a by 3s\nspared b c from 1min\n";

@@ -1,4 +1,4 @@
-//! Statements about guardians, watchdogs and the processes of a node.
+//! Statements about supervisors, watchdogs and the processes of a node.
 
 use super::parse::node;
 use super::words::Words;
@@ -7,12 +7,12 @@ use super::{Scenario, ScenarioError, Step};
 use std::fmt;
 use std::time::Duration;
 
-/// Which nodes have a guardian, and which a watchdog.
+/// Which nodes have a supervisor, and which a watchdog.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Supervision {
     /// `guardian NODE...`: a second process restarts the node when it dies, or else stops its resources.
-    pub guardians: Vec<String>,
+    pub supervisors: Vec<String>,
     /// `watchdog D NODE...`: a device resets the machine when the node has not fed it for this time.
     pub watchdogs: Vec<(String, Duration)>,
 }
@@ -23,9 +23,9 @@ pub struct Supervision {
 pub enum ProcessFault {
     /// `sigkill NODE node`: only the node dies.
     KillNode,
-    /// `sigkill NODE guardian`: only the guardian dies. A node that runs starts another one.
-    KillGuardian,
-    /// `starts NODE fail`: the node cannot be started, as with a mistake in `corosync.conf`.
+    /// `sigkill NODE guardian`: only the supervisor dies. A node that runs starts another one.
+    KillSupervisor,
+    /// `starts NODE fail`: the node cannot be started, as with an error in `corosync.conf`.
     StartsFail,
     /// `starts NODE work`: it can again.
     StartsWork,
@@ -39,7 +39,7 @@ impl ProcessFault {
         let name = node(scenario, words)?;
         let fault = match verb {
             "sigkill" if words.accept("node") => Self::KillNode,
-            "sigkill" if words.accept("guardian") => Self::KillGuardian,
+            "sigkill" if words.accept("guardian") => Self::KillSupervisor,
             "sigkill" => return Err(words.expected("'node' or 'guardian'")),
             "starts" if words.accept("fail") => Self::StartsFail,
             "starts" if words.accept("work") => Self::StartsWork,
@@ -52,7 +52,7 @@ impl ProcessFault {
     pub(super) fn write(self, node: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::KillNode => write!(f, "sigkill {node} node"),
-            Self::KillGuardian => write!(f, "sigkill {node} guardian"),
+            Self::KillSupervisor => write!(f, "sigkill {node} guardian"),
             Self::StartsFail => write!(f, "starts {node} fail"),
             Self::StartsWork => write!(f, "starts {node} work"),
             Self::Reset => write!(f, "reset {node}"),
@@ -67,7 +67,7 @@ impl Supervision {
         for name in super::script::nodes(scenario, words)? {
             match timeout {
                 Some(timeout) => self.watchdogs.push((name, timeout)),
-                None => self.guardians.push(name),
+                None => self.supervisors.push(name),
             }
         }
         Ok(())
@@ -75,15 +75,15 @@ impl Supervision {
 
     /// All nodes that it names.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = &String> {
-        self.guardians.iter().chain(self.watchdogs.iter().map(|(node, _)| node))
+        self.supervisors.iter().chain(self.watchdogs.iter().map(|(node, _)| node))
     }
 }
 
 /// Its statements, each on a line.
 impl fmt::Display for Supervision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !self.guardians.is_empty() {
-            writeln!(f, "guardian {}", self.guardians.join(" "))?;
+        if !self.supervisors.is_empty() {
+            writeln!(f, "guardian {}", self.supervisors.join(" "))?;
         }
         self.watchdogs.iter().try_for_each(|(node, timeout)| writeln!(f, "watchdog {} {node}", span(*timeout)))
     }

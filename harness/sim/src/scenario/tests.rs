@@ -30,7 +30,7 @@ always at most one ip
 }
 
 #[test]
-fn mistakes_are_told_with_their_place() {
+fn errors_have_line_and_column() {
     let wrong = |text: &str| parse(text).unwrap_err().to_string();
     assert_eq!(wrong("nodes a\nat 5s crash b\n"), "2:13: expected a node (a), found 'b'");
     assert_eq!(wrong("nodes a\nat soon crash a\n"), "2:4: expected a time such as 500ms, 30s or 2min, found 'soon'");

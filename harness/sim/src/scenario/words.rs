@@ -41,7 +41,7 @@ impl<'a> Words<'a> {
         self.words.get(self.at).map(|&(_, word)| word)
     }
 
-    /// A word further on; 0 is the present one.
+    /// A word further on; 0 is the current one.
     pub(super) fn peek_at(&self, further: usize) -> Option<&'a str> {
         self.words.get(self.at + further).map(|&(_, word)| word)
     }
@@ -51,7 +51,7 @@ impl<'a> Words<'a> {
         self.text[..byte].chars().count() + 1
     }
 
-    /// An error at the present word.
+    /// An error at the current word.
     pub(super) fn expected(&self, what: &str) -> ScenarioError {
         let found = self.peek().map_or("the end of the line".to_owned(), |word| format!("'{word}'"));
         ScenarioError { line: self.line, column: self.column(), what: format!("expected {what}, found {found}") }

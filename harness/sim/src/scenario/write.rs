@@ -68,7 +68,6 @@ pub fn write(s: &Scenario) -> String {
 }
 
 /// An event with its time.
-#[doc(hidden)]
 pub fn at(event: &At<Event>) -> String {
     format!("at {} {}", span(event.time), describe(&event.what))
 }

@@ -1,4 +1,4 @@
-//! Draws faults. Each seed leaves many kinds out, so that the others happen more often and meet each other.
+//! Draws faults. Each seed leaves many kinds out, so that the others happen more often and overlap.
 
 use super::{Cluster, Draw, LAST_FAULT, REPAIR};
 use crate::scenario::{AgentFault, Event, describe};
@@ -18,7 +18,7 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
         (true, service),
         (cluster.hosts().len() > cluster.members.len(), remote_host),
         (cluster.has_arbiter, arbiter),
-        (cluster.has_guardians || cluster.has_watchdog_fencing, process),
+        (cluster.has_supervisors || cluster.has_watchdog_fencing, process),
     ];
     for (is_possible, fault) in kinds {
         let count = if is_possible && draw.chance(40) { draw.number(1..=3) } else { 0 };
@@ -63,9 +63,9 @@ fn gray_failures(draw: &mut Draw, cluster: &mut Cluster) {
     let mut kinds = Ordinary { from: Duration::from_secs(30), until: LAST_FAULT, pace: 2, ..Ordinary::for_all() };
     let Ordinary { unreachable, old_list, firewall, full_disk, notify, standstill, .. } = &mut kinds;
     leave_out(draw, [unreachable, old_list, firewall, full_disk, notify, standstill]);
-    let day = kinds.day(draw.0.random(), &cluster.members, &cluster.primitives);
-    cluster.events.extend(day.steps.iter().map(|step| (step.time, step.what.to_string())));
-    for event in &day.events {
+    let gray_schedule = kinds.gray_schedule(draw.0.random(), &cluster.members, &cluster.primitives);
+    cluster.events.extend(gray_schedule.steps.iter().map(|step| (step.time, step.what.to_string())));
+    for event in &gray_schedule.events {
         cluster.at(event.time, describe(&event.what));
         // The repair of an old node list needs a restart, and other faults may keep a node from stopping.
         if let Event::Stop(node) = &event.what {
@@ -106,7 +106,7 @@ fn arbiter(draw: &mut Draw, cluster: &mut Cluster, time: Duration) {
     cluster.at(time + draw.seconds(1..=60), format!("arbiter {repair}"));
 }
 
-/// A node or its guardian is killed, the node fails to start again, or the watchdog resets the machine.
+/// A node or its supervisor is killed, the node fails to start again, or the watchdog resets the machine.
 fn process(draw: &mut Draw, cluster: &mut Cluster, time: Duration) {
     let (member, repair) = (draw.one_of(&cluster.members), time + draw.seconds(1..=60));
     match draw.number(1..=5) {

@@ -11,8 +11,8 @@ pub(super) fn draw(draw: &mut Draw, cluster: &mut Cluster) {
     if policy != "suicide" {
         options += &draw.some_of(12, &["stonith-action=off"]);
     }
-    cluster.has_guardians = draw.chance(30);
-    if cluster.has_guardians {
+    cluster.has_supervisors = draw.chance(30);
+    if cluster.has_supervisors {
         cluster.state(format!("guardian {members}"));
     }
     cluster.has_watchdog_fencing = !cluster.has_two_quorums && draw.chance(30);

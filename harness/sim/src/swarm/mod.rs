@@ -87,10 +87,10 @@ struct Cluster {
     guests: Vec<String>,
     links: u8,
     has_arbiter: bool,
-    /// Whether the quorum options let two partitions act at once, so that only a power switch protects.
+    /// Whether the quorum options let two partitions act at once, so that only a fence device protects.
     has_two_quorums: bool,
     has_watchdog_fencing: bool,
-    has_guardians: bool,
+    has_supervisors: bool,
     has_utilization: bool,
     has_ticket: bool,
     /// The resources at the top of the first configuration.

@@ -82,7 +82,7 @@ pub(super) fn resource(draw: &mut Draw, cluster: &mut Cluster, number: usize) ->
     let meta = draw.some_of(35, &["notify=true", "interleave=true", "ordered=true"]);
     let clone = |of: &str, limits: String| format!("clone {id} {of} meta {limits}{meta}");
     let clone_max = format!("clone-max={}", draw.number(count.min(2)..=count + 1));
-    // Clones need no capacity. The scheduler, like Pacemaker's, may let them displace other resources in turn for ever.
+    // Clones need no capacity. The scheduler, like Pacemaker's, may let them displace other resources in turn forever.
     let needs_capacity = cluster.has_utilization;
     let (kind, lines) = match draw.number(1..=20) {
         1..=6 => (Kind::Primitive, vec![primitive(draw, needs_capacity, &id)]),
@@ -158,7 +158,7 @@ fn constraints(draw: &mut Draw, cluster: &mut Cluster, Resource { id, kind, .. }
     let (role, action) = if other_kind == Kind::Promotable { (":Promoted", "promote") } else { ("", "start") };
     if *kind != Kind::Bundle && draw.chance(80) {
         let is_single = |kind| matches!(kind, Kind::Primitive | Kind::Group);
-        // The scheduler, like Pacemaker's, may move a clone for ever that has to avoid another one.
+        // The scheduler, like Pacemaker's, may move a clone forever that has to avoid another one.
         let apart = if is_single(*kind) || is_single(other_kind) { "-inf" } else { "inf" };
         let score = draw.one_of(&["inf", "inf", "inf", "100", apart]);
         cluster.configure(format!("colocation with-{id} {score}: {id} {other}{role}"));

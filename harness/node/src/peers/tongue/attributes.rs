@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::controller::hear_ballot;
+use super::controller::decode_ballot;
 use super::element::{Draft, Element};
-use super::{Codec, Said, Scene, Unreadable};
+use super::{Codec, Outgoing, Scene, Unreadable};
 use cib_core::rules::parse_interval;
 use policy_core::coordinator::attributes::{Attribute, Message, Request, SyncPoint, Update, Value};
 
@@ -16,33 +16,33 @@ const ANNOUNCED: &str = "#attrd-protocol";
 const TICKET: &str = "metronome_ticket";
 
 impl Codec {
-    pub(super) fn say_attributes(&mut self, message: &Message, scene: Scene<'_>) -> Vec<Said> {
+    pub(super) fn encode_attributes(&mut self, message: &Message, scene: Scene<'_>) -> Vec<Outgoing> {
         let name = |id: &Option<u32>| id.and_then(|id| scene.names.get(&id)).map(String::as_str);
-        let to_all = |texts: Vec<Draft>| texts.into_iter().map(|text| Said::to(None, text)).collect();
+        let to_all = |texts: Vec<Draft>| texts.into_iter().map(|text| Outgoing::to(None, text)).collect();
         match message {
-            Message::Request(request) => to_all(self.say_request(request, scene)),
+            Message::Request(request) => to_all(self.encode_request(request, scene)),
             Message::Awaited { ticket, request, .. } => {
-                let mut texts = self.say_request(request, scene);
+                let mut texts = self.encode_request(request, scene);
                 let last = texts.pop().map(|text| text.with(TICKET, ticket));
                 to_all(texts.into_iter().chain(last).collect())
             }
             Message::Confirm { .. } => Vec::new(),
-            Message::Vote { to, ballot } => vec![self.say_ballot(name(to), ballot, scene)],
+            Message::Vote { to, ballot } => vec![self.encode_ballot(name(to), ballot, scene)],
             Message::Sync { to, from_writer, attributes } => {
                 let values = attributes.iter().flat_map(|(name, attribute)| {
-                    attribute.values.values().map(move |value| say_value(name, attribute, value, scene))
+                    attribute.values.values().map(move |value| encode_value(name, attribute, value, scene))
                 });
-                vec![Said::to(name(to), envelope("sync-response", *from_writer).children(values))]
+                vec![Outgoing::to(name(to), envelope("sync-response", *from_writer).children(values))]
             }
         }
     }
 
     /// Updates go one by one, which every release of 2.1 understands. No manager sends its peers a `refresh`, or
     /// removes a node that was fenced.
-    fn say_request(&self, request: &Request, scene: Scene<'_>) -> Vec<Draft> {
+    fn encode_request(&self, request: &Request, scene: Scene<'_>) -> Vec<Draft> {
         let envelope = |task| envelope(task, scene.is_writer);
         match request {
-            Request::Update(updates) => updates.iter().map(|update| self.say_update(update, scene)).collect(),
+            Request::Update(updates) => updates.iter().map(|update| self.encode_update(update, scene)).collect(),
             Request::UpdateDelay { name, delay_ms } => {
                 let text = envelope("update-delay").with("attr_name", name).with("attr_host", &self.name);
                 vec![text.with("attr_dampening", format_args!("{delay_ms}ms"))]
@@ -59,7 +59,7 @@ impl Codec {
         }
     }
 
-    fn say_update(&self, update: &Update, scene: Scene<'_>) -> Draft {
+    fn encode_update(&self, update: &Update, scene: Scene<'_>) -> Draft {
         let node = update.node.as_deref().unwrap_or(&self.name);
         let value = if update.name == ANNOUNCED { Some(PROTOCOL) } else { update.value.as_deref() };
         envelope(if update.set_delay { "update-both" } else { "update" }, scene.is_writer)
@@ -81,7 +81,7 @@ fn envelope(task: &str, is_writer: bool) -> Draft {
     text.with("attr_version", PROTOCOL).with("attr_writer", if is_writer { 3 } else { 2 })
 }
 
-fn say_value(name: &str, attribute: &Attribute, value: &Value, scene: Scene<'_>) -> Draft {
+fn encode_value(name: &str, attribute: &Attribute, value: &Value, scene: Scene<'_>) -> Draft {
     Draft::new("attrd_add_value_xml")
         .with("attr_name", name)
         .maybe("attr_set", attribute.set.as_ref())
@@ -95,20 +95,20 @@ fn say_value(name: &str, attribute: &Attribute, value: &Value, scene: Scene<'_>)
         .with("attrd_is_force_write", 0)
 }
 
-pub(super) fn hear(root: Element<'_>, to: Option<&str>, scene: Scene<'_>) -> Result<Message, Unreadable> {
+pub(super) fn decode(root: Element<'_>, to: Option<&str>, scene: Scene<'_>) -> Result<Message, Unreadable> {
     let to = to.and_then(|name| scene.id_of(name));
     if matches!(root.attr("crm_task"), Some("vote" | "no-vote")) {
-        return Ok(Message::Vote { to, ballot: hear_ballot(root)? });
+        return Ok(Message::Vote { to, ballot: decode_ballot(root)? });
     }
     let request = match root.attr("task").unwrap_or_default() {
         "sync-response" => {
-            let attributes = hear_values(root, scene)?;
+            let attributes = decode_values(root, scene)?;
             return Ok(Message::Sync { to, from_writer: root.attr("attr_writer") == Some("3"), attributes });
         }
         "update" | "update-both" if root.children().next().is_some() => {
-            Request::Update(root.children().map(|op| hear_update(op, scene)).collect::<Result<_, _>>()?)
+            Request::Update(root.children().map(|op| decode_update(op, scene)).collect::<Result<_, _>>()?)
         }
-        "update" | "update-both" => Request::Update(vec![hear_update(root, scene)?]),
+        "update" | "update-both" => Request::Update(vec![decode_update(root, scene)?]),
         "update-delay" => {
             let delay_ms = milliseconds(root, "attr_dampening").ok_or(Unreadable::Lacks("attr_dampening"))?;
             Request::UpdateDelay { name: root.text("attr_name")?, delay_ms }
@@ -131,7 +131,7 @@ fn milliseconds(element: Element<'_>, name: &str) -> Option<u64> {
     element.attr(name).and_then(|text| parse_interval(text).ok()).map(u64::from)
 }
 
-fn hear_update(element: Element<'_>, scene: Scene<'_>) -> Result<Update, Unreadable> {
+fn decode_update(element: Element<'_>, scene: Scene<'_>) -> Result<Update, Unreadable> {
     let node = element.owned("attr_host").filter(|node| !node.is_empty()).ok_or(Unreadable::Lacks("attr_host"))?;
     Ok(Update {
         delay_ms: milliseconds(element, "attr_dampening"),
@@ -152,10 +152,10 @@ fn is_remote(node: &str, scene: Scene<'_>) -> bool {
     scene.id_of(node).is_none() && states.any(|n| doc.id(n) == Some(node) && doc.attr(n, "remote_node").is_some())
 }
 
-fn hear_values(root: Element<'_>, scene: Scene<'_>) -> Result<BTreeMap<String, Attribute>, Unreadable> {
+fn decode_values(root: Element<'_>, scene: Scene<'_>) -> Result<BTreeMap<String, Attribute>, Unreadable> {
     let mut attributes = BTreeMap::<String, Attribute>::new();
     for element in root.children() {
-        let update = hear_update(element, scene)?;
+        let update = decode_update(element, scene)?;
         let (attribute, node) = (attributes.entry(update.name).or_default(), update.node.unwrap_or_default());
         (attribute.private, attribute.utilization) = (update.private, update.utilization);
         (attribute.delay_ms, attribute.set) = (update.delay_ms.unwrap_or(0), update.set);

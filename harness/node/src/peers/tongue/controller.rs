@@ -1,7 +1,7 @@
 //! The messages between controllers ([PP-3] to [PP-5], [CT-1.4]).
 
 use super::element::{Draft, Element};
-use super::{Codec, Group, Heard, Said, Scene, Unreadable, action};
+use super::{Codec, Group, Heard, Outgoing, Scene, Unreadable, action};
 use crate::histories::agent_in;
 use crate::wire::Envelope;
 use bytes::Bytes;
@@ -86,7 +86,7 @@ impl Codec {
     }
 
     /// A vote, or with `to` the answer to one. Attribute managers use the same ([PP-3.4]).
-    pub(super) fn say_ballot(&mut self, to: Option<&str>, ballot: &Ballot, scene: Scene<'_>) -> Said {
+    pub(super) fn encode_ballot(&mut self, to: Option<&str>, ballot: &Ballot, scene: Scene<'_>) -> Outgoing {
         let task = if ballot.age.is_some() { "vote" } else { "no-vote" };
         let text = self
             .envelope(task, ("crmd", "crmd"), to, scene)
@@ -95,17 +95,17 @@ impl Codec {
             .with("election-id", ballot.round)
             .maybe("election-age-sec", ballot.age.map(|age| age.as_secs()))
             .maybe("election-age-nano-sec", ballot.age.map(|age| age.subsec_micros()));
-        Said { kind: Some(Group::Controllers.kind()), ..Said::to(to, text) }
+        Outgoing { kind: Some(Group::Controllers.kind()), ..Outgoing::to(to, text) }
     }
 
-    pub(super) fn say_controller(&mut self, to: Receiver, message: &Message, scene: Scene<'_>) -> Option<Said> {
+    pub(super) fn encode_controller(&mut self, to: Receiver, message: &Message, scene: Scene<'_>) -> Option<Outgoing> {
         let to = match to {
             Receiver::Node(id) => Some(scene.names.get(&id)?.as_str()),
             Receiver::All | Receiver::Dc => None,
         };
         let mut request = |task, from, system| self.envelope(task, (from, system), to, scene);
         let text = match message {
-            Message::Vote(ballot) | Message::NoVote(ballot) => return Some(self.say_ballot(to, ballot, scene)),
+            Message::Vote(ballot) | Message::NoVote(ballot) => return Some(self.encode_ballot(to, ballot, scene)),
             Message::Hello => request("hello", "crmd", "crmd"),
             Message::Noop { from_dc } => request("noop", if *from_dc { "dc" } else { "crmd" }, "crmd"),
             Message::JoinAnnounce => request("join_announce", "crmd", "dc"),
@@ -147,38 +147,38 @@ impl Codec {
                 envelope.payload("crm_xml", &self.result(place, resource, key, operation_key, report).0)
             }
             Message::Invoke { action, key, feature_set } => {
-                return Some(self.say_action(to, action, key, feature_set, scene));
+                return Some(self.encode_action(to, action, key, feature_set, scene));
             }
             Message::DoShutdown
             | Message::ClearFailures(_)
             | Message::MaintenanceNodes(_)
             | Message::FailResource { .. }
-            | Message::DeleteHistory(_) => return self.say_order(to, message, scene),
+            | Message::DeleteHistory(_) => return self.encode_order(to, message, scene),
         };
-        Some(Said::to(to, text))
+        Some(Outgoing::to(to, text))
     }
 
     /// An action of a graph ([CT-5.6]). Only the operations of resources go to the executor.
-    fn say_action(
+    fn encode_action(
         &mut self,
         to: Option<&str>,
         action: &Action,
         key: &str,
         feature_set: &str,
         scene: Scene<'_>,
-    ) -> Said {
+    ) -> Outgoing {
         if action.element.kind == ElementKind::Resource {
             let payload = action::write(action, Some(key), feature_set);
             let text = self.envelope("lrm_invoke", ("tengine", "lrmd"), to, scene).payload("crm_xml", &payload.0);
-            return Said { kind: Some(EXECUTOR), ..Said::to(to, text) };
+            return Outgoing { kind: Some(EXECUTOR), ..Outgoing::to(to, text) };
         }
         let text = self.envelope(&action.element.operation, ("tengine", "crmd"), to, scene);
         let text = text.maybe("transition-key", Some(key).filter(|key| !key.is_empty()));
-        Said::to(to, text.payload("crm_xml", &action::write(action, None, feature_set).0))
+        Outgoing::to(to, text.payload("crm_xml", &action::write(action, None, feature_set).0))
     }
 
     /// An order that has no action of its own here, and that Pacemaker sends as one.
-    fn say_order(&mut self, to: Option<&str>, message: &Message, scene: Scene<'_>) -> Option<Said> {
+    fn encode_order(&mut self, to: Option<&str>, message: &Message, scene: Scene<'_>) -> Option<Outgoing> {
         let feature_set = self.feature_set.to_string();
         let order = |kind, task: &str, place: Option<&Place>, resource: Option<Primitive>, key: &str| {
             let name = resource.as_ref().map_or_else(|| task.to_owned(), |r| format!("{}_{task}_0", r.id));
@@ -221,26 +221,26 @@ impl Codec {
             Message::DeleteHistory(Deletion { resource, place, key: None, .. }) => {
                 let task = if resource.is_some() { "lrm_delete" } else { "probe_again" };
                 let action = order(ElementKind::Resource, task, place.as_ref(), resource.as_deref().map(known), "");
-                return Some(self.say_as_tool(to, action, scene));
+                return Some(self.encode_as_tool(to, action, scene));
             }
             Message::FailResource { resource, remote, agent } => {
                 let place = remote.as_deref().map(|name| place_of(name, scene));
                 let agent = agent.clone().unwrap_or_else(|| known(resource));
                 let action = order(ElementKind::Resource, "lrm_fail", place.as_ref(), Some(agent), "");
-                return Some(self.say_as_tool(to, action, scene));
+                return Some(self.encode_as_tool(to, action, scene));
             }
             _ => return None,
         };
-        Some(self.say_action(to, &action, key, &feature_set, scene))
+        Some(self.encode_action(to, &action, key, &feature_set, scene))
     }
 
     /// A request as `crm_resource` makes it ([PP-5.6]). The rights of its user were checked here.
-    fn say_as_tool(&mut self, to: Option<&str>, mut action: Action, scene: Scene<'_>) -> Said {
+    fn encode_as_tool(&mut self, to: Option<&str>, mut action: Action, scene: Scene<'_>) -> Outgoing {
         set_meta(&mut action, "timeout", "60000");
         let payload = action::write(&action, Some(TOOL_KEY), &self.feature_set.to_string());
         let client = self.client.clone();
         let text = self.envelope(&action.element.operation, (&client, "crmd"), to, scene);
-        Said::to(to, text.with("acl_target", "root").with("crm_user", "root").payload("crm_xml", &payload.0))
+        Outgoing::to(to, text.with("acl_target", "root").with("crm_user", "root").payload("crm_xml", &payload.0))
     }
 
     /// A result that is not recorded, in the form of a history ([PP-5.5]).
@@ -292,10 +292,10 @@ impl Codec {
                 self.envelope("lrm_invoke", ("lrmd", client), to, scene).payload("crm_xml", &result.0)
             }
         };
-        self.frame(Group::Controllers, Said::to(to, text), scene)
+        self.frame(Group::Controllers, Outgoing::to(to, text), scene)
     }
 
-    pub(super) fn hear_controller(
+    pub(super) fn decode_controller(
         &self,
         root: Element<'_>,
         (from, sender): (u32, &str),
@@ -317,10 +317,10 @@ impl Codec {
         let message = match task {
             "hello" => Message::Hello,
             "noop" => Message::Noop { from_dc: of == "dc" },
-            "vote" => Message::Vote(hear_ballot(root)?),
-            "no-vote" => Message::NoVote(hear_ballot(root)?),
+            "vote" => Message::Vote(decode_ballot(root)?),
+            "no-vote" => Message::NoVote(decode_ballot(root)?),
             "join_announce" => Message::JoinAnnounce,
-            "join_offer" | "join_request" | "join_ack_nack" | "join_confirm" => hear_join(root, task)?,
+            "join_offer" | "join_request" | "join_ack_nack" | "join_confirm" => decode_join(root, task)?,
             "req_shutdown" => Message::ShutdownRequest,
             "do_shutdown" => Message::DoShutdown,
             "throttle" => {
@@ -344,15 +344,15 @@ impl Codec {
                 Message::ForgetNode { id: root.number("id").ok().filter(|&id| id > 0), name: root.owned("uname") }
             }
             "maintenance_nodes" => Message::MaintenanceNodes(action()?.0.maintenance),
-            "lrm_invoke" if of == "lrmd" => hear_result(root.payload("crm_xml")?)?,
-            "lrm_invoke" | "lrm_delete" | "clear_failcount" if of == "tengine" => hear_action(action()?)?,
+            "lrm_invoke" if of == "lrmd" => decode_result(root.payload("crm_xml")?)?,
+            "lrm_invoke" | "lrm_delete" | "clear_failcount" if of == "tengine" => decode_action(action()?)?,
             "ping" | "lrm_delete" | "lrm_fail" | "probe_again" if !to.is_none_or(|to| self.is_me(to)) => {
                 return Ok(Heard::Nothing);
             }
             "ping" | "lrm_delete" | "lrm_fail" | "probe_again" => {
                 let (asked, key) = match task {
                     "ping" => (Asked::State { of_dc: system == "dc" }, String::new()),
-                    _ => self.hear_tool(task, action()?)?,
+                    _ => self.decode_tool(task, action()?)?,
                 };
                 let (node, user) = (sender.to_owned(), root.owned("crm_user"));
                 let (systems, reference) = ((of.to_owned(), system.to_owned()), text("reference").to_owned());
@@ -363,7 +363,7 @@ impl Codec {
         Ok(Heard::Part(Envelope::Controller(receiver, message)))
     }
 
-    fn hear_tool(&self, task: &str, (action, key): (Action, String)) -> Result<(Asked, String), Unreadable> {
+    fn decode_tool(&self, task: &str, (action, key): (Action, String)) -> Result<(Asked, String), Unreadable> {
         let place = action.element.node.filter(|place| !self.is_me(&place.name));
         let resource = action.primitive.ok_or(Unreadable::Lacks("primitive"));
         let asked = match task {
@@ -394,7 +394,7 @@ fn read_action(root: Element<'_>, scene: Scene<'_>) -> Result<(Action, String), 
     Ok((action, payload.owned("transition-key").or_else(|| root.owned("transition-key")).unwrap_or_default()))
 }
 
-fn hear_action((action, key): (Action, String)) -> Result<Message, Unreadable> {
+fn decode_action((action, key): (Action, String)) -> Result<Message, Unreadable> {
     let resource = action.primitive.as_ref().map(|primitive| primitive.id.clone());
     Ok(match action.element.operation.as_str() {
         "delete" | "lrm_delete" => {
@@ -417,7 +417,7 @@ fn hear_action((action, key): (Action, String)) -> Result<Message, Unreadable> {
     })
 }
 
-fn hear_result(state: Element<'_>) -> Result<Message, Unreadable> {
+fn decode_result(state: Element<'_>) -> Result<Message, Unreadable> {
     let entry = state.find("lrm_rsc_op")?;
     let (rc, op_status) = (entry.number("rc-code")?, entry.number("op-status")?);
     Ok(Message::Result {
@@ -435,7 +435,7 @@ fn hear_result(state: Element<'_>) -> Result<Message, Unreadable> {
 }
 
 /// A vote or the answer to one. In spite of its name, the second part of an age counts microseconds ([CT-3.2]).
-pub(super) fn hear_ballot(root: Element<'_>) -> Result<Ballot, Unreadable> {
+pub(super) fn decode_ballot(root: Element<'_>) -> Result<Ballot, Unreadable> {
     let age = || -> Result<Duration, Unreadable> {
         let micros = Duration::from_micros(root.number::<u32>("election-age-nano-sec")?.into());
         Ok(Duration::from_secs(root.number("election-age-sec")?).saturating_add(micros))
@@ -448,7 +448,7 @@ pub(super) fn hear_ballot(root: Element<'_>) -> Result<Ballot, Unreadable> {
     })
 }
 
-fn hear_join(root: Element<'_>, task: &str) -> Result<Message, Unreadable> {
+fn decode_join(root: Element<'_>, task: &str) -> Result<Message, Unreadable> {
     let (join, dc_leaving) = (root.number("join_id")?, root.is("dc-leaving"));
     let feature_set: FeatureSet = root.number("crm_feature_set").or_else(|_| root.number("version"))?;
     Ok(match task {

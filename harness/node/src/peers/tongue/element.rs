@@ -29,7 +29,7 @@ impl<'d> Element<'d> {
         self.attr(name).map(str::to_owned)
     }
 
-    /// An attribute without which the message means nothing.
+    /// A required attribute.
     pub fn text(self, name: &'static str) -> Result<String, Unreadable> {
         self.owned(name).ok_or(Unreadable::Lacks(name))
     }
@@ -62,7 +62,7 @@ impl<'d> Element<'d> {
     }
 }
 
-/// An element of a message that is being made.
+/// A builder for an element of an outgoing message.
 pub struct Draft(pub Document);
 
 impl Draft {

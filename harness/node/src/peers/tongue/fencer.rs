@@ -1,7 +1,7 @@
 //! The messages between fencers ([PP-8], [CT-9.15]).
 
 use super::element::{Draft, Element};
-use super::{Codec, Group, Heard, Said, Scene, Unreadable};
+use super::{Codec, Group, Heard, Outgoing, Scene, Unreadable};
 use crate::wire::Envelope;
 use agents::fencer::{
     ActionOffer, DeviceOffer, FenceResult, Message, OperationId, OperationState, Order, Record, Request,
@@ -19,9 +19,9 @@ const BROADCAST: u32 = 1 << 20;
 /// In the flags of an offered device: it can turn a node on.
 const SUPPORTS_ON: u32 = 1 << 5;
 /// The timeout of an operation whose beginning was not heard here: the default of `stonith-timeout`.
-const USUAL_TIMEOUT_MS: u64 = 60_000;
+const DEFAULT_TIMEOUT_MS: u64 = 60_000;
 /// How many operations are remembered.
-const REMEMBERED: usize = 500;
+const MAX_OPERATIONS: usize = 500;
 
 /// What the first message of an operation says, and later ones repeat.
 #[derive(Clone, Debug, Default)]
@@ -52,7 +52,7 @@ impl Fencings {
     fn keep(&mut self, fencing: Fencing) {
         self.0.retain(|known| known.id != fencing.id);
         self.0.push_front(fencing);
-        self.0.truncate(REMEMBERED);
+        self.0.truncate(MAX_OPERATIONS);
     }
 }
 
@@ -91,7 +91,7 @@ impl Fencing {
             target: about.text("st_target")?,
             action: about.text("st_device_action")?,
             origin: sender.to_owned(),
-            timeout_ms: milliseconds(root, "st_timeout").unwrap_or(USUAL_TIMEOUT_MS),
+            timeout_ms: milliseconds(root, "st_timeout").unwrap_or(DEFAULT_TIMEOUT_MS),
             by_device: false,
         })
     }
@@ -104,14 +104,14 @@ impl Codec {
         self.fencings.get(id).cloned().unwrap_or_else(own)
     }
 
-    pub(super) fn say_fencer(&mut self, to: Option<&str>, message: &Message) -> Said {
+    pub(super) fn encode_fencer(&mut self, to: Option<&str>, message: &Message) -> Outgoing {
         let option = |allow_self: bool| if allow_self { ALLOW_SELF } else { 0 };
         let text = match message {
             Message::Query { record, relayed_from, allow_self } => {
-                let asker = self.fencing(relayed_from.as_ref().unwrap_or(&record.id));
+                let caller = self.fencing(relayed_from.as_ref().unwrap_or(&record.id));
                 let Record { id: OperationId(id), client, target, action, origin, timeout_ms, .. } = record.clone();
-                let options = asker.options | option(*allow_self);
-                let fencing = Fencing { id, client, target, action, origin, timeout_ms, options, ..asker };
+                let options = caller.options | option(*allow_self);
+                let fencing = Fencing { id, client, target, action, origin, timeout_ms, options, ..caller };
                 let text = fencing.about(fencing.command("st_query")).with("st_timeout", timeout_ms / 1000);
                 self.fencings.keep(fencing);
                 text.maybe("st_remote_op_relay", relayed_from.as_ref().map(|id| &id.0))
@@ -121,7 +121,7 @@ impl Codec {
                 let offer = Draft::new("stonith_query_capable_device_cb")
                     .with("st_target", &fencing.target)
                     .with("st-available-devices", devices.len())
-                    .children(devices.iter().map(|device| say_device(device, &fencing.action)));
+                    .children(devices.iter().map(|device| encode_device(device, &fencing.action)));
                 fencing.reply("st_query", &FenceResult::ok()).payload("st_calldata", &offer.0)
             }
             Message::Execute(order) => {
@@ -131,7 +131,7 @@ impl Codec {
                     .about(fencing.command("st_fence"))
                     .with("st_device_action", &order.action)
                     .with("st_timeout", order.timeout_ms / 1000)
-                    .with("st_delay", say_delay(order.delay_ms.map(|delay| delay / 1000)))
+                    .with("st_delay", encode_delay(order.delay_ms.map(|delay| delay / 1000)))
                     .maybe("st_device_id", order.device.as_ref());
                 self.fencings.keep(fencing);
                 text
@@ -140,10 +140,10 @@ impl Codec {
                 // Only the owner may hear it, also from a node that fences itself.
                 let fencing = self.fencing(id);
                 let text = fencing.about(fencing.reply("st_fence", result)).maybe("st_device_id", device.as_ref());
-                return Said::to(Some(to.unwrap_or(&fencing.origin)), text);
+                return Outgoing::to(Some(to.unwrap_or(&fencing.origin)), text);
             }
             Message::Finished { record, merged } => {
-                let end = say_record("st_notify_fence", record).with("state", record.state.code());
+                let end = encode_record("st_notify_fence", record).with("state", record.state.code());
                 let text =
                     Draft::new("st-reply").with("t", "st_notify").with("subt", "broadcast").with("st_op", "st_notify");
                 let end = end.with("st_clientid", self.fencing(&record.id).client_id);
@@ -153,7 +153,7 @@ impl Codec {
                 let client = request.client.clone();
                 let fencing = Fencing { client, options: option(request.allow_self), ..self.fencing(placeholder) };
                 let timed = |text: Draft| {
-                    text.with("st_timeout", request.timeout_s).with("st_delay", say_delay(request.delay_s))
+                    text.with("st_timeout", request.timeout_s).with("st_delay", encode_delay(request.delay_s))
                 };
                 let about = timed(Draft::new("stonith_api_fence_with_delay"))
                     .with("st_target", &request.target)
@@ -164,7 +164,7 @@ impl Codec {
             Message::History { records, differential } => {
                 let entries = records.iter().map(|record| {
                     let (date, nanoseconds) = record.completed.unwrap_or_default();
-                    let entry = say_record("st_execute", record).with("st_state", record.state.code());
+                    let entry = encode_record("st_execute", record).with("st_state", record.state.code());
                     entry.with("st_date", date).with("st_date_nsec", nanoseconds)
                 });
                 let list =
@@ -173,10 +173,10 @@ impl Codec {
             }
             Message::Cleanup { target } => history(CLEAN_UP, |payload| payload.maybe("st_target", target.as_ref())),
         };
-        Said::to(to, text)
+        Outgoing::to(to, text)
     }
 
-    pub(super) fn hear_fencer(
+    pub(super) fn decode_fencer(
         &mut self,
         root: Element<'_>,
         sender: &str,
@@ -187,34 +187,34 @@ impl Codec {
         let id = || root.text("st_remote_op").map(OperationId);
         let message = match (root.name() == "st-reply", operation) {
             (false, "poke" | "st_timeout_update" | "rm_node_cache") => return Ok(Heard::Nothing),
-            (false, "st_query" | "st_fence" | "st_relay") => self.hear_request(root, operation, sender)?,
-            (false, "st_fence_history") => hear_history(root)?,
+            (false, "st_query" | "st_fence" | "st_relay") => self.decode_request(root, operation, sender)?,
+            (false, "st_fence_history") => decode_history(root)?,
             (true, "st_query") => {
                 let offers = root.payload("st_calldata").into_iter().flat_map(Element::children);
-                Message::Offer { id: id()?, devices: offers.map(hear_device).collect::<Result<_, _>>()? }
+                Message::Offer { id: id()?, devices: offers.map(decode_device).collect::<Result<_, _>>()? }
             }
             (true, "st_fence" | "st_notify") if root.attr("subt") == Some("broadcast") => {
-                Message::Finished { record: self.hear_end(root, scene)?, merged: root.is("st_op_merged") }
+                Message::Finished { record: self.decode_end(root, scene)?, merged: root.is("st_op_merged") }
             }
             (true, "st_fence") => {
                 let (id, device) = (id()?, root.owned("st_device_id"));
                 let device = device.filter(|_| self.fencings.get(&id).is_some_and(|known| known.by_device));
-                Message::Executed { id, device, result: hear_result(root) }
+                Message::Executed { id, device, result: decode_result(root) }
             }
             (true, _) => return Ok(Heard::Nothing),
             (false, _) => {
                 let why = Unreadable::task(operation);
                 let client_id = root.owned("st_clientid").unwrap_or_default();
-                let asker = Fencing { client_id, call: root.number("st_callid").unwrap_or(0), ..Fencing::default() };
+                let caller = Fencing { client_id, call: root.number("st_callid").unwrap_or(0), ..Fencing::default() };
                 let refusal = FenceResult::failed(76, ExecutionStatus::Invalid, why.to_string());
-                let said = Said::to(Some(sender), asker.reply(operation, &refusal));
-                return Ok(Heard::Refused(why, self.frame(Group::Fencers, said, scene)));
+                let outgoing = Outgoing::to(Some(sender), caller.reply(operation, &refusal));
+                return Ok(Heard::Refused(why, self.frame(Group::Fencers, outgoing, scene)));
             }
         };
         Ok(Heard::Part(Envelope::Fencer(to.map(|_| self.name.clone()), message)))
     }
 
-    fn hear_request(&mut self, root: Element<'_>, operation: &str, sender: &str) -> Result<Message, Unreadable> {
+    fn decode_request(&mut self, root: Element<'_>, operation: &str, sender: &str) -> Result<Message, Unreadable> {
         let fencing = Fencing::read(root, sender)?;
         let Fencing { client, target, action, origin, timeout_ms, .. } = fencing.clone();
         let (id, allow_self) = (OperationId(fencing.id.clone()), fencing.options & ALLOW_SELF != 0);
@@ -244,11 +244,11 @@ impl Codec {
     }
 
     /// The end of an operation. A node that has fenced itself sends no more than the answer to its order, but to all.
-    fn hear_end(&self, root: Element<'_>, scene: Scene<'_>) -> Result<Record, Unreadable> {
+    fn decode_end(&self, root: Element<'_>, scene: Scene<'_>) -> Result<Record, Unreadable> {
         let end = root.payload("st_calldata").unwrap_or(root);
-        let by_result = if hear_result(end).is_ok() { OperationState::Done } else { OperationState::Failed };
+        let by_result = if decode_result(end).is_ok() { OperationState::Done } else { OperationState::Failed };
         let state = state_of(end, "state").filter(|state| state.is_final()).unwrap_or(by_result);
-        let mut record = Record { completed: Some((scene.clock, 0)), ..hear_record(end, state)? };
+        let mut record = Record { completed: Some((scene.clock, 0)), ..decode_record(end, state)? };
         if let Some(known) = self.fencings.get(&record.id) {
             record.action.clone_from(&known.action);
             record.timeout_ms = known.timeout_ms;
@@ -263,7 +263,7 @@ fn history(option: u32, fill: impl FnOnce(Draft) -> Draft) -> Draft {
     text.payload("st_calldata", &fill(Draft::new("stonith_send_broadcast_history")).0)
 }
 
-fn hear_history(root: Element<'_>) -> Result<Message, Unreadable> {
+fn decode_history(root: Element<'_>) -> Result<Message, Unreadable> {
     let payload = root.payload("st_calldata")?;
     if root.number::<u32>("st_callopt")? & CLEAN_UP != 0 {
         return Ok(Message::Cleanup { target: payload.owned("st_target") });
@@ -272,13 +272,13 @@ fn hear_history(root: Element<'_>) -> Result<Message, Unreadable> {
     let record = |entry: Element<'_>| {
         let state = state_of(entry, "st_state").ok_or(Unreadable::Lacks("st_state"))?;
         let date = (entry.number("st_date").unwrap_or(0), entry.number("st_date_nsec").unwrap_or(0));
-        Ok(Record { completed: state.is_final().then_some(date), ..hear_record(entry, state)? })
+        Ok(Record { completed: state.is_final().then_some(date), ..decode_record(entry, state)? })
     };
     let records = list.into_iter().flat_map(Element::children).map(record).collect::<Result<_, Unreadable>>()?;
     Ok(Message::History { records, differential: list.is_some_and(|list| list.is("st_differential")) })
 }
 
-fn say_record(name: &str, record: &Record) -> Draft {
+fn encode_record(name: &str, record: &Record) -> Draft {
     let text = Draft::new(name)
         .with("st_remote_op", &record.id.0)
         .with("st_target", &record.target)
@@ -289,7 +289,7 @@ fn say_record(name: &str, record: &Record) -> Draft {
     with_result(text, record.result.as_ref().unwrap_or(&FenceResult::ok()))
 }
 
-fn hear_record(element: Element<'_>, state: OperationState) -> Result<Record, Unreadable> {
+fn decode_record(element: Element<'_>, state: OperationState) -> Result<Record, Unreadable> {
     Ok(Record {
         id: OperationId(element.text("st_remote_op")?),
         target: element.text("st_target")?,
@@ -299,8 +299,8 @@ fn hear_record(element: Element<'_>, state: OperationState) -> Result<Record, Un
         client: element.owned("st_clientname").unwrap_or_default(),
         state,
         completed: None,
-        result: state.is_final().then(|| hear_result(element)),
-        timeout_ms: USUAL_TIMEOUT_MS,
+        result: state.is_final().then(|| decode_result(element)),
+        timeout_ms: DEFAULT_TIMEOUT_MS,
     })
 }
 
@@ -310,7 +310,7 @@ fn state_of(element: Element<'_>, name: &'static str) -> Option<OperationState> 
     [Query, Exec, Done, Duplicate, Failed].into_iter().find(|state| state.code() == code)
 }
 
-/// Adds a result, also as the negative error number that older peers go by.
+/// Adds a result, also as the negative error number that older peers use.
 pub fn with_result(text: Draft, result: &FenceResult) -> Draft {
     let number = match result.status {
         _ if result.is_ok() => 0,
@@ -328,7 +328,7 @@ pub fn with_result(text: Draft, result: &FenceResult) -> Draft {
 }
 
 /// Success needs a number that says so: a result without any has failed.
-fn hear_result(element: Element<'_>) -> FenceResult {
+fn decode_result(element: Element<'_>) -> FenceResult {
     let failed = u8::from(element.attr("st_rc") != Some("0"));
     let status = element.number("op-status").map_or(Some(ExecutionStatus::Done), ExecutionStatus::from_code);
     FenceResult {
@@ -339,7 +339,7 @@ fn hear_result(element: Element<'_>) -> FenceResult {
     }
 }
 
-fn say_delay(seconds: Option<u64>) -> String {
+fn encode_delay(seconds: Option<u64>) -> String {
     seconds.map_or_else(|| "-1".to_owned(), |seconds| seconds.to_string())
 }
 
@@ -347,7 +347,7 @@ fn milliseconds(element: Element<'_>, seconds: &'static str) -> Option<u64> {
     element.number::<u32>(seconds).ok().map(|seconds| u64::from(seconds) * 1000)
 }
 
-fn say_device(device: &DeviceOffer, action: &str) -> Draft {
+fn encode_device(device: &DeviceOffer, action: &str) -> Draft {
     let with_action = |text: Draft, offer: ActionOffer| {
         let seconds = |ms: u64| Some(ms.div_ceil(1000)).filter(|&seconds| seconds > 0);
         text.maybe("st_required", offer.required.then_some(1))
@@ -367,7 +367,7 @@ fn say_device(device: &DeviceOffer, action: &str) -> Draft {
     with_action(text, device.requested).children(parts)
 }
 
-fn hear_device(element: Element<'_>) -> Result<DeviceOffer, Unreadable> {
+fn decode_device(element: Element<'_>) -> Result<DeviceOffer, Unreadable> {
     let offer = |element: Element<'_>| ActionOffer {
         timeout_ms: milliseconds(element, "st_action_timeout"),
         delay_max_ms: milliseconds(element, "st_delay_max").unwrap_or(0),

@@ -9,12 +9,12 @@ use std::io::Read;
 
 /// The length of a frame before its text.
 const HEAD: usize = 592;
-/// The room for a node's name, with its final 0 byte.
+/// The size of the name field, including the terminating NUL.
 const NAME: usize = 256;
-/// Texts of this length are packed.
+/// Texts of at least this length are compressed.
 const PACKED_FROM: usize = 128 << 10;
-/// The longest text that is unpacked.
-pub(super) const LONGEST_TEXT: usize = 256 << 20;
+/// The maximum length of a decompressed text.
+pub(super) const MAX_TEXT_LEN: usize = 256 << 20;
 
 /// The sender or the receiver of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -97,8 +97,8 @@ impl Frame<'_> {
 }
 
 fn unpack(packed: &[u8], length: usize) -> Result<Vec<u8>, Unreadable> {
-    if length > LONGEST_TEXT {
-        return Err(Unreadable::TooLong { length, limit: LONGEST_TEXT });
+    if length > MAX_TEXT_LEN {
+        return Err(Unreadable::TooLong { length, limit: MAX_TEXT_LEN });
     }
     let mut text = Vec::new();
     BzDecoder::new(packed).take(length as u64).read_to_end(&mut text).map_err(|_| Unreadable::Frame)?;

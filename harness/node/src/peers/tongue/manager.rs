@@ -1,13 +1,13 @@
 //! The messages between managers of the CIB ([PP-6]).
 
 use super::element::{Draft, Element};
-use super::{Codec, Group, Said, Scene, Unreadable};
+use super::{Codec, Group, Outgoing, Scene, Unreadable};
 use bytes::Bytes;
 use cib_core::cib::{Code, Operation, Request, peer};
 use cib_core::xml::Document;
 
 /// The longest request of a tool. After a longer one, Pacemaker's managers have lost their connections ([PP-2.6]).
-const LONGEST_REQUEST: usize = 1 << 20;
+const MAX_REQUEST_LEN: usize = 1 << 20;
 
 /// Who waits for the answer to a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub struct Client {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Manager {
-    /// A request to carry out: by all, or by the node that it names as its host.
+    /// A request to execute: by all, or by the node that it names as its host.
     Request(Client, Box<Request>),
     /// The answer to a request that had a host.
     Reply(Client, Operation, Result<Option<Document>, Code>),
@@ -66,7 +66,7 @@ impl Codec {
         Client { node: self.name.clone(), id: self.client.clone(), call, options: 0 }
     }
 
-    /// Whether a request was made by this start of this node.
+    /// Whether a request was made by this incarnation of this node.
     pub fn is_client(&self, client: &Client) -> bool {
         client.id == self.client
     }
@@ -80,7 +80,7 @@ impl Codec {
             let text = of_client(Draft::new("cib-reply").with("t", "cib").with("cib_op", operation), client);
             text.with("cib_isreplyto", &client.node)
         };
-        let said = match message {
+        let outgoing = match message {
             Manager::Request(client, request) => {
                 let user = request.user.as_deref().unwrap_or("hacluster");
                 let text = of_client(Draft(request.to_message()), client)
@@ -90,21 +90,21 @@ impl Codec {
                     .with("src", &self.name)
                     .with("cib_delegated_from", &client.node);
                 if request.section.as_deref() != Some("status")
-                    && peer::write(&text.0, text.0.root()).len() > LONGEST_REQUEST
+                    && peer::write(&text.0, text.0.root()).len() > MAX_REQUEST_LEN
                 {
                     return Err(Code::Einval);
                 }
-                Said::to(request.host.as_deref(), text)
+                Outgoing::to(request.host.as_deref(), text)
             }
             Manager::Reply(client, operation, result) => {
                 let code = result.as_ref().err().map_or(0, |code| number_of(*code));
                 let text = reply(client, operation.wire_name()).with("cib_rc", code);
                 let output = result.iter().flatten();
-                Said::to(Some(&client.node), output.fold(text, |text, output| text.payload("cib_calldata", output)))
+                Outgoing::to(Some(&client.node), output.fold(text, |text, output| text.payload("cib_calldata", output)))
             }
             Manager::NoUpgrade(client, code) => {
                 let text = reply(client, "cib_upgrade").with("cib_delegated_from", &client.node);
-                Said::to(Some(&client.node), text.with("cib_upgrade_rc", number_of(*code)))
+                Outgoing::to(Some(&client.node), text.with("cib_upgrade_rc", number_of(*code)))
             }
             Manager::Copy { client, repairs, document } => {
                 let text = of_client(Draft::new("copy").with("t", "cib").with("cib_op", "cib_replace"), client)
@@ -114,11 +114,11 @@ impl Codec {
                     .with("cib_update", true)
                     .with("crm_feature_set", &self.feature_set)
                     .with("digest", peer::digest(document, document.root()));
-                Said::to(repairs.as_deref(), text.payload("cib_calldata", document))
+                Outgoing::to(repairs.as_deref(), text.payload("cib_calldata", document))
             }
             Manager::Ping { number } => {
                 let text = Draft::new("ping").with("t", "cib").with("cib_op", "ping").with("cib_ping_id", number);
-                Said::to(None, text.with("crm_feature_set", &self.feature_set))
+                Outgoing::to(None, text.with("crm_feature_set", &self.feature_set))
             }
             Manager::Pong { to, number, digest } => {
                 let answer = Draft::new("ping_response")
@@ -127,13 +127,13 @@ impl Codec {
                     .with("cib_ping_id", number)
                     .payload("cib_calldata", &Draft::of_root("cib", scene.cib).0);
                 let text = reply(&Client { node: to.clone(), ..Client::default() }, "ping").with("cib_rc", 0);
-                Said::to(Some(to), text.payload("cib_calldata", &answer.0))
+                Outgoing::to(Some(to), text.payload("cib_calldata", &answer.0))
             }
             Manager::Farewell => {
-                Said::to(None, Draft::new("exit-notification").with("t", "cib").with("cib_op", "cib_shutdown_req"))
+                Outgoing::to(None, Draft::new("exit-notification").with("t", "cib").with("cib_op", "cib_shutdown_req"))
             }
         };
-        Ok(self.frame(Group::Cib, said, scene))
+        Ok(self.frame(Group::Cib, outgoing, scene))
     }
 }
 
@@ -148,7 +148,7 @@ fn of_client(text: Draft, client: &Client) -> Draft {
 }
 
 /// Reads a message for the node `me`; `None` if it needs no reaction.
-pub(super) fn hear(root: Element<'_>, me: &str) -> Result<Option<Manager>, Unreadable> {
+pub(super) fn decode(root: Element<'_>, me: &str) -> Result<Option<Manager>, Unreadable> {
     let operation = root.attr("cib_op").unwrap_or_default();
     let client = |node| Client {
         node: root.owned(node).unwrap_or_default(),

@@ -1,13 +1,11 @@
-//! Pacemaker's tongue: the messages of this node's parts in the form that Pacemaker 2.1 has on the wire, and back. No
-//! I/O.
+//! The Pacemaker codec: translates between this node's messages and the wire protocol of Pacemaker 2.1. No I/O.
 //!
-//! A [`Codec`] keeps only what that form needs beyond a message itself: counters, and the fields of a fencing request
-//! that its answers repeat.
+//! A [`Codec`] keeps only what that protocol needs beyond a message itself: counters, and the fields of a fencing
+//! request that its answers repeat.
 
 mod action;
 mod attributes;
 mod controller;
-#[doc(hidden)]
 pub mod element;
 mod fencer;
 mod frame;
@@ -16,7 +14,6 @@ mod manager;
 mod tests;
 
 pub use controller::{Asked, Tool};
-#[doc(hidden)]
 pub use fencer::with_result;
 pub use manager::{Client, Manager};
 
@@ -93,7 +90,7 @@ pub enum Unreadable {
         /// The longest text that is read.
         limit: usize,
     },
-    /// The text is no XML element.
+    /// The text is not an XML element.
     #[error("it is not XML: {0}")]
     Xml(#[from] XmlError),
     /// An attribute or element is missing or has no usable value.
@@ -111,7 +108,7 @@ impl Unreadable {
     }
 }
 
-/// What a codec has to know of its node.
+/// The context that the codec needs from its node.
 #[derive(Clone, Copy)]
 pub struct Scene<'a> {
     /// Ids and names of the members.
@@ -130,7 +127,7 @@ impl Scene<'_> {
     }
 }
 
-/// A message that has arrived.
+/// A decoded message.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Heard {
@@ -147,7 +144,7 @@ pub enum Heard {
 }
 
 /// A message before it is framed.
-struct Said {
+struct Outgoing {
     /// The name of the receiving node; `None`: all.
     to: Option<String>,
     /// The kind of receiver, unless it is that of the group.
@@ -155,9 +152,9 @@ struct Said {
     text: Draft,
 }
 
-impl Said {
-    fn to(to: Option<&str>, text: Draft) -> Said {
-        Said { to: to.map(str::to_owned), kind: None, text }
+impl Outgoing {
+    fn to(to: Option<&str>, text: Draft) -> Outgoing {
+        Outgoing { to: to.map(str::to_owned), kind: None, text }
     }
 }
 
@@ -166,12 +163,12 @@ impl Said {
 pub struct Codec {
     name: String,
     process: u32,
-    /// Stands for this start of the node wherever Pacemaker has the id of a client.
+    /// Identifies this incarnation of the node wherever Pacemaker expects a client id.
     client: String,
     /// The feature set that it claims.
     pub feature_set: FeatureSet,
     /// The feature set in the last message between controllers or voters.
-    heard_feature_set: Option<FeatureSet>,
+    received_feature_set: Option<FeatureSet>,
     /// Number of messages sent, by group.
     sent: [u32; 4],
     references: u32,
@@ -179,32 +176,33 @@ pub struct Codec {
 }
 
 impl Codec {
-    /// For the node of this name, whose process has this id. `client` is a UUID that no other start of any node has.
+    /// For the node of this name, whose process has this id. `client` is a UUID that no other incarnation of any node
+    /// has.
     pub fn new(name: &str, process: u32, client: String, feature_set: FeatureSet) -> Codec {
         Codec {
             name: name.to_owned(),
             process,
             client,
             feature_set,
-            heard_feature_set: None,
+            received_feature_set: None,
             sent: [0; 4],
             references: 0,
             fencings: fencer::Fencings::default(),
         }
     }
 
-    /// The messages that say the same as `envelope`, and their group. There are none if Pacemaker says nothing in that
-    /// case.
+    /// Encodes `envelope` as Pacemaker messages, and returns them with their group. There are none if Pacemaker has no
+    /// equivalent.
     pub fn encode(&mut self, envelope: &Envelope, scene: Scene<'_>) -> (Group, Vec<Bytes>) {
-        let (group, said) = match envelope {
+        let (group, outgoing) = match envelope {
             Envelope::Controller(to, message) => {
-                (Group::Controllers, Vec::from_iter(self.say_controller(*to, message, scene)))
+                (Group::Controllers, Vec::from_iter(self.encode_controller(*to, message, scene)))
             }
-            Envelope::Attributes(message) => (Group::Attributes, self.say_attributes(message, scene)),
-            Envelope::Fencer(to, message) => (Group::Fencers, vec![self.say_fencer(to.as_deref(), message)]),
+            Envelope::Attributes(message) => (Group::Attributes, self.encode_attributes(message, scene)),
+            Envelope::Fencer(to, message) => (Group::Fencers, vec![self.encode_fencer(to.as_deref(), message)]),
             Envelope::Cib(_) => (Group::Cib, Vec::new()),
         };
-        (group, said.into_iter().map(|said| self.frame(group, said, scene)).collect())
+        (group, outgoing.into_iter().map(|outgoing| self.frame(group, outgoing, scene)).collect())
     }
 
     /// Reads a message of a group, which the node `from` has sent.
@@ -219,42 +217,44 @@ impl Codec {
         if group != Group::Controllers && !to.is_none_or(|to| self.is_me(to)) {
             return Ok(Heard::Nothing);
         }
-        let limits = Limits::file().with_bytes(frame::LONGEST_TEXT).with_depth(512);
+        let limits = Limits::file().with_bytes(frame::MAX_TEXT_LEN).with_depth(512);
         let doc = Document::parse_bytes(&frame.text, &limits)?;
         let (root, sender) = (Element::root(&doc), frame.from.name.as_str());
         if root.attr("t") == Some("crmd") {
-            self.heard_feature_set = root.attr("version").and_then(|text| text.parse().ok());
+            self.received_feature_set = root.attr("version").and_then(|text| text.parse().ok());
         }
         match group {
-            Group::Cib => manager::hear(root, &self.name).map(|heard| heard.map_or(Heard::Nothing, Heard::Manager)),
-            Group::Fencers => self.hear_fencer(root, sender, to, scene),
-            Group::Attributes => attributes::hear(root, to, scene).map(|m| Heard::Part(Envelope::Attributes(m))),
-            Group::Controllers => self.hear_controller(root, (from, sender), to, scene),
+            Group::Cib => {
+                manager::decode(root, &self.name).map(|decoded| decoded.map_or(Heard::Nothing, Heard::Manager))
+            }
+            Group::Fencers => self.decode_fencer(root, sender, to, scene),
+            Group::Attributes => attributes::decode(root, to, scene).map(|m| Heard::Part(Envelope::Attributes(m))),
+            Group::Controllers => self.decode_controller(root, (from, sender), to, scene),
         }
     }
 
-    /// The feature set of the sender of the message that was read last, if that has told it.
+    /// The feature set in the last decoded message, if it had one.
     pub fn take_feature_set(&mut self) -> Option<FeatureSet> {
-        self.heard_feature_set.take()
+        self.received_feature_set.take()
     }
 
     fn is_me(&self, node: &str) -> bool {
         self.name.eq_ignore_ascii_case(node)
     }
 
-    fn frame(&mut self, group: Group, said: Said, scene: Scene<'_>) -> Bytes {
-        let text = peer::write(&said.text.0, said.text.0.root());
+    fn frame(&mut self, group: Group, outgoing: Outgoing, scene: Scene<'_>) -> Bytes {
+        let text = peer::write(&outgoing.text.0, outgoing.text.0.root());
         let number = &mut self.sent[group as usize];
         *number = number.wrapping_add(1);
-        let name = said.to.unwrap_or_default();
+        let name = outgoing.to.unwrap_or_default();
         let id = scene.id_of(&name).unwrap_or(0);
-        let to = Party { id, process: 0, kind: said.kind.unwrap_or(group.kind()), name };
+        let to = Party { id, process: 0, kind: outgoing.kind.unwrap_or(group.kind()), name };
         let from = Party { id: 0, process: self.process, kind: group.kind(), name: self.name.clone() };
         Frame { number: *number, to, from, text: text.as_bytes().into() }.encode()
     }
 }
 
-/// A text as the node `from` would send it, for tests that play a Pacemaker.
+/// A text as the node `from` would send it, for tests that emulate Pacemaker.
 pub fn framed(group: Group, from: &str, to: Option<&str>, text: &[u8]) -> Bytes {
     let party = |name: &str| Party { id: 0, process: 1, kind: group.kind(), name: name.to_owned() };
     Frame { number: 1, to: party(to.unwrap_or_default()), from: party(from), text: text.into() }.encode()

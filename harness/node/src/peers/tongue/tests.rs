@@ -34,17 +34,21 @@ const FREE: [&str; 27] = [
     "cib-last-written",
 ];
 
-/// What one node hears, and what it would say in the place of the sender.
-struct Echo {
+/// Decodes messages as their receiver, and encodes them again as their sender.
+struct RoundTrip {
     names: BTreeMap<u32, String>,
     cib: Document,
     codec: Codec,
 }
 
-impl Echo {
-    fn new(names: [&str; 3]) -> Echo {
+impl RoundTrip {
+    fn new(names: [&str; 3]) -> RoundTrip {
         let codec = Codec::new(names[0], 7, "5ba414e6".into(), peer::FEATURE_SET.parse().unwrap());
-        Echo { names: (1..).zip(names.map(str::to_owned)).collect(), cib: Cib::empty_as_peer().into_document(), codec }
+        RoundTrip {
+            names: (1..).zip(names.map(str::to_owned)).collect(),
+            cib: Cib::empty_as_peer().into_document(),
+            codec,
+        }
     }
 
     /// Reads a message, writes it again, and checks that this means the same. Returns the texts written.
@@ -52,16 +56,16 @@ impl Echo {
         let scene = Scene { names: &self.names, cib: &self.cib, clock: 1_700_000_000, is_writer: false };
         let id = scene.id_of(from).unwrap();
         self.codec.name = to.unwrap_or("listener").to_owned();
-        let heard = self.codec.decode(group, id, &framed(group, from, to, text.as_bytes()), scene);
-        let heard = heard.unwrap_or_else(|why| panic!("{why}: {text}"));
-        let frames = match &heard {
+        let decoded = self.codec.decode(group, id, &framed(group, from, to, text.as_bytes()), scene);
+        let decoded = decoded.unwrap_or_else(|why| panic!("{why}: {text}"));
+        let frames = match &decoded {
             Heard::Part(envelope) => self.codec.encode(envelope, scene).1,
             Heard::Manager(message) => vec![self.codec.encode_manager(message, scene).unwrap()],
             Heard::Tool(_) | Heard::Nothing => Vec::new(),
             Heard::Refused(why, _) => panic!("{why}: {text}"),
         };
         let texts: Vec<Vec<u8>> = frames.iter().map(|frame| Frame::decode(frame).unwrap().text.into()).collect();
-        if let (Heard::Part(first), [text]) = (&heard, &texts[..]) {
+        if let (Heard::Part(first), [text]) = (&decoded, &texts[..]) {
             let second = self.codec.decode(group, id, &framed(group, from, to, text), scene);
             assert!(matches!(&second, Ok(Heard::Part(second)) if second == first), "{first:?} became {second:?}");
         }
@@ -76,8 +80,8 @@ fn lost(text: &str, others: &[Document]) -> Vec<String> {
         let kept = elements.flat_map(|n| doc.attrs(n)).filter(|(name, _)| !FREE.contains(name));
         kept.map(|(name, value)| format!("{name}={value}")).collect()
     };
-    let said: Vec<String> = others.iter().flat_map(pairs).collect();
-    pairs(&Document::parse(text).unwrap()).into_iter().filter(|pair| !said.contains(pair)).collect()
+    let outgoing: Vec<String> = others.iter().flat_map(pairs).collect();
+    pairs(&Document::parse(text).unwrap()).into_iter().filter(|pair| !outgoing.contains(pair)).collect()
 }
 
 fn group_of(name: &str) -> Group {
@@ -85,37 +89,38 @@ fn group_of(name: &str) -> Group {
 }
 
 #[test]
-fn every_sample_is_said_again_with_all_its_fields() {
-    let mut echo = Echo::new(["ash", "birch", "cedar"]);
+fn every_sample_round_trips_with_all_its_fields() {
+    let mut round_trip = RoundTrip::new(["ash", "birch", "cedar"]);
     for (group, text) in include_str!("samples.txt").lines().filter_map(|line| line.split_once(' ')) {
         let to = (text.contains("_host_to=") || text.contains("cib_host=")).then_some("ash");
-        let said = echo.again(group_of(group), "birch", to, text);
+        let outgoing = round_trip.again(group_of(group), "birch", to, text);
         let is_of_tool = text.contains(r#"crm_task="lrm_fail""#) || text.contains(r#"crm_task="ping""#);
-        assert_eq!(said.is_empty(), is_of_tool, "{text}");
-        assert!(is_of_tool || lost(text, &said).is_empty(), "{:?} of {text}", lost(text, &said));
+        assert_eq!(outgoing.is_empty(), is_of_tool, "{text}");
+        assert!(is_of_tool || lost(text, &outgoing).is_empty(), "{:?} of {text}", lost(text, &outgoing));
     }
 }
 
 #[test]
-fn a_recorded_life_is_understood_and_said_again() {
+fn recorded_traffic_round_trips() {
     let corpus = std::env::var_os("METRONOME_CORPUS")
         .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/corpus")), PathBuf::from);
     let file = corpus.join("pacemaker-talk/life.txt");
-    let Ok(life) = std::fs::read_to_string(&file) else {
+    let Ok(recording) = std::fs::read_to_string(&file) else {
         return println!("skipped: no recording at {}", file.display());
     };
-    let (mut echo, lines) = (Echo::new(["rec1", "rec2", "rec3"]), life.lines().map(str::trim).collect::<Vec<_>>());
+    let (mut round_trip, lines) =
+        (RoundTrip::new(["rec1", "rec2", "rec3"]), recording.lines().map(str::trim).collect::<Vec<_>>());
     let (mut repeated, mut lacking) = (0, BTreeMap::<String, usize>::new());
     for pair in lines.windows(2).filter(|pair| pair[1].starts_with('<')) {
         // `TIME GROUP SENDER(..) -> RECEIVER(..) #NUMBER`
         let node = |part: &'_ str| part.split('(').next().unwrap().rsplit(' ').next().unwrap().to_owned();
         let (sender, receiver) = pair[0].split_once(" -> ").unwrap();
         let (group, to) = (group_of(sender.split(' ').nth(1).unwrap()), node(receiver));
-        let said = echo.again(group, &node(sender), Some(to.as_str()).filter(|&to| to != "all"), pair[1]);
+        let outgoing = round_trip.again(group, &node(sender), Some(to.as_str()).filter(|&to| to != "all"), pair[1]);
         // These two have the sender's own document in them.
-        if !said.is_empty() && !pair[1].contains("<generation_tuple") && !pair[1].contains("<ping_response") {
+        if !outgoing.is_empty() && !pair[1].contains("<generation_tuple") && !pair[1].contains("<ping_response") {
             repeated += 1;
-            lost(pair[1], &said).into_iter().for_each(|pair| *lacking.entry(pair).or_default() += 1);
+            lost(pair[1], &outgoing).into_iter().for_each(|pair| *lacking.entry(pair).or_default() += 1);
         }
     }
     println!("{repeated} messages were said again");
@@ -128,7 +133,7 @@ fn a_recorded_life_is_understood_and_said_again() {
 
 #[test]
 fn what_cannot_be_read_says_why() {
-    let Echo { names, cib, mut codec } = Echo::new(["ash", "birch", "cedar"]);
+    let RoundTrip { names, cib, mut codec } = RoundTrip::new(["ash", "birch", "cedar"]);
     let scene = Scene { names: &names, cib: &cib, clock: 0, is_writer: false };
     let mut why = |group, text: &str| {
         codec.decode(group, 2, &framed(group, "birch", None, text.as_bytes()), scene).unwrap_err().to_string()
@@ -144,7 +149,7 @@ fn what_cannot_be_read_says_why() {
 
 #[test]
 fn a_fencing_without_a_result_has_not_succeeded() {
-    let Echo { names, cib, mut codec } = Echo::new(["ash", "birch", "cedar"]);
+    let RoundTrip { names, cib, mut codec } = RoundTrip::new(["ash", "birch", "cedar"]);
     let scene = Scene { names: &names, cib: &cib, clock: 0, is_writer: false };
     let mut succeeded = |result: &str| {
         let about = r#"st_remote_op="1" st_target="cedar" st_device_action="off""#;

@@ -1,0 +1,88 @@
+//! A cache of decoded CIB messages, shared by the nodes of one process. Decoding depends only on the bytes, so the
+//! cache does not change behaviour. In a simulation with many members, decoding is a fifth of the work.
+
+use super::Services;
+use cib_core::replica::{Decoded, MemberId, MessageError};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// The capacity in bytes for each node that shares the cache, which is cleared when full. A ring member receives a
+/// whole token rotation's messages at once.
+const CAPACITY: usize = 64 << 10;
+
+/// A cache of decoded CIB messages, for simulations. Clones share their content.
+#[derive(Clone, Debug, Default)]
+#[doc(alias = "DecodeCache")]
+pub struct Readings(Arc<Mutex<Cache>>);
+
+#[derive(Debug, Default)]
+struct Cache {
+    /// By their lengths first, since most begin alike.
+    messages: BTreeMap<(usize, Vec<u8>), Arc<Decoded>>,
+    bytes: usize,
+}
+
+impl Readings {
+    /// Looks these bytes up, and calls `decode` on a miss.
+    fn of(
+        &self,
+        bytes: Vec<u8>,
+        decode: impl FnOnce(&[u8]) -> Result<Decoded, MessageError>,
+    ) -> Result<Arc<Decoded>, MessageError> {
+        let mut cache = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = (bytes.len(), bytes);
+        if let Some(message) = cache.messages.get(&key) {
+            return Ok(Arc::clone(message));
+        }
+        let message = Arc::new(decode(&key.1)?);
+        if cache.bytes > CAPACITY * Arc::strong_count(&self.0) {
+            *cache = Cache::default();
+        }
+        cache.bytes += key.0;
+        cache.messages.insert(key, Arc::clone(&message));
+        Ok(message)
+    }
+}
+
+impl Services {
+    /// Shares a decode cache with other nodes of the same process.
+    pub fn share_readings(&mut self, readings: Readings) {
+        self.readings = Some(readings);
+    }
+
+    /// Passes a replication message, possibly this node's own, to the CIB replica.
+    pub(super) fn receive_cib_message(
+        &mut self,
+        now: Duration,
+        from: MemberId,
+        bytes: Vec<u8>,
+    ) -> Result<(), MessageError> {
+        self.replica.follow_histories(self.controller.is_dc());
+        let Some(readings) = &self.readings else { return self.replica.handle_message(now, from, &bytes) };
+        let message = readings.of(bytes, |bytes| self.replica.decode(bytes))?;
+        self.replica.handle_decoded(now, from, &message);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cib_core::replica::{Config, Message, Replica};
+
+    #[test]
+    fn equal_bytes_are_read_once_and_not_kept_for_ever() {
+        let readings = Readings::default();
+        let (replica, _) = Replica::recover(Config::new(MemberId(1), "n1"), &[], Duration::ZERO);
+        let read = |number| {
+            let bytes = Message::Stored { round: 1, origin: MemberId(1), number }.encode();
+            readings.clone().of(bytes, |bytes| replica.decode(bytes)).unwrap()
+        };
+        let first = read(0);
+        assert!(!Arc::ptr_eq(&first, &read(1)));
+        assert!(Arc::ptr_eq(&first, &read(0)));
+        (2..10_000).for_each(|number| drop(read(number)));
+        assert!(!Arc::ptr_eq(&first, &read(0)));
+    }
+}

@@ -1,0 +1,99 @@
+//! Passes the controller's requests to the executor, to executors of remote hosts and to the fencer, and their results
+//! back.
+
+use super::remote::ToRemote;
+use super::timeline::ATTENTION;
+use super::wire::Envelope;
+use super::{Event, Output, Reply, Services, request, translate};
+use agents::{executor, fencer};
+use policy_core::coordinator::controller::{self, op_status};
+use std::time::Duration;
+
+impl Services {
+    pub(super) fn execute(&mut self, now: Duration, operation: &controller::Operation) {
+        if let Some(remote) = &operation.remote {
+            return self.send_to_remote(remote, &ToRemote::Execute(Box::new(operation.clone())));
+        }
+        if let Err(error) = self.executor.request(now, translate::operation(operation)) {
+            self.controller.handle_report(now, operation.call, translate::refused(&error));
+        }
+    }
+
+    pub(super) fn on_executor(&mut self, now: Duration, output: executor::Output) {
+        match output {
+            executor::Output::Spawn(call) => {
+                // Record the resource before its agent runs, so that a crash in between errs towards "active".
+                self.tracking.begins(&call);
+                self.outputs.push_back(Output::Run(call));
+            }
+            executor::Output::Device(call) => self.fencer.handle_device_call(now, call),
+            executor::Output::Kill { run, scope } => self.outputs.push_back(Output::Kill { run, scope }),
+            executor::Output::Finished(report) => {
+                self.tracking.ended(&report);
+                if let Some((call, mut result)) = translate::report(&report) {
+                    if report.action == "monitor" && report.interval_ms == 0 {
+                        self.reject_guest_probe(&report.resource, &mut result);
+                    }
+                    self.controller.handle_report(now, call, result);
+                }
+            }
+            executor::Output::WillNotDie { key, .. } => self.emit(Event::Warning(format!("{key} will not die"))),
+            executor::Output::Alerted(report) if report.is_ok() => {}
+            executor::Output::Alerted(report) => self.emit(Event::Warning(format!("{ATTENTION}{report}"))),
+            executor::Output::Merged { .. } => {}
+        }
+    }
+
+    pub(super) fn on_fencer(&mut self, now: Duration, output: fencer::Output) {
+        match output {
+            fencer::Output::Run(call) => self.outputs.push_back(Output::Run(call)),
+            fencer::Output::Kill { run, scope } => self.outputs.push_back(Output::Kill { run, scope }),
+            fencer::Output::Send { to, message } => {
+                let to = match to {
+                    fencer::Destination::All => None,
+                    fencer::Destination::Peer(name) => Some(name),
+                };
+                self.broadcast(Envelope::Fencer(to, message));
+            }
+            fencer::Output::Done(verdict) => self.fencing_done(now, &verdict),
+            fencer::Output::Notify { mut record, .. } => {
+                // Pacemaker and older releases pass the name on as it was typed.
+                record.target = self.canonical_name(&record.target);
+                let outcome = translate::outcome(&record, &self.config.name);
+                // After a power cut of the whole cluster, nobody has seen a node that stays off.
+                let target = self.names.iter().find(|(_, name)| **name == record.target).map(|(&id, _)| id);
+                if let Some(id) = target {
+                    self.controller.know_node(id, &record.target);
+                }
+                if self.has_booted_since(now, &record) {
+                    // The result may concern an earlier incarnation, so it does not prove that the current one is down.
+                    // It does if the target now disappears without another message.
+                    let off = outcome.ok && outcome.action != "on";
+                    if let Some(id) = target.filter(|&id| off && id != self.config.id) {
+                        self.join_times.mark_unconfirmed(now, id, outcome.clone());
+                    }
+                    self.controller.handle_fenced_before(now, &outcome);
+                } else {
+                    self.controller.handle_fenced(now, &outcome);
+                }
+            }
+            fencer::Output::Device { run, exit } => self.executor.handle_exit(now, run, exit),
+            fencer::Output::Panic { .. } => self.reset_machine(),
+            fencer::Output::TimeoutUpdate { .. } => {}
+        }
+    }
+
+    /// A fencing that this node asked for has ended: its transition can continue.
+    fn fencing_done(&mut self, now: Duration, verdict: &fencer::Verdict) {
+        if self.ended_for_tool(verdict) {
+            return;
+        }
+        let ok = verdict.result.is_ok();
+        if let Some(number) = request::number_of(&verdict.token) {
+            let reply = Reply::Fenced { ok, reason: verdict.result.reason.clone() };
+            return self.outputs.push_back(Output::Reply { number, reply });
+        }
+        let no_device = verdict.result.status.code() == op_status::NO_FENCE_DEVICE;
+        self.controller.handle_fencing_answer(now, &verdict.token, ok, no_device);
+    }
+}

@@ -1,0 +1,38 @@
+//! Selects the failure detection signals on which the ring acts before its timers expire.
+
+use super::ring::Wish;
+use super::{Services, fence};
+use cib_core::rules::is_true;
+use totem_core::member::Signs;
+
+/// Members that speak this format have a supervisor: while services run without their node, it holds the node's
+/// connections and ports.
+const SUPERVISED: u32 = 2;
+
+impl Services {
+    pub(super) fn is_fencing_enabled(&self) -> bool {
+        fence::option(self.cib(), &["fencing-enabled", "stonith-enabled"]).is_none_or(|text| is_true(Some(text)))
+    }
+
+    /// Tells the ring which signals to act on, after a change of the group or the configuration.
+    ///
+    /// With fencing, nothing starts elsewhere until the lost machine is off, so a false suspicion is safe. Silence then
+    /// counts as soon as it takes the links down, or earlier if answers are long overdue. The exceptions are an
+    /// explicit `token` or ping setting, and watchdog fencing, whose waiting time relies on the ring's timers. Without
+    /// fencing, only closed ports count: a supervisor keeps them open while resources are active.
+    pub(super) fn update_failure_detection(&mut self) {
+        let fencing = self.is_fencing_enabled();
+        let watchdogs = self.relies_on_watchdogs();
+        let supervised = self.releases.newest_common(&self.in_group) >= SUPERVISED;
+        let mut signs = Signs::default();
+        // Without a supervisor, ports close when the node crashes, although its resources keep running.
+        signs.closed_ports = (supervised || fencing) && !watchdogs;
+        signs.silence = fencing && !watchdogs && self.config.totem.map.get_u32("totem.token").is_none();
+        let own_pings = |key: &str| key.starts_with("totem.interface.") && key.contains(".knet_ping_");
+        signs.no_answer = signs.silence && !self.config.totem.map.iter().any(|(key, _)| own_pings(key));
+        if self.signs != signs {
+            self.signs = signs;
+            self.ring_commands.push_back(Wish::Heed(signs));
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Configuration that either Metronome or Pacemaker does not support in a mixed cluster.
+
+use crate::timeline::ATTENTION;
+use crate::{Event, Services};
+use cib_core::options::cluster_option;
+use cib_core::xml::Document;
+use policy_core::coordinator::controller::Report;
+
+/// The resources that need a connection to Pacemaker Remote: remote nodes, guests, and bundles with a service inside.
+const REMOTES: &str = "//resources//primitive[@provider='pacemaker' and @type='remote']";
+const GUESTS: &str = "//resources//primitive[meta_attributes/nvpair[@name='remote-node']]";
+const BUNDLES: &str = "//resources/bundle[primitive]";
+/// Resources of the classes that Pacemaker 3 has removed.
+const OF_OLD_CLASSES: &str = "//resources//primitive[@class='nagios' or @class='upstart']";
+
+/// The exit codes for a resource that is stopped, and for one that cannot run on this node.
+const NOT_RUNNING: i32 = 7;
+const NOT_INSTALLED: i32 = 5;
+
+impl Services {
+    /// Corrects the result of a probe. A guest's connection is always on the node that runs the guest, so one that is
+    /// not running here cannot run here.
+    pub(crate) fn reject_guest_probe(&self, resource: &str, report: &mut Report) {
+        let doc = self.cib();
+        let ids = |xpath| doc.select(xpath).into_iter().filter_map(|found| doc.id(found.element()?));
+        let is_container = |bundle: &str| {
+            let replica = resource.strip_prefix(bundle).and_then(|rest| rest.rsplit_once('-'));
+            replica.is_some_and(|(engine, _)| matches!(engine, "-docker" | "-podman" | "-rkt"))
+        };
+        let has_any =
+            self.peers.as_ref().is_some_and(|peers| !peers.unsupported.is_empty()) && self.is_beside_pacemaker();
+        if has_any
+            && report.rc == NOT_RUNNING
+            && (ids(GUESTS).any(|id| id == resource) || ids(BUNDLES).any(is_container))
+        {
+            (report.rc, report.exit_reason) =
+                (NOT_INSTALLED, "Metronome cannot connect to Pacemaker Remote".to_owned());
+        }
+    }
+
+    /// Warns of each such part when it appears.
+    pub(crate) fn warn_of_unsupported(&mut self) {
+        let Some(peers) = self.peers.as_mut().filter(|_| self.replica.is_beside_pacemaker()) else { return };
+        let before = std::mem::replace(&mut peers.unsupported, complaints(self.replica.cib().document()));
+        for text in peers.unsupported.clone().into_iter().filter(|text| !before.contains(text)) {
+            self.emit(Event::Warning(format!("{ATTENTION}{text}")));
+        }
+    }
+}
+
+fn complaints(doc: &Document) -> Vec<String> {
+    let values = |xpath, name| doc.select(xpath).into_iter().filter_map(move |found| doc.attr(found.element()?, name));
+    let cannot = |what: &str, ids: Vec<&str>| {
+        let text = || format!("this node cannot {what}, so these must run on nodes with Pacemaker: {}", ids.join(", "));
+        (!ids.is_empty()).then(text)
+    };
+    let connected = cannot(
+        "connect to Pacemaker Remote",
+        [REMOTES, GUESTS, BUNDLES].into_iter().flat_map(|xpath| values(xpath, "id")).collect(),
+    );
+    let old = cannot("run agents of the classes nagios and upstart", values(OF_OLD_CLASSES, "id").collect());
+    let renamed = values("//crm_config//nvpair", "name").filter_map(|name| {
+        let older = cluster_option(name)?.older_name.filter(|&older| older != name)?;
+        Some(format!("Pacemaker 2.1 does not know the option {name}: call it {older}, so that all nodes follow it"))
+    });
+    connected.into_iter().chain(old).chain(renamed).collect()
+}

@@ -1,0 +1,537 @@
+//! Dispatches queued events (datagrams, agent exits, scenario events), and executes the outputs of nodes.
+
+use super::driver::{Input, Waiting};
+use super::host::Power;
+use super::scenario::describe;
+use super::scenario::{AgentFault, Between, Event, Stretch};
+use super::{BOOT, Kind, Network, NodeIx, SimEvent, Simulation, Told};
+use agents::model::{Cue, Effect, Fault};
+use agents::standard::{Exit, RunId, Standard};
+use bytes::Bytes;
+use cib_core::cib::pairs;
+use harness_node::{Output, Request};
+use policy_core::coordinator::controller::CibWrite;
+use rand::seq::IndexedRandom;
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use totem_core::member::{self, LinkIx};
+
+impl Simulation {
+    pub(super) fn dispatch(&mut self, what: SimEvent) {
+        match what {
+            SimEvent::Datagram { to, boot, .. } | SimEvent::AgentEnds { node: to, boot, .. }
+                if self.hosts[to].boot != boot || self.hosts[to].node.is_none() => {}
+            SimEvent::Datagram { to, .. } if self.hosts[to].paused.is_some() => self.postpone(to, what),
+            SimEvent::Datagram { to, link, from, datagram, .. } => {
+                let (source, link) = (self.corosync.address(to, from, link), LinkIx(link as u8));
+                self.with_ring(to, |ring, now| ring.member().handle_datagram(now, link, source, datagram));
+            }
+            SimEvent::AgentEnds { node, run, .. } => self.agent_ends(node, run),
+            SimEvent::AtRemote { remote, what } => self.at_remote(remote, what),
+            SimEvent::FromRemote { node, boot, remote, connection, event } => {
+                if self.hosts[node].boot == boot && self.hosts[node].node.is_some() {
+                    self.deliver_remote_event(node, &remote, connection, event);
+                }
+            }
+            SimEvent::Arbiter(what) => self.at_arbiter(what),
+            SimEvent::Script(event) => self.event(*event),
+            SimEvent::Release(step) => self.release(step),
+            SimEvent::Resume { node, boot, noted } => {
+                if self.hosts[node].boot == boot {
+                    self.resume(node, noted);
+                }
+            }
+            SimEvent::Wakes { node, boot, duration } => {
+                if self.hosts[node].boot == boot {
+                    self.hosts[node].clock.stand(duration);
+                    self.resume(node, true);
+                }
+            }
+            SimEvent::Own { node, boot, .. } | SimEvent::Replicated { node, boot, .. }
+                if self.hosts[node].boot != boot => {}
+            SimEvent::Replicated { node, .. } if self.hosts[node].paused.is_some() => self.postpone(node, what),
+            SimEvent::Own { node, .. } if self.hosts[node].paused.is_some() => {
+                if let Some(waiting) = &mut self.hosts[node].paused {
+                    waiting.push_back(what);
+                }
+            }
+            SimEvent::Own { node, what, .. } => self.handle_agent_event(node, what),
+            SimEvent::Replicated { node, what, .. } => self.handle_replica_event(node, what),
+            #[cfg(feature = "programs")]
+            SimEvent::Program { node, boot, what } => self.handle_program_event(node, boot, what),
+            SimEvent::Command(number) => self.command(number),
+            SimEvent::ProcessEvent { node, what } => self.process_event(node, what),
+            SimEvent::Booted { node } => self.booted(node),
+            SimEvent::Tool => self.resume_tool(),
+            SimEvent::Mark { number } => self.mark(number),
+        }
+    }
+
+    /// A process that hangs gets its datagrams when it continues, as many as its socket can hold.
+    pub(super) fn postpone(&mut self, node: NodeIx, what: SimEvent) {
+        const SOCKET: usize = 256;
+        if let Some(waiting) = &mut self.hosts[node].paused
+            && waiting.len() < SOCKET
+        {
+            waiting.push_back(what);
+        }
+    }
+
+    fn resume(&mut self, node: NodeIx, noted: bool) {
+        let waiting = self.hosts[node].paused.take().unwrap_or_default();
+        self.check.pending_actions.set_paused(self.now, &self.hosts[node].name, false);
+        self.check.protocol_checker.restart_timeouts(self.now);
+        if noted && self.hosts[node].power == Power::On {
+            self.note(Some(node), Kind::Fault, "goes on");
+        }
+        for what in waiting {
+            self.dispatch(what);
+        }
+        self.advance(node);
+    }
+
+    pub(super) fn carry_out(&mut self, at: NodeIx, output: Output) {
+        match output {
+            // The ring member sends datagrams, and writes come as `ServicesOutput::Write`.
+            Output::Transmit { .. } | Output::Persist(_) => {}
+            Output::Remote { remote, output } => self.remote_output(at, &remote, output),
+            Output::Run(call) => {
+                let name = self.hosts[at].name.clone();
+                if call.agent.standard == Standard::Alert {
+                    let environment = (*call.parameters).clone();
+                    self.alerts.push(Told { time: self.now, node: name, path: call.agent.type_name, environment });
+                    return self.hosts[at].waiting.ends(self.now, call.run, Exit::code(0));
+                }
+                if self.hosts[at].own.has(&call) {
+                    return self.own_run(at, call);
+                }
+                self.node_runs_agent(at, &call);
+                let lie = self.hosts[at].tampering.as_mut().and_then(|t| t.run_begins(&call));
+                let at_once = lie.as_ref().map(|_| self.now);
+                lie.into_iter().for_each(|inject_agent_fault| self.world.cue(inject_agent_fault));
+                let mut plan = self.world.start(self.now, &name, &call, &mut self.rng);
+                plan.ends = at_once.or(plan.ends);
+                self.check.pending_actions.run_begins(self.now, &name, call.run, &call.resource, plan.ends);
+                if let Some(ends) = plan.ends {
+                    let boot = self.hosts[at].boot;
+                    self.schedule(ends, SimEvent::AgentEnds { node: at, boot, run: call.run });
+                }
+            }
+            Output::Kill { run, .. } if self.own_kill(at, run) => {}
+            Output::Kill { run, scope } => {
+                let name = self.hosts[at].name.clone();
+                self.check.pending_actions.run_ends(self.now, &name, run);
+                if let Some(exit) = self.world.kill(self.now, &name, run, scope) {
+                    self.agent_of_node_ended(at, run);
+                    self.hosts[at].waiting.ends(self.now, run, exit);
+                }
+            }
+            Output::Event(event) => self.note_event(at, &event),
+            Output::Member(member::Output::Link { host, link, up }) => {
+                let other = self.hosts.iter().find(|other| other.config.id == host.0);
+                let name = other.map_or("?", |h| h.name.as_str());
+                let text = format!("link {link} to {name} is {}", if up { "up" } else { "down" });
+                self.note(Some(at), Kind::Ring, text);
+            }
+            Output::Member(member::Output::Notice(notice)) => self.note(Some(at), Kind::Detail, notice.to_string()),
+            // Only tools wait for replies, and there are no tools of the ring.
+            Output::Member(_) | Output::Reply { .. } => {}
+            Output::Exit { code } => {
+                self.node_exits(at, code);
+                self.finish(at);
+                self.note(Some(at), Kind::Fault, format!("cluster software has ended (code {code})"));
+                self.end_software(at);
+            }
+            // As with `--on-reset end`, which is the default and the slower way.
+            Output::Reset if self.hosts[at].processes.watchdog.is_some() => {
+                self.note(Some(at), Kind::Fencing, "resets itself: it ends, and leaves that to its watchdog");
+                self.end_software(at);
+            }
+            Output::Reset => {
+                self.note(Some(at), Kind::Fencing, "resets itself");
+                self.power_off(at);
+                self.boot(at);
+            }
+        }
+    }
+
+    pub(super) fn transmit(&mut self, from: NodeIx, link: usize, to: SocketAddr, datagram: &Bytes) {
+        if to.ip().is_multicast() || to.ip() == std::net::Ipv4Addr::BROADCAST {
+            let others = (0..self.hosts.len()).filter(|node| *node != from);
+            return others.for_each(|node| self.transmit(from, link, super::build::address_of(node, link), datagram));
+        }
+        let Some((node, _)) = super::build::place_of(to).filter(|(node, _)| *node < self.hosts.len()) else { return };
+        let boot = self.hosts[node].boot;
+        for delay in self.network.route(from, node, link, &mut self.rng).into_iter().flatten() {
+            let at = self.now + delay;
+            self.schedule(at, SimEvent::Datagram { to: node, boot, link, from, datagram: datagram.clone() });
+        }
+    }
+
+    fn agent_ends(&mut self, at: NodeIx, run: RunId) {
+        let name = self.hosts[at].name.clone();
+        let Some(ended) = self.world.finish(self.now, &name, run) else { return };
+        self.agent_of_node_ended(at, run);
+        let exit = match &mut self.hosts[at].tampering {
+            Some(tampering) => tampering.run_ends(run, ended.exit),
+            None => Some(super::Bug::report(self.bug, ended.exit)),
+        };
+        self.check.pending_actions.run_ends(self.now, &name, run);
+        self.watch_resources();
+        if let Some(exit) = exit {
+            self.reach(at, Input::Exit(run, exit));
+        }
+        for effect in ended.effects {
+            self.effect(at, effect);
+        }
+    }
+
+    pub(super) fn effect(&mut self, at: NodeIx, effect: Effect) {
+        match effect {
+            Effect::Attribute { node, name, value, dampen_ms, permanent } => {
+                self.world.set_attribute(&node, &name, value.as_deref());
+                let request = Request::Attribute { node, name, value, delay_ms: dampen_ms, permanent };
+                self.ask(at, request);
+            }
+            Effect::Property { name, value } => self.ask(at, Request::Property { name, value }),
+            Effect::PowerOff { node } => {
+                if let Some(target) = self.remote_index(&node) {
+                    self.note(None, Kind::Fencing, format!("{node} loses power"));
+                    self.check.fenced_remote(&node);
+                    self.remote_off(target);
+                } else if let Some(target) = self.index(&node) {
+                    self.note(Some(target), Kind::Fencing, "loses power");
+                    self.check.fenced(target);
+                    self.power_off(target);
+                }
+            }
+            Effect::PowerOn { node } => {
+                if let Some(target) = self.remote_index(&node) {
+                    self.note(None, Kind::Fencing, format!("{node} gets power again"));
+                    self.remote_boot(target);
+                } else if let Some(target) = self.index(&node) {
+                    self.note(Some(target), Kind::Fencing, "gets power again");
+                    self.boot(target);
+                }
+            }
+            Effect::Fence { node } => {
+                self.ask(at, Request::Fence { number: 0, target: node, action: "reboot".to_owned() })
+            }
+        }
+    }
+
+    /// Asks any node that is up to write a number into the configuration.
+    fn mark(&mut self, number: u64) {
+        let up: Vec<NodeIx> =
+            (0..self.hosts.len()).filter(|&i| self.hosts[i].node.is_some() && self.hosts[i].paused.is_none()).collect();
+        if let Some(&at) = up.choose(&mut self.rng) {
+            let write = CibWrite::merge("crm_config", |doc, root| {
+                let set = pairs::set(doc, root, "cluster_property_set", "marks");
+                let name = format!("mark-{number}");
+                pairs::append(doc, set, &name, &name, "1");
+            });
+            self.ask(at, Request::Write { number, writes: vec![write] });
+        }
+    }
+
+    /// An operator or an agent asks a node for something.
+    pub(super) fn ask(&mut self, at: NodeIx, request: Request) {
+        self.reach(at, Input::Request(request));
+    }
+
+    // --- power -------------------------------------------------------------------------------------------------------
+
+    pub(super) fn power_off(&mut self, at: NodeIx) {
+        let name = self.hosts[at].name.clone();
+        let sequence = self.software_gone(at);
+        self.hosts[at].power = Power::Off;
+        self.hosts[at].processes.power_off();
+        self.hosts[at].disk.crash(&mut self.rng);
+        self.check.order.gone(at, self.has_forgotten(at, sequence));
+        self.world.node_down(self.now, &name);
+        self.watch_resources();
+    }
+
+    /// The cluster software ends, while the machine and its services continue.
+    pub(super) fn end_software(&mut self, at: NodeIx) {
+        if self.hosts[at].power == Power::On {
+            self.disconnect_device(at);
+            let sequence = self.software_gone(at);
+            self.hosts[at].power = Power::Ended;
+            self.check.order.gone(at, self.has_forgotten(at, sequence));
+            self.installed(at);
+            self.node_ended(at);
+        }
+    }
+
+    /// Whether the sequence of a node's last ring is not on disk. A node whose disk is full can enter such a ring only
+    /// alone, so no other node knows it.
+    pub(super) fn has_forgotten(&self, at: NodeIx, sequence: u64) -> bool {
+        let stored =
+            self.hosts[at].disk.read("ringid").and_then(|text| std::str::from_utf8(text).ok()?.trim().parse().ok());
+        stored.is_none_or(|stored: u64| stored < sequence)
+    }
+
+    /// Removes a node's software. Returns the sequence of its last ring.
+    fn software_gone(&mut self, at: NodeIx) -> u64 {
+        let sequence = self.hosts[at].node.take().map_or(0, |node| node.member().status().ring.ring.seq);
+        self.alarms.set(at, None);
+        self.hosts[at].waiting = Waiting::default();
+        self.hosts[at].boot += 1;
+        self.hosts[at].paused = None;
+        self.check.down(self.now, at, &self.hosts[at].name);
+        self.drop_connections(at);
+        self.own_end(at);
+        self.copies_end(at);
+        #[cfg(feature = "programs")]
+        self.programs_end(at);
+        sequence
+    }
+
+    pub(super) fn boot(&mut self, at: NodeIx) {
+        match self.hosts[at].power {
+            Power::Off => {
+                self.hosts[at].power = Power::Booting;
+                self.schedule(self.now + BOOT, SimEvent::Booted { node: at });
+            }
+            Power::Ended => self.start_software(at),
+            Power::Booting | Power::On => {}
+        }
+    }
+
+    pub(super) fn booted(&mut self, at: NodeIx) {
+        if self.hosts[at].power != Power::Booting {
+            return;
+        }
+        let name = self.hosts[at].name.clone();
+        self.world.node_up(self.now, &name);
+        self.start_software(at);
+    }
+
+    fn start_software(&mut self, at: NodeIx) {
+        #[cfg(feature = "programs")]
+        if self.programs.alone {
+            return self.start_alone(at);
+        }
+        if self.hosts[at].processes.starts_fail {
+            self.hosts[at].power = Power::Ended;
+            return self.note(Some(at), Kind::Fault, "cannot start");
+        }
+        let now = self.now;
+        match self.hosts[at].start(now) {
+            Ok(()) => {
+                self.own_start(at);
+                self.copies_start(at);
+                #[cfg(feature = "programs")]
+                self.programs_start(at);
+                self.check.order.started(at, self.hosts[at].incarnation.unwrap_or_default());
+                self.check.started(at, &self.hosts[at].name);
+                self.note(Some(at), Kind::Fault, "boots");
+                self.supervise(at);
+                self.begin(at);
+            }
+            Err(error) => self.note(Some(at), Kind::Fault, format!("cannot start: {error}")),
+        }
+    }
+
+    // --- the script --------------------------------------------------------------------------------------------------
+
+    /// A node that is up and can take an order: the coordinator if there is one.
+    pub(super) fn anyone(&self) -> Option<NodeIx> {
+        let dc =
+            self.hosts.iter().position(|h| h.paused.is_none() && h.node().is_some_and(|n| n.status().controller.is_dc));
+        dc.or_else(|| self.hosts.iter().position(|h| h.paused.is_none() && h.node.is_some()))
+    }
+
+    fn order(&mut self, request: Request) {
+        if let Some(at) = self.anyone() {
+            self.ask(at, request);
+        }
+    }
+
+    pub(super) fn event(&mut self, event: Event) {
+        let text = describe(&event);
+        if self.remote_event(&event, &text) {
+            return;
+        }
+        match event {
+            Event::Crash(name) => self.on_node(&name, &text, |s, at| {
+                if s.hosts[at].power != Power::Off {
+                    s.power_off(at);
+                }
+            }),
+            Event::Boot(name) => self.on_node(&name, &text, |s, at| s.boot(at)),
+            #[cfg(feature = "programs")]
+            Event::Stop(name) if self.programs.alone => self.on_node(&name, &text, |s, at| {
+                s.handle_program_event(at, s.hosts[at].boot, super::programs::Running::Stops);
+            }),
+            Event::Stop(name) => self.on_node(&name, &text, |s, at| s.reach(at, Input::Shutdown)),
+            Event::Pause(name, span) => self.on_node(&name, &text, |s, at| {
+                if s.hosts[at].power == Power::On && s.hosts[at].paused.is_none() {
+                    s.hosts[at].paused = Some(VecDeque::new());
+                    s.set_alarm(at);
+                    s.check.pending_actions.set_paused(s.now, &s.hosts[at].name, true);
+                    let boot = s.hosts[at].boot;
+                    s.schedule(s.now + span, SimEvent::Resume { node: at, boot, noted: true });
+                }
+            }),
+            Event::Partition(sides) => {
+                let sides: Vec<Vec<NodeIx>> =
+                    sides.iter().map(|side| side.iter().filter_map(|n| self.index(n)).collect()).collect();
+                self.network.partition(&sides);
+                self.links_changed();
+                self.note(None, Kind::Fault, text);
+            }
+            Event::Cut(stretch) => self.stretch(&stretch, &text, Network::cut),
+            Event::Mend(stretch) => self.stretch(&stretch, &text, Network::mend_pair),
+            Event::Die(name) => self.on_node(&name, &text, |s, at| {
+                s.hosts[at].processes.kill_supervisors();
+                s.end_software(at);
+            }),
+            Event::Erase(name) => self.on_node(&name, &text, |s, at| {
+                s.check.marks.erased(s.hosts[at].config.id);
+                s.hosts[at].disk.erase();
+                s.hosts[at].other_files.erase();
+                #[cfg(feature = "programs")]
+                s.programs.erase(at);
+                s.hosts[at].config.initial_cib = None;
+                s.hosts[at].incarnation = None;
+                // A node that runs still knows its sequence, until it ends.
+                if s.hosts[at].node.is_none() {
+                    s.check.order.gone(at, true);
+                }
+            }),
+            Event::Jump(name, span) => self.on_node(&name, &text, |s, at| {
+                s.hosts[at].clock.jump(span);
+                #[cfg(feature = "programs")]
+                s.reschedule_programs(at);
+                s.check.pending_actions.disturb(s.now, &s.hosts[at].name);
+                s.set_alarm(at);
+            }),
+            Event::Calendar(name, seconds) => self.on_node(&name, &text, |s, at| {
+                let host = &mut s.hosts[at];
+                host.calendar_off = seconds;
+                // A process that hangs finds out when it continues.
+                if host.paused.is_none() {
+                    let epoch = host.epoch();
+                    s.with_services(at, |services, now| services.handle_calendar(now, epoch + now, 0));
+                }
+            }),
+            Event::Disk(name, fault) => self.on_node(&name, &text, |s, at| s.hosts[at].disk.set(fault)),
+            Event::Heal => {
+                self.network.heal();
+                self.links_changed();
+                self.note(None, Kind::Fault, text);
+            }
+            Event::Network(setting, link) => {
+                self.network.set(setting, link);
+                self.note(None, Kind::Fault, text);
+            }
+            Event::Standby(name) => self.give(&text, Request::Standby { node: name, standby: true }),
+            Event::Online(name) => self.give(&text, Request::Standby { node: name, standby: false }),
+            Event::Configure(crm, _) => self.give("configure", Request::Configure(crm)),
+            Event::Crm(line) => self.give(&text, Request::Crm(line)),
+            Event::Kill(resource, node) => {
+                let killed = self.world.fail_instance(self.now, &node, &resource);
+                self.own_dies(&node, &resource);
+                self.on_node(
+                    &node,
+                    &format!("{resource} {}", if killed { "dies" } else { "is not active, so it cannot crash" }),
+                    |_, _| {},
+                );
+                self.watch_resources();
+            }
+            Event::Agent { resource, action, fault, node, times } => {
+                self.world.cue(inject_agent_fault(&resource, action.as_deref(), fault, node.as_deref(), times));
+                self.note(None, Kind::Fault, text);
+            }
+            Event::AgentsWell => self.world.clear_cues(),
+        }
+    }
+
+    /// Cuts or restores part of the network.
+    fn stretch(&mut self, stretch: &Stretch, text: &str, change: fn(&mut Network, NodeIx, NodeIx, Option<u8>)) {
+        let mut node = None;
+        let pairs: Vec<(NodeIx, NodeIx)> = match &stretch.between {
+            Between::Pair(a, b, both) => match (self.index(a), self.index(b)) {
+                (Some(a), Some(b)) if *both => vec![(a, b), (b, a)],
+                (Some(a), Some(b)) => vec![(a, b)],
+                _ => Vec::new(),
+            },
+            Between::Node(name) => {
+                node = self.index(name);
+                node.into_iter().flat_map(|a| (0..self.hosts.len()).flat_map(move |b| [(a, b), (b, a)])).collect()
+            }
+            Between::All => (0..self.hosts.len()).flat_map(|a| (0..self.hosts.len()).map(move |b| (a, b))).collect(),
+        };
+        for (from, to) in pairs.into_iter().filter(|(from, to)| from != to) {
+            change(&mut self.network, from, to, stretch.link);
+        }
+        self.links_changed();
+        self.note(node, Kind::Fault, text);
+    }
+
+    /// Handles events at remote hosts; `false` if the event is at a node.
+    fn remote_event(&mut self, event: &Event, text: &str) -> bool {
+        let (Event::Crash(name) | Event::Boot(name) | Event::Stop(name) | Event::Pause(name, _)) = event else {
+            return false;
+        };
+        let Some(at) = self.remote_index(name) else { return false };
+        self.note(None, Kind::Fault, text);
+        match event {
+            Event::Crash(_) => self.remote_off(at),
+            Event::Boot(_) => self.remote_boot(at),
+            Event::Pause(_, span) => self.remote_freeze(at, *span),
+            _ => self.remote_ends(at),
+        }
+        true
+    }
+
+    pub(super) fn on_node(&mut self, name: &str, text: &str, act: impl FnOnce(&mut Self, NodeIx)) {
+        if let Some(at) = self.index(name) {
+            self.note(Some(at), Kind::Fault, text);
+            act(self, at);
+        }
+    }
+
+    fn give(&mut self, text: &str, request: Request) {
+        self.note(None, Kind::Fault, text);
+        self.order(request);
+    }
+
+    fn links_changed(&mut self) {
+        for a in 0..self.hosts.len() {
+            for b in a + 1..self.hosts.len() {
+                let connected = self.network.connects(a, b) && self.network.connects(b, a);
+                let (x, y) = (self.hosts[a].name.clone(), self.hosts[b].name.clone());
+                self.world.set_link(self.now, &x, &y, connected);
+            }
+        }
+    }
+}
+
+fn inject_agent_fault(
+    resource: &str,
+    action: Option<&str>,
+    fault: AgentFault,
+    node: Option<&str>,
+    times: Option<u32>,
+) -> Cue {
+    let fault = match fault {
+        AgentFault::Fails(code) => Fault::Exit { code, reason: None },
+        AgentFault::Hangs => Fault::Hang,
+        AgentFault::Slow(span) => Fault::Slow(span),
+        AgentFault::Lies => Fault::Exit { code: 0, reason: None },
+    };
+    let mut inject_agent_fault = Cue::new(fault).resource(resource);
+    if let Some(action) = action {
+        inject_agent_fault = inject_agent_fault.action(action);
+    }
+    if let Some(node) = node {
+        inject_agent_fault = inject_agent_fault.node(node);
+    }
+    if let Some(times) = times {
+        inject_agent_fault = inject_agent_fault.times(times);
+    }
+    inject_agent_fault
+}
